@@ -393,14 +393,14 @@ def test_any_payload(payloads: list[bytes], data: st.DataObject) -> None:
 @given(st.lists(st.tuples(st.binary(max_size=99), st.binary(max_size=300)), max_size=20), st.data())
 @settings(max_examples=60, deadline=None)
 def test_parcels_come_as_they_were_sent(sent: list[tuple[bytes, bytes]], data: st.DataObject) -> None:
-    stream = b"".join(message(AB, n, n / 2, *one) for n, one in enumerate(sent)) + words(op="end")
+    stream = b"".join(message(AB, n, n / 2, *one, n) for n, one in enumerate(sent)) + words(op="end")
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)), max_size=20)))
     got: list[Any] = []
     cutter = Cutter(lambda *parcel: got.append(parcel))
     for a, b in zip([0, *cuts], [*cuts, len(stream)], strict=True):
         cutter.feed(stream[a:b])
-    assert got[:-1] == [(AB, n, n / 2, *one) for n, one in enumerate(sent)]
-    assert got[-1] == (WORDS, 0, 0.0, b'{"op": "end"}', b"")
+    assert got[:-1] == [(AB, n, n / 2, *one, n) for n, one in enumerate(sent)]
+    assert got[-1] == (WORDS, 0, 0.0, b'{"op": "end"}', b"", 0)
 
 
 def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:

@@ -18,6 +18,7 @@ from typing import Any
 
 from natslab.servers.proxy.ipc import AB, BA, Cutter, message, words
 from natslab.servers.proxy.relay import Relay
+from natslab.servers.proxy.sampling import WINDOW, Sampler
 
 #: So many times after so many seconds of quiet natslab is woken at once for what it listens to, and then
 #: every so many seconds: to be woken for each message of many costs half of them (measured).
@@ -39,6 +40,9 @@ class Process(asyncio.BufferedProtocol):
         self._cutter = Cutter(self._heard)
         self._buffer = memoryview(bytearray(_READ))
         self._out: list[bytes] = []
+        self._sampled: set[Relay] = set()
+        self._sampler = Sampler(self._tell)
+        self._sampling: asyncio.TimerHandle | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._last = 0.0  # loop time of the last message that was wanted
         self._woken = 0  # times since it was quiet
@@ -81,6 +85,7 @@ class Process(asyncio.BufferedProtocol):
 
     def _say(self, **said: object) -> None:
         """At once, after what waits."""
+        self._sampler.flush()
         self._out.append(words(**said))
         self._flush()
 
@@ -94,7 +99,20 @@ class Process(asyncio.BufferedProtocol):
 
     def _came(self, relay: Relay, src: str, line: bytes, body: bytes) -> None:
         kind = AB if src == relay.a else BA
-        self._out.append(message(kind, self._numbers[relay], time.time(), line, body))
+        if relay not in self._sampled:
+            self._tell(kind, self._numbers[relay], time.time(), line, body, 1)
+            return
+        self._sampler.add(kind, self._numbers[relay], time.time(), line, body)
+        if self._sampling is None and self._sampler.runs:
+            self._sampling = asyncio.get_running_loop().call_later(WINDOW / 2, self._sample)
+
+    def _sample(self) -> None:
+        self._sampling = None
+        self._sampler.flush()
+        self._flush()
+
+    def _tell(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
+        self._out.append(message(kind, link, at, line, body, count))
         loop = asyncio.get_running_loop()
         now = loop.time()
         if now - self._last > _QUIET:
@@ -120,7 +138,7 @@ class Process(asyncio.BufferedProtocol):
 
     # from natslab
 
-    def _heard(self, kind: int, link: int, at: float, line: bytes, body: bytes) -> None:
+    def _heard(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
         said = json.loads(line)
         no, op, number = said.pop("id"), said.pop("op"), said.pop("link")
         if op == "lay":
@@ -131,6 +149,7 @@ class Process(asyncio.BufferedProtocol):
                 answer.set_result(said["port"])
         elif op == "want":
             self._relays[number].wanted = tuple(one.encode() for one in said["want"])
+            (self._sampled.add if said["sampled"] else self._sampled.discard)(self._relays[number])
         elif op == "turn":
             task = asyncio.get_running_loop().create_task(self._turn(no, self._relays[number], **said))
             self._tasks.add(task)

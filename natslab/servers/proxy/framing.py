@@ -22,14 +22,30 @@ class Frame:
 
     `verb` is RMSG, HMSG or LMSG, `account` "" on a leafnode's connection, which belongs to one; `reply` is
     where an answer goes, or ""; `header` is as on the wire, with its first line, or empty. `at` is
-    time.time() when it came into the link, whose `state` at that moment says whether it goes on.
+    time.time() when it came into the link, whose `state` at that moment says whether it goes on. As a
+    sample it is the last of `count` like ones.
 
     Raises ValueError for what is no message between servers.
     """
 
-    __slots__ = ("account", "at", "dst", "header", "link", "payload", "reply", "src", "subject", "verb")
+    __slots__ = (
+        "account",
+        "at",
+        "count",
+        "dst",
+        "header",
+        "link",
+        "payload",
+        "reply",
+        "src",
+        "subject",
+        "verb",
+    )
 
-    def __init__(self, link: Link, src: str, dst: str, line: bytes, body: bytes, at: float) -> None:
+    def __init__(
+        self, link: Link, src: str, dst: str, line: bytes, body: bytes, at: float, count: int = 1
+    ) -> None:
+        self.count = count
         self.link = link
         self.src = src
         self.dst = dst

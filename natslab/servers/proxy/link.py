@@ -36,7 +36,7 @@ class Link:
         self.connected = False  # whether both servers speak on a connection through it
         self._carrier = carrier
         self._changed = changed
-        self._hearers: list[tuple[Callable[[Frame], None], bytes]] = []
+        self._hearers: list[tuple[Callable[[Frame], None], bytes, bool]] = []
         self._ports = {name: Port() for name in ((a,) if type == "leafnode" else (a, b))}
         self._busy = asyncio.Lock()
         carrier.add(self)
@@ -62,19 +62,26 @@ class Link:
     @property
     def wanted(self) -> tuple[bytes, ...]:
         """How the messages begin that somebody listens to (framing.account)."""
-        return tuple({want for _, want in self._hearers})
+        return tuple({want for _, want, _ in self._hearers})
+
+    @property
+    def sampled(self) -> bool:
+        """Whether all who listen are content with samples of RAFT's busy traffic."""
+        return all(sampled for _, _, sampled in self._hearers)
 
     def port(self, dials: str) -> int:
         """The port on 127.0.0.1 that the server `dials` finds the other at; stays as long as the link."""
         return self._ports[dials].number
 
-    def listen(self, heard: Callable[[Frame], None], want: bytes = ALL) -> Callable[[], None]:
+    def listen(
+        self, heard: Callable[[Frame], None], want: bytes = ALL, *, sampled: bool = False
+    ) -> Callable[[], None]:
         """Call `heard` soon after each message that comes in, passed on or not; returns what ends that.
 
         `want`: which messages (framing.account), which costs less than to look at all. What nobody
-        listens to is only counted.
+        listens to is only counted. `sampled`: one frame may stand for a run of like ones (sampling.py).
         """
-        one = (heard, want)
+        one = (heard, want, sampled)
         self._hearers.append(one)
         self._carrier.want(self)
 
@@ -151,13 +158,13 @@ class Link:
         self.state, self.delay, self.connected = state, delay, connected
         self._changed(self)
 
-    def came(self, src: str, dst: str, line: bytes, body: bytes, at: float) -> None:
+    def came(self, src: str, dst: str, line: bytes, body: bytes, at: float, count: int) -> None:
         """A message has come in."""
         try:
-            frame = Frame(self, src, dst, line, body, at)
+            frame = Frame(self, src, dst, line, body, at, count)
         except ValueError:  # counted, and not understood
             return
-        for heard, want in tuple(self._hearers):
+        for heard, want, _ in tuple(self._hearers):
             if not line.startswith(want, 5):
                 continue
             try:

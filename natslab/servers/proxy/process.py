@@ -104,7 +104,8 @@ class Carrier(asyncio.BufferedProtocol):
     def want(self, link: Link) -> None:
         """Somebody listens to other messages than before."""
         if self._transport is not None and link in self._numbers:
-            self._say(0, "want", self._numbers[link], want=[one.decode() for one in link.wanted])
+            want = [one.decode() for one in link.wanted]
+            self._say(0, "want", self._numbers[link], want=want, sampled=link.sampled)
 
     async def close(self) -> None:
         """End the process, and every connection with it."""
@@ -245,12 +246,12 @@ class Carrier(asyncio.BufferedProtocol):
 
     # what it says
 
-    def _came(self, kind: int, number: int, at: float, line: bytes, body: bytes) -> None:
+    def _came(self, kind: int, number: int, at: float, line: bytes, body: bytes, count: int) -> None:
         if kind != WORDS:
             link = self._links.get(number)
             if link is not None:
                 src, dst = link.names if kind == AB else link.names[::-1]
-                link.came(src, dst, line, body, at)
+                link.came(src, dst, line, body, at, count)
             return
         said = json.loads(line)
         link = self._links.get(said.get("link", 0))

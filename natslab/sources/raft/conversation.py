@@ -18,13 +18,12 @@ from dataclasses import dataclass, field
 from math import inf
 from typing import Literal, TypeAlias
 
+from natslab.servers.proxy.sampling import RATE, WINDOW
 from natslab.sources.raft.codec import PREFIX, Append, Appended, Message, Proposal, Vote, Voted, decode, plain
 from natslab.tape.event import How, Leader, Quorum, Raft
 
 META = "_meta_"
 MANY = 20  # groups; above, heartbeats are merged
-WINDOW = 0.1  # seconds
-RATE = 20  # appends in a window between two servers in one group that are told singly
 LULL = 5.0  # seconds in which the heartbeats of many groups are merged
 PATIENCE = 0.05  # seconds that an answer waits for its request, where two connections tell of them
 FRESH = 3.0  # seconds; heartbeats come every second
@@ -69,12 +68,12 @@ class _Pace:
     count: int = 0  # appends since then
     fast: bool = False
 
-    def quick(self, t: float, append: bool) -> bool:
-        """One message more, at `t`: whether they are too fast to be told singly."""
+    def quick(self, t: float, appends: int) -> bool:
+        """So many appends more, at `t`: whether they are too fast to be told singly."""
         if not 0 <= t - self.since < WINDOW:
             self.fast = self.count > RATE and t - self.since < 2 * WINDOW
             self.since, self.count = t, 0
-        self.count += append
+        self.count += appends
         return self.fast or self.count > RATE
 
 
@@ -103,6 +102,7 @@ class _Heard:
     how: How
     lost: str
     sure: bool
+    count: int  # like messages of which it is the last
 
 
 @dataclass(slots=True)
@@ -177,18 +177,19 @@ class Talk:
         how: How = "observed",
         lost: str = "",
         sure: bool = True,
+        count: int = 1,
     ) -> None:
         """A message that came from `src` to `dst`; `src` is "" where that is not known.
 
         It is `sure` that `dst` wants it if it came on a route; elsewhere a server gets also what others
-        there listen to, and only what is for a group that it is in is told.
+        there listen to, and only what is for a group that it is in is told. It is the last of `count`.
         """
         subject, reply = plain(subject), plain(reply) if reply else reply
         message = decode(subject, payload)
         if message is None:
             self.unknown += subject.startswith(PREFIX)
             return
-        heard = _Heard(src, dst, subject, reply, message, t, how, lost, sure)
+        heard = _Heard(src, dst, subject, reply, message, t, how, lost, sure, count)
         if not self._take(heard) and self.patience:
             self._early.append((t + self.patience, heard))
 
@@ -429,18 +430,18 @@ class Talk:
 
     def _put(self, told: _Told, pace: _Pace, idle: bool) -> None:
         """Tell it now or merged; `idle`: it says nothing new."""
-        t = told.heard.t
-        fast = pace.quick(t, told.what in ("append", "catchup"))
+        t, count = told.heard.t, told.heard.count
+        fast = pace.quick(t, count if told.what in ("append", "catchup") else 0) or count > 1
         if fast or (idle and len(self.groups) > MANY and told.group != META):
-            self.told += 1
+            self.told += count
             key = (told.group, told.what, told.a, told.b, told.heard.lost, told.entries > 0)
             due = t + (WINDOW if fast else LULL)
             merged = self._merged.get(key)
             if merged is None:
-                self._merged[key] = _Merged(due, 1, told)
+                self._merged[key] = _Merged(due, count, told)
             else:
                 merged.due = min(merged.due, due)
-                merged.count += 1
+                merged.count += count
                 merged.last = told
             return
         if self._merged:

@@ -39,9 +39,10 @@ from natslab.servers.config.server import SYS
 from natslab.servers.process.server import Change
 from natslab.servers.proxy.framing import Frame, account
 from natslab.servers.proxy.link import Link
+from natslab.servers.proxy.sampling import WINDOW
 from natslab.sources.monitor import Monitor
 from natslab.sources.raft.codec import PREFIX, known, peer_id
-from natslab.sources.raft.conversation import PATIENCE, WINDOW, Talk
+from natslab.sources.raft.conversation import PATIENCE, Talk
 from natslab.sources.raft.raftz import By, RaftReports
 from natslab.tape.event import Leader, Quorum, Raft
 from natslab.tape.tape import Tape
@@ -140,7 +141,7 @@ class RaftWire:
         if not link.connected:
             self.talk.parted(link.a, link.b)
         if link not in self._links:
-            self._links[link] = link.listen(self._framed, account(SYS))
+            self._links[link] = link.listen(self._framed, account(SYS), sampled=True)
 
     def _framed(self, frame: Frame) -> None:
         if frame.account != SYS or not frame.subject.startswith(_WIRE):
@@ -154,6 +155,7 @@ class RaftWire:
             frame.at - self._tape.started,
             lost="held" if frame.link.state == "held" else "",
             sure=frame.link.type == "route",
+            count=frame.count,
         )
         self._later()
 
