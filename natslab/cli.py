@@ -14,7 +14,7 @@ from natslab import __version__, postponed
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
 if TYPE_CHECKING:
-    from click.shell_completion import CompletionItem
+    from click.shell_completion import CompletionItem, ShellComplete
 
 _FIRST = "00-meet-the-lab.ipynb"
 _CELL = 120  # seconds a cell may take
@@ -205,11 +205,22 @@ def doctor() -> None:
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:
     """Print what lets a shell complete verbs, flags and names: eval "$(natslab completion bash)"."""
+    script = _completer(shell).source()
+    if shell == "zsh":  # which has no compdef until its completion system is loaded
+        script = script.replace(
+            "\n", "\n(( $+functions[compdef] )) || { autoload -Uz compinit; compinit }\n", 1
+        )
+    if shell == "fish":  # click's script cuts a description at its first comma
+        script = script.replace('string split ","', 'string split --max 1 ","')
+    click.echo(script, nl=False)
+
+
+def _completer(shell: str) -> ShellComplete:
     from click.shell_completion import get_completion_class
 
     made = get_completion_class(shell)
     assert made is not None
-    click.echo(made(main, {}, "natslab", "_NATSLAB_COMPLETE").source(), nl=False)
+    return made(main, {}, "natslab", "_NATSLAB_COMPLETE")
 
 
 class Line(click.Command):
@@ -220,7 +231,9 @@ class Line(click.Command):
         postponed.install()
         from natslab.completion import candidates
 
-        return candidates(list(ctx.params["words"]), incomplete)
+        # Of --flag=value click hands on only the value.
+        _, typed = _completer(os.environ["_NATSLAB_COMPLETE"].partition("_")[0]).get_completion_args()
+        return candidates(list(ctx.params["words"]), typed)
 
 
 @main.command(

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import shlex
+from pathlib import Path
 from typing import Any
 
 import click
@@ -15,19 +17,30 @@ from natslab.errors import NatslabError
 from natslab.magics.editor.complete import complete
 from natslab.terminal import FROM_ENVIRONMENT, settings
 
-_BREAKS = (":", "=")  # where bash begins a new word
+_BREAKS = (":", "=", "@")  # where bash begins a new word
 _PATIENCE = "--timeout=500ms"  # of a person who waits for a word
 
 
 def candidates(words: list[str], typed: str) -> list[CompletionItem[str]]:
     """What may stand in the place of `typed`, behind these words."""
+    if typed in _BREAKS:  # bash puts what is found behind it
+        words, typed = [*words, typed], ""
     whole = joined([*words, typed])
     said, last = whole[:-1], whole[-1]
     found, alone = complete("nats", shlex.join([*said, ""])[:-2] + last, Elsewhere(said))
     if not found and not alone:
-        return [CompletionItem(typed, type="file")]
+        return _files(typed)
     begun = len(last) - len(typed)  # what the shell takes for words of their own
     return [CompletionItem(word[begun:], help=says) for word, says in found]
+
+
+def _files(typed: str) -> list[CompletionItem[str]]:
+    """A shell finds files by itself, but not behind `--flag=` in the same word."""
+    flag, equals, begun = typed.partition("=")
+    if not (equals and flag.startswith("--")):
+        return [CompletionItem(typed, type="file")]
+    paths = sorted(glob.glob(glob.escape(begun) + "*"))
+    return [CompletionItem(f"{flag}={path}{'/' * Path(path).is_dir()}") for path in paths]
 
 
 def joined(words: list[str]) -> list[str]:

@@ -182,11 +182,23 @@ def test_messages_for_xargs(live: Live) -> None:
 )
 def test_a_shell_completes(env: dict[str, str], line: str, found: list[str]) -> None:
     parse("consumer add ORDERS shop --pull --defaults").run()
-    words = line.format(url=env["NATS_URL"].replace(":", " : ")).split(" ")
+    words = line.format(url=env["NATS_URL"].replace(":", " : ").replace("@", " @ ")).split(" ")
     asked = {"_NATSLAB_COMPLETE": "bash_complete", "COMP_WORDS": "\n".join(words)}
     asked["COMP_CWORD"] = str(len(words) - 1)
     done = subprocess.run(NATSLAB[:1], capture_output=True, text=True, env={**env, **asked})
     assert [one.partition(",")[2] for one in done.stdout.split()] == found, done.stderr
+
+
+@pytest.mark.parametrize("shell", ["zsh", "fish"])
+@pytest.mark.parametrize("word", ["--storage=memory", "--payload=order.json"])
+def test_a_value_is_completed_in_the_word_of_its_flag(
+    env: dict[str, str], tmp_path: Path, shell: str, word: str
+) -> None:
+    (tmp_path / "order.json").touch()
+    words = [*"natslab nats bench js pub sync a".split(), word[:-3]]
+    asked = {"_NATSLAB_COMPLETE": f"{shell}_complete", "COMP_WORDS": " ".join(words)}
+    asked["COMP_CWORD"] = words[-1] if shell == "fish" else str(len(words) - 1)
+    assert word in subprocess.check_output(NATSLAB[:1], text=True, env={**env, **asked}, cwd=tmp_path)
 
 
 def test_a_hint_is_a_line_of_a_terminal(nats: Nats) -> None:
