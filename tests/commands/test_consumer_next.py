@@ -106,6 +106,19 @@ class TestFetch:
         full = go("con next {S} c --count 5 --wait 50ms")
         assert (len(full), full.why) == (0, "max_ack_pending is 3, and 3 wait for their ack (408)")
 
+    @pytest.mark.parametrize("flags", ["", "--term", "--wait 20s"])
+    def test_answers_make_room_for_more(self, go: Bench, flags: str) -> None:
+        go.fill_with(8)
+        go("con add {S} c --max-pending 3")
+        assert go(f"con next {{S}} c --count 7 {flags}").seqs == [1, 2, 3, 4, 5, 6, 7]
+        assert (go.info("c")["num_ack_pending"], go.info("c")["num_pending"]) == (0, 1)
+
+    def test_more_than_come_before_a_request_expires(self, go: Bench) -> None:
+        go("bench js pub async many --stream MANY --create --msgs 100000 --size 1")
+        go("con add MANY c --ack none")
+        assert len(go("con next MANY c --count 100000")) == 100_000
+        go("stream rm MANY -f")
+
     def test_max_deliver_exhausted(self, go: Bench) -> None:
         go.fill_with(2)
         go("con add {S} c --max-deliver 2")

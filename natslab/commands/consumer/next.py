@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -42,6 +43,7 @@ class Fetched(Result):
         self.raw = raw
         self.messages: list[StreamMessage] = []
         self.answer = ""  # ack, nak, term, hold, or "" for none
+        self.answered = 0  # messages whose answer the server has taken
         self.status = 0
         self.why = ""  # no more came
         self.pin = ""
@@ -210,27 +212,40 @@ async def next_(
         patience = wait or (context.timeout if "timeout" in context.given else 0.0)
         if about.get("pause_remaining", 0) > patience * 1e9:
             patience = 0.0
-        pull = Pull(
-            _room(about, count) if wait is None else count,
-            max(patience, SHORT),
-            about["config"],
-            now=not (wait and patience),
-            group=group,
-            id=pin,
-            min_pending=min_pending,
-            min_ack_pending=min_ack_pending,
-            priority=priority,
-        )
         wire = context.trace.append if context.trace_on else (lambda _: None)
         context.came = lambda: _open(result)
-        with _holding(api.client, hold):
-            ending = await pull.run(api, stream, consumer, _keeper(result, say == "hold"), wire)
-        result.pin = ending.pin
-        await _explain(api, result, ending, group, pull.wait)
+        settles = say in ("ack", "term")  # which makes room below max_ack_pending for more
+        until = time.monotonic() + patience
+        left = patience
+        while True:
+            wanted = count - len(result)
+            pull = Pull(
+                _room(about, wanted) if wait is None or settles else wanted,
+                max(left, SHORT),
+                about["config"],
+                now=not (wait and patience),
+                group=group,
+                id=result.pin or pin,
+                min_pending=min_pending,
+                min_ack_pending=min_ack_pending,
+                priority=priority,
+            )
+            with _holding(api.client, hold):
+                ending = await pull.run(api, stream, consumer, _keeper(result, say == "hold"), wire)
+            result.pin = ending.pin or result.pin
+            left = until - time.monotonic() if wait else 0.0
+            if not settles or ending.status != 200 or len(result) >= count or left < 0:
+                break
+            await _say(result, say, context.timeout)
+        await _explain(api, result, ending, group, max(patience, SHORT))
         if result and result.why:
             result.notes.append(f"{result.why}.")
         await _say(result, say, context.timeout)
         return result
+
+
+def _unanswered(result: Fetched) -> list[StreamMessage]:
+    return result.messages[result.answered :]
 
 
 def _open(result: Fetched) -> str:
@@ -241,6 +256,8 @@ def _open(result: Fetched) -> str:
     came = f"{n} message{'s' * (n != 1)} had come"
     if result.answer == "no acks":
         return f"{came} before."
+    if result.answered:
+        return f"{came} before; the server is known to have the {result.answer} of {result.answered}."
     it, comes = ("it", "comes") if n == 1 else ("they", "come")
     if result.answer == "hold":
         return f"{came} before, and {it} {'is' if n == 1 else 'are'} held."
@@ -284,9 +301,9 @@ def _holding(client: Any, hold: bool) -> Any:
 async def _say(result: Fetched, say: str, timeout: float) -> None:
     """Answer every message; the last one waits for the server, which takes them in order."""
     body = _BODY.get(say)
-    if body is None or not result.messages:
+    if body is None or not (unanswered := _unanswered(result)):
         return
-    *rest, last = result.messages
+    *rest, last = unanswered
     for message in rest:
         await message.client.publish(message.reply, body)
         message.answer = say
@@ -296,6 +313,7 @@ async def _say(result: Fetched, say: str, timeout: float) -> None:
             "Was the consumer deleted or reset meanwhile? %js consumer info shows.",
         )
     last.answer = say
+    result.answered = len(result)
 
 
 async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None, wait: float) -> None:
@@ -362,7 +380,7 @@ async def _state(
             ending.status = result.status = 408
         return f"max_ack_pending is {most}, and {about['num_ack_pending']} wait for their ack{code}"
     if about["num_pending"] == 0:
-        later = about["num_ack_pending"] - sum(1 for _ in result.messages)
+        later = about["num_ack_pending"] - len(_unanswered(result))
         if later > 0 and result.answer != "no acks":
             many = "messages wait" if later != 1 else "message waits"
             return f"nothing new, and {later} {many} for an ack{code}"

@@ -59,7 +59,9 @@ def read(stream: str, kept: Kept, client: Any) -> StreamMessage:
 
 
 def _headers(msg: Msg) -> dict[str, str]:
-    return {str(k.value) if hasattr(k, "value") else str(k): v for k, v in (msg.headers or {}).items()}
+    if not msg.headers:
+        return {}
+    return {str(k.value) if hasattr(k, "value") else str(k): v for k, v in msg.headers.items()}
 
 
 def delivered(msg: Msg, client: Any = None) -> StreamMessage | None:
@@ -80,6 +82,7 @@ class Ending:
         self.said = said
         self.pin = ""
         self.got = 0  # messages that came
+        self.pending = 0  # messages that the consumer had left after the last of them
         self.enough = False  # who got them wants no more
 
 
@@ -142,7 +145,9 @@ class Pull:
                 ending = await self._ask(client, subject, body, heard, wire, sub)
                 got += ending.got
                 pin = ending.pin = ending.pin or pin
-                cut = ending.status == 408 and self._longest < wait and not (self.now and got)
+                # A request may expire while the server still hands out what is there.
+                early = ending.pending > 0 if self.now and got else self._longest < wait
+                cut = ending.status == 408 and early
                 if ending.enough or got >= self.batch or not (ending.status == 200 or cut):
                     return ending
                 left = SHORT if self.now and got else until - time.monotonic()
@@ -179,6 +184,7 @@ class Pull:
             message = delivered(msg, client)
             if message is not None:
                 ending.got += 1
+                ending.pending = message.pending
                 ending.pin = message.headers.get("Nats-Pin-Id", ending.pin)
                 ending.enough = await heard(message)
                 continue
