@@ -7,9 +7,13 @@ With a domain and an account hash before the stream it has eleven, or twelve wit
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 PREFIX = "$JS.ACK."
+_NAMED = r"([^.]*)\.([^.]*)" + r"\.([0-9]+)" * 5
+_SHORT = re.compile(re.escape(PREFIX) + _NAMED)
+_LONG = re.compile(rf"{re.escape(PREFIX)}[^.]*\.[^.]*\.{_NAMED}(?:\.[^.]*)?")
 
 
 class Attempt(NamedTuple):
@@ -26,17 +30,8 @@ class Attempt(NamedTuple):
 
 def parse(reply: str) -> Attempt | None:
     """The attempt that `reply` names; None when it is not such a subject."""
-    if not reply.startswith(PREFIX):
+    found = _SHORT.fullmatch(reply) or _LONG.fullmatch(reply)
+    if found is None:
         return None
-    tokens = reply.split(".")
-    if len(tokens) == 9:
-        named = tokens[2:]
-    elif len(tokens) in (11, 12):
-        named = tokens[4:11]
-    else:
-        return None
-    stream, consumer, *numbers = named
-    if not all(number.isascii() and number.isdecimal() for number in numbers):
-        return None
-    attempt, seq, cseq, ns, pending = map(int, numbers)
-    return Attempt(stream, consumer, attempt, seq, cseq, ns / 1e9, pending)
+    stream, consumer, attempt, seq, cseq, ns, pending = found.groups()
+    return Attempt(stream, consumer, int(attempt), int(seq), int(cseq), int(ns) / 1e9, int(pending))

@@ -21,6 +21,7 @@ NAMES = [
     "load_ext",
     "terminal",
     "publish",
+    "read_stream",
     "nats_bench",
     "views_open",
     "jetstream",

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import html
 import json
+import re
 from collections.abc import Iterator, Sequence
 from copy import copy
 from dataclasses import dataclass, field
@@ -23,17 +24,24 @@ from typing import Any
 
 _LONG = 200  # characters of one payload in a list
 _LONGEST = 10_000  # of one that stands alone
+# Runs in which repr changes nothing but what is not printable; it is far faster than a loop over characters.
+_IN_LINE = re.compile(r"[^\\']+")
+_IN_TEXT = re.compile(r"[^\\'\n\t]+")
+
+
+def _escaped(text: str, runs: re.Pattern[str]) -> str:
+    return text if text.isprintable() else runs.sub(lambda run: repr(run[0])[1:-1], text)
 
 
 def plain(text: str) -> str:
     """Foreign text with control characters written out; line breaks and tabs stay."""
-    return "".join(c if c.isprintable() or c in "\n\t" else repr(c)[1:-1] for c in text)
+    return _escaped(text, _IN_TEXT)
 
 
 def one_line(data: bytes | str, limit: int = _LONG) -> str:
     """A payload as one line; bytes that are no text are written out."""
     text = decoded(data) if isinstance(data, bytes) else data
-    text = "".join(c if c.isprintable() else repr(c)[1:-1] for c in text[: limit + 1])
+    text = _escaped(text[: limit + 1], _IN_LINE)
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
@@ -218,6 +226,8 @@ class Message:
 def with_headers(message: Message, hide: Sequence[str] = ()) -> str:
     """One line: the payload, and its headers behind it, but for those to `hide`."""
     text = one_line(message.data)
+    if not message.headers:
+        return text
     shown = [one_line(f"{k}: {v}", 80) for k, v in message.headers.items() if k not in hide]
     return f"{text}  ({', '.join(shown)})" if shown else text
 
