@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from typing import TYPE_CHECKING, Literal
 
 from natslab.bench.meter import DECADE, WINDOW, Meter
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
 _LEFT, _RIGHT = 24.0, 700.0  # of what is drawn to scale; words stand beside it
 _BARS = 110
+_WIDEST = 14.0  # of a bar: a few wide ones would be one glaring block
+_COMMAS = re.compile(r"(?<!\S)\d{1,3}(?:,\d{3})+\b")
 _SHORT = 0.5  # seconds; a shorter run has no course that could be shown
 _SIGNS: dict[str, tuple[str, Literal["circle", "tick", "square"]]] = {
     "sent": ("flight fill", "circle"),
@@ -36,6 +39,10 @@ def scene(run: Measured) -> Scene:
     y = 142.0
     if run.seconds >= _SHORT and run.rate:
         y = _course(pen, run, y)
+    elif run.rate:
+        took = waited(round(run.seconds * 1e9))
+        _title(pen, "course", y, "Messages a second", f"{took} are too short for a chart: give more --msgs")
+        y += 38
     if run.meter.waits:
         y = _answers(pen, run, y)
     y = _heard(pen, run, y)
@@ -54,7 +61,7 @@ def scene(run: Measured) -> Scene:
         lab=run.lab,
         servers=run.servers,
         sentence=[(said, "")],
-        note=[(fit(f"{run.did}.", 852, "t13"), "")],
+        note=[(fit(_spaced(f"{run.did}."), 852, "t13"), "")],
         marks=pen.marks,
         legend=[Legend(*_SIGNS[word], word, count) for word, count in run.counts.items()],
     )
@@ -64,6 +71,11 @@ def figure(number: float) -> str:
     """A rate with three digits."""
     digits = max(0, len(str(round(number))) - 3)
     return amount(round(number / 10**digits) * 10**digits)
+
+
+def _spaced(text: str) -> str:
+    """A text with its numbers as pictures write them: 20 000 for 20,000."""
+    return _COMMAS.sub(lambda number: amount(int(number[0].replace(",", ""))), text)
 
 
 def _title(pen: Pen, key: str, y: float, title: str, words: str) -> None:
@@ -78,12 +90,12 @@ def _course(pen: Pen, run: Measured, y: float) -> float:
     words = "a bar is a tenth of a second" if each == 1 else f"a bar is {each / 10:g} s"
     _title(pen, "course", y, "Messages a second", words)
     pitch = (_RIGHT - _LEFT) / len(rates)
+    wide = min(_WIDEST, pitch - 1 if pitch > 4 else pitch)
     colour = "done fill" if run.meter.waits else "flight fill"  # whether each was answered
     for i, rate in enumerate(rates):
         high = (base - top) * rate / most
         if high >= 0.5:
-            gap = 1 if pitch > 4 else 0
-            pen.rect(f"course/{i}", _LEFT + i * pitch, base - high, pitch - gap, high, colour)
+            pen.rect(f"course/{i}", _LEFT + (i + 0.5) * pitch - wide / 2, base - high, wide, high, colour)
     pen.path("course/base", f"M{_LEFT:g} {base:g}H{_RIGHT:g}", "edge hair")
     long = len(rates) * each / 10
     step = next(s for s in (0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 60, 120, 300, 600, 1200) if long / s <= 9)
@@ -147,19 +159,22 @@ def _answers(pen: Pen, run: Measured, y: float) -> float:
                 where = "" if x < _LEFT + 20 else " end" if x > _RIGHT - 20 else " middle"
                 words = waited(digit * 10**power)
                 pen.label(f"answers/at/{power}/{digit}", x, base + 17, words, f"t11 ink3{where}")
+                pen.path(f"answers/tick/{power}/{digit}", f"M{x:.1f} {base:g}v4", "edge hair")
                 shown = x
     taken = _LEFT - 8
+    crowded = []  # whose words have no room above the bars
     for name, ns in [*((n, meter.percentile(p)) for n, p in PARTS.items()), ("longest", meter.longest)]:
         x = min(_RIGHT, _LEFT + (math.log10(max(ns, 1)) * 20 - first) * wide)
         room = max(text_width(name, "t11"), text_width(waited(ns), "t12 w6")) + 10
         if x - room < taken:
-            continue  # its words have no room; they are in the text
+            crowded.append([(f"{name}  ", "t11 ink3"), (waited(ns), "t12 w6")])
+            continue
         pen.path(f"answers/{name}/under", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ground", 3.5)
         pen.path(f"answers/{name}", f"M{x:.1f} {y + 16:g}V{base:g}", "edge ink", 1.25)
         pen.label(f"answers/{name}/name", x - 5, y + 26, name, "t11 ink3 end")
         pen.label(f"answers/{name}/time", x - 5, y + 41, waited(ns), "t12 w6 end")
         taken = x
-    for i, line in enumerate(wrapped([(run.loop, "t12 ink2")], 160, 6)):
+    for i, line in enumerate([*crowded, *wrapped([(_spaced(run.loop), "t12 ink2")], 160, 6)]):
         pen.label(f"answers/loop/{i}", _RIGHT + 16, y + 28 + 17 * i, line)
     return base + 52
 
@@ -168,7 +183,7 @@ def _heard(pen: Pen, run: Measured, y: float) -> float:
     """Who received it, and what else there is to say."""
     lines = [line for one in run.heard for line in one.text().splitlines()]
     for i, line in enumerate([*lines, *(f"Note: {note}" for note in run.notes)]):
-        pen.label(f"more/{i}", _LEFT, y + 18 * i, line, "t12 ink2", room=852)
+        pen.label(f"more/{i}", _LEFT, y + 18 * i, _spaced(line), "t12 ink2", room=852)
         if i == len(lines) + len(run.notes) - 1:
             return y + 18 * i + 18
     return y - 12
