@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import re
 
@@ -59,6 +60,23 @@ def judged(message: Message, meter: Meter) -> int:
     if said.get("duplicate"):
         meter.again += 1
     return int(said.get("count", 1))
+
+
+def flow(message: Message, meter: Meter) -> tuple[int, int]:
+    """A flow ack of a fast batch: how many messages are acked, and after how many more the next ack comes.
+
+    That is 0 when the batch has ended. Raises Trouble for a gap or a refusal.
+    """
+    with contextlib.suppress(ValueError, KeyError, TypeError):
+        said = json.loads(message.data)
+        if said["type"] == "ack":
+            return said["seq"], said["msgs"]
+        if said["type"] == "gap":
+            raise Trouble(
+                f"The stream missed messages before number {said['seq']:,} of the batch.",
+                "Give a smaller --batch or --max-outstanding-acks.",
+            )
+    return judged(message, meter), 0
 
 
 class Acks:

@@ -6,6 +6,7 @@ import contextlib
 import json
 import re
 import secrets
+import select
 import socket
 import struct
 import time
@@ -118,10 +119,10 @@ class RawClient:
                 "Give a smaller --size, or raise max_payload in the server's configuration.",
             )
 
-    def inbox(self) -> str:
-        """Where answers come in: everything below it is subscribed to."""
+    def inbox(self, below: str = "*") -> str:
+        """Where answers come in: what matches `below` behind it is subscribed to."""
         inbox = f"{self._inbox}.{secrets.token_hex(8)}"
-        self.send(f"SUB {inbox}.* 9\r\n".encode())
+        self.send(f"SUB {inbox}.{below} 9\r\n".encode())
         return inbox
 
     def send(self, frames: bytes) -> None:
@@ -204,6 +205,12 @@ class RawClient:
         while (message := self.next()) is None:
             self._more()
         return message
+
+    def poll(self) -> Message | None:
+        """The next message if it has come, without waiting."""
+        if select.select([self._socket], [], [], 0)[0]:
+            self._more()
+        return self.next()
 
     def run(self, frames: re.Pattern[bytes], most: int = READ) -> bytes:
         """Take whole frames at the front, as many as are of that form, in so many bytes at most."""

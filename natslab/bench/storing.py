@@ -1,12 +1,14 @@
-"""Many messages to a stream before any is answered: asynchronous publishes, and atomic batches."""
+"""Many messages to a stream before any is answered: asynchronous publishes, atomic and fast batches."""
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
+from collections.abc import Iterator
+from itertools import islice
 from typing import Any
 
-from natslab.bench.answers import Acks, judged
-from natslab.bench.messages import Pace, Subjects, Tell, frame, headers_of
+from natslab.bench.answers import Acks, flow, judged
+from natslab.bench.messages import Pace, Subjects, Tell, around, frame, headers_of
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import RawClient, Trouble, now
 
@@ -88,3 +90,43 @@ def batches(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) ->
         if meter.add(at, batch, batch * len(data)):
             tell()
         first, left, done = first + batch, left - batch, done + batch
+
+
+def fast(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
+    """`js pub fast`: all messages are one batch, whose acks say how many more may go (ADR-50)."""
+    data: bytes = job["payload"]
+    pace, total = Pace(job), job["msgs"]
+    client.fits(headers_of(job, 0), data)
+    frames = _fast_frames(job, client.inbox(">"))
+    under_way: deque[int] = deque()  # when each message went
+    sent, allowed = 0, 1  # the answer to the first tells the flow
+    meter.began = now()
+    while meter.count < total:
+        message = None
+        while sent < allowed and (message := client.poll()) is None:
+            some = pace.due(min(PIECE, allowed - sent))
+            piece = b"".join(islice(frames, some))
+            under_way += [now()] * some if pace.free else map(pace.moment, range(sent, sent + some))
+            client.send(piece)
+            sent += some
+        acked, each = flow(message or client.read(), meter)
+        if not each and acked != total:
+            raise Trouble(f"The stream ended the batch after {acked:,} of {total:,} messages.", "Try again.")
+        allowed = min(total, acked + each * job["max_outstanding_acks"])
+        at, new = now(), acked - meter.count
+        for moment, count in Counter([under_way.popleft() for _ in range(new)]).items():
+            meter.wait(at - moment, count)
+        if new > 0 and meter.add(at, new, new * len(data)):
+            tell()
+
+
+def _fast_frames(job: dict[str, Any], inbox: str) -> Iterator[bytes]:
+    """The messages of a fast batch, which a gap ends. A reply subject says: 0 start, 1 append, 2 commit."""
+    subjects, total = Subjects(job), job["msgs"]
+    alike = not (subjects.many or job.get("dedup"))
+    for sequence, number in enumerate(range(job["first"], job["first"] + total), 1):
+        if sequence == 1 or not alike:
+            before, behind = around(subjects.of(number), headers_of(job, number), job["payload"])
+            before += f"{inbox}.{job['batch']}.fail".encode()
+        operation = 2 if sequence == total else 0 if sequence == 1 else 1
+        yield b"%b.%d.%d.$FI%b" % (before, sequence, operation, behind)

@@ -35,6 +35,7 @@ RUNS: dict[str, tuple[Before | None, Run]] = {
     "js-pub-sync": (None, asking.store),
     "js-pub-async": (None, storing.publish),
     "js-pub-atomic": (None, storing.batches),
+    "js-pub-fast": (None, storing.fast),
     "js-fetch": (None, consuming.fetch),
     "js-consume": (None, consuming.consume),
     "js-get-sync": (None, asking.read),

@@ -31,6 +31,7 @@ LINES = (
     SYNC,
     "bench js pub async jsfoo --msgs 100000",
     "bench js pub atomic jsfoo --msgs 50000",
+    "bench js pub fast jsfoo --msgs 100000",
     "bench js fetch --msgs 100000",
     "bench js consume --msgs 100000",
     "bench js ordered --msgs 100000",

@@ -167,7 +167,7 @@ input()
     wait_for(lambda: not any(map(alive, there)))
 
 
-@pytest.mark.parametrize("way", ["sync", "async", "atomic"])
+@pytest.mark.parametrize("way", ["sync", "async", "atomic", "fast"])
 def test_publish_to_a_stream(go: Bench, way: str) -> None:
     batch = "" if way == "sync" else "--batch 70"
     line = f"bench js pub {way} {{s}} --stream {{S}} --msgs 301 {batch} --clients 2"
@@ -177,6 +177,23 @@ def test_publish_to_a_stream(go: Bench, way: str) -> None:
     assert "benchstream has" not in repr(said)
     assert go.fill("all of them acked, and {S} has each of them once") in repr(said)
     assert go(f"{line} --purge --json").count == state(go)["messages"] == 301
+
+
+@pytest.mark.parametrize(
+    ("msgs", "flags"),
+    [(1, ""), (900, "--batch 7 --max-outstanding-acks 3 --dedup"), (50, "--batch 10 --throughput 1000")],
+)
+def test_a_fast_batch(go: Bench, msgs: int, flags: str) -> None:
+    said = go(f"bench js pub fast {{s}} --stream {{S}} --create --msgs {msgs} {flags}")
+    assert said.counts == {"sent": msgs, "acked": msgs, "stored": msgs}
+
+
+@pytest.mark.parametrize("way", ["atomic", "fast"])
+def test_batches_that_a_stream_refuses(go: Bench, way: str) -> None:
+    go("stream add {S} --subjects {s} --max-msgs 5 --discard new --defaults")
+    line = go.fill(f"bench js pub {way} {{s}} --stream {{S}} --msgs 10")
+    go(refusal(line).hint.removeprefix("Allow them: %js "))
+    assert "maximum messages exceeded" in refusal(line).what
 
 
 def test_counts_that_differ_are_told(go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -340,7 +357,7 @@ def test_streams_are_read_afterwards(lab: Lab, go: Bench) -> None:
         ("bench kv get", "no bucket benchbucket"),
         ("bench kv put --bucket a.b", "a.b"),
         ("bench service request nobody", "Nobody answers"),
-        ("bench js pub fast a", "has no"),
+        ("bench js pub fast a", "no stream benchstream"),
         ("bench oldjs push a", "has no"),
     ],
 )

@@ -23,7 +23,7 @@ _PARTS = 20  # of the bar
 #: Flags that a client needs to know as they are.
 _TOLD = (
     "subject", "sleep", "multisubject", "multisubjectmax", "multisubjectrandomize", "batch", "stream",
-    "consumer", "acks", "doubleack", "filter", "bucket", "randomize",
+    "consumer", "acks", "doubleack", "filter", "bucket", "randomize", "max_outstanding_acks",
 )  # fmt: skip
 
 
@@ -196,9 +196,12 @@ class Job:
         """What the clients wait for before they send more: what the times of the answers mean."""
         if self.spec["rate"]:
             rate = f"{self.flags['throughput']:,}"
-            return f"Open loop: sent by the clock, {rate} a second. Who waits to be sent waits already."
+            return f"Open loop: sent by the clock, {rate} a second. Waiting to be sent counts."
         if self.spec["run"] == "js-pub-async":
             return f"Closed loop: {self.flags['batch']:,} go out, then it waits for all their acks."
+        if self.spec["run"] == "js-pub-fast":
+            most = self.flags["batch"] * self.flags["max_outstanding_acks"]
+            return f"Closed loop: at most {most:,} are under way, and one ack answers many."
         if "batch" in self.flags:
             return f"Closed loop: a batch of {self.flags['batch']:,} counts as one answer."
         return "Closed loop: the next is sent when the answer is there."

@@ -13,11 +13,18 @@ from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
 from natslab.commands.bench.streams import Counted, room
 from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NANOS, switch, together
+from natslab.commands.cli.flags import NANOS, Number, switch, together
 from natslab.commands.cli.flags import flag as with_value
 from natslab.commands.cli.names import check_name
-from natslab.errors import CommandError
+from natslab.errors import ClientError, CommandError
+from natslab.text import command
 
+#: What a stream has to allow for a run: the field, and its flag.
+_NEEDS = {
+    "js-pub-atomic": ("allow_atomic", "--allow-batch"),
+    "js-pub-fast": ("allow_batched", "--allow-fast"),
+}
+_FLOW = 65_535  # the most messages that one ack of a fast batch is for
 _STREAM = together(
     switch("--create", help="make the stream first, or see that it is as these flags say"),
     STORAGE,
@@ -66,6 +73,21 @@ async def atomic(context: Context, **flags: Any) -> Measured:
     return await _publish(context, "js-pub-atomic", flags)
 
 
+@JS_PUB.verb("fast", example="%nats bench js pub fast foo --create")
+@click.argument("subject")
+@BATCH
+@with_value(
+    "--max-outstanding-acks", type=Number(1, _FLOW), default=1, show_default=True,
+    help="send on until so many acks are missing",
+)  # fmt: skip
+@MESSAGES
+@_STREAM
+@PACE
+async def fast(context: Context, **flags: Any) -> Measured:
+    """Send with flow control: one ack for --batch messages, or for fewer when the server says so."""
+    return await _publish(context, "js-pub-fast", {**flags, "batch": min(flags["batch"], _FLOW)})
+
+
 async def _publish(context: Context, run: str, flags: dict[str, Any]) -> Measured:
     stream = check_name(flags["stream"], "stream")
     job = Job(context, run, flags, dedup=secrets.token_hex(8) if flags["dedup"] else "")
@@ -75,6 +97,11 @@ async def _publish(context: Context, run: str, flags: dict[str, Any]) -> Measure
         there = Counted(api, stream)
         await there.begin(purge=flags["purge"], hint="Let this line make it: --create")
         there.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
+        if run in _NEEDS and not there.config.get(_NEEDS[run][0]):
+            raise ClientError(
+                f"{stream} takes no {run.removeprefix('js-pub-')} batches.",
+                f"Allow them: {command('%js stream edit', stream, flags=f'{_NEEDS[run][1]} -f')}",
+            )
         meters, came = await job.measure()
         await there.end()
         beside = await job.beside()

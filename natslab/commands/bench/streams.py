@@ -7,7 +7,7 @@ from typing import Any
 from natslab.bench.meter import Meter
 from natslab.commands.bench.running import Job
 from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import one_line
+from natslab.commands.cli.results import counted, one_line
 from natslab.errors import ClientError
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.subject import matches
@@ -85,7 +85,7 @@ class Counted:
         """
         acked, again = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
         sent = job.total if came is None else came
-        said = f"{sent:,} messages of {size(len(job.payload))} sent{job.by}"
+        said = f"{counted(sent, 'message')} of {size(len(job.payload))} sent{job.by}"
         if sent == acked == self.new:
             said += f", all of them acked, and {self.stream} has each of them once"
         else:

@@ -29,7 +29,6 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
         ("traffic",): "Messages counted by subject: %nats sub 'orders.>' --report-subjects",
     },
     "bench": {("oldjs",): "With today's clients: %nats bench js --help"},
-    "pub": {("fast",): "Many messages under way at once: %nats bench js pub async"},
     "server": {
         (
             "stream-check",
