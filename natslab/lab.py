@@ -85,7 +85,7 @@ class LabServer:
 
     @property
     def url(self) -> str:
-        """Its address with the learner's credentials."""
+        """Its address with the learner's credentials; in operator mode without them."""
         return self._lab.fleet.url(self.name)
 
     def kill(self) -> None:
@@ -204,7 +204,8 @@ class Lab:
         watch: whether sources record what happens; without them there are no pictures.
         wires: whether what joins the servers can be cut, held, delayed and heard.
         clustered: one server too is a cluster, so that others can be added.
-        options: what topologies have in common besides: max_payload, mappings, http.
+        options: what topologies have in common besides: max_payload, mappings, http, and auth="jwt" for
+            operator mode, in which accounts and users are JWTs made for this lab.
 
         Raises LabError when another lab is up, ServerError when a server does not start.
         """
@@ -338,7 +339,10 @@ class Lab:
 
     @property
     def url(self) -> str:
-        """One server with the learner's credentials: any NATS client connects with it."""
+        """One server with the learner's credentials: any NATS client connects with it.
+
+        In operator mode only the address, because a URL cannot carry a JWT: use `login`.
+        """
         return self.fleet.url()
 
     @property

@@ -435,7 +435,8 @@ class Acks:
         copies = config.get("num_replicas") or (told.stream.get("config") or {}).get("num_replicas") or 1
         if copies > 1 and config.get("deliver_policy") == "last_per_subject":
             return None  # what is pending of what it began with is not in its file (measured, 2.15.1)
-        folder = at.config.store / "jetstream" / LEARNER / "streams" / str(told.stream["name"])
+        account = self._fleet.names.key(LEARNER)
+        folder = at.config.store / "jetstream" / account / "streams" / str(told.stream["name"])
         return None if (folder / "meta.key").exists() else StateFile(folder / "obs" / told.key[1])
 
     # --- state files and the end of waits ------------------------------------------------------

@@ -72,7 +72,7 @@ _TEMPLATE = re.compile(r"\{\{.*?\}\}|\$\d+")
 _OPTIONS = {"leafz": {"subscriptions": True}}
 # Where it is told that a client or a stream or a consumer came or went.
 _NEWS = (
-    (SYS, f"$SYS.ACCOUNT.{LEARNER}.*"),
+    (SYS, "$SYS.ACCOUNT.{learner}.*"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.STREAM.*.*"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.CONSUMER.CREATED.>"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.CONSUMER.DELETED.>"),
@@ -169,6 +169,7 @@ class Monitor:
         """A stream or a stranger is noticed at once, not at the next poll."""
         while self._news < len(_NEWS):
             account, subject = _NEWS[self._news]
+            subject = subject.format(learner=self._fleet.names.key(LEARNER))
             await self._ears[account].listen(subject, self._woken)
             self._news += 1
 

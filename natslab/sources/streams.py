@@ -279,7 +279,8 @@ class Streams:
         packed = config.get("compression", "none") not in ("", "none")
         if config.get("storage") != "file" or packed or not at.version.startswith(VERSIONS):
             return None
-        blocks = Blocks(at.config.store / "jetstream" / LEARNER / "streams" / str(config["name"]))
+        account = self._fleet.names.key(LEARNER)
+        blocks = Blocks(at.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 
     def _move(self, name: str, one: _Stream, server: str, data: dict[str, Any]) -> None:

@@ -214,7 +214,7 @@ class Traces:
                     via=via,
                     cid=step.cid,
                     client=name,
-                    account=step.acc,
+                    account=self._fleet.names.name(step.acc),
                     subject=step.subject or step.came_from or subject,
                     sub=step.sub,
                     queue=step.queue,

@@ -264,7 +264,7 @@ def _no_resolver(error: NatslabError | None) -> CommandError | NatslabError:
         return error
     return CommandError(
         "No server takes account claims: none is in operator mode with a full resolver.",
-        "Make one: %nats server generate ./srv writes its configuration.",
+        "Start such a lab: %natslab up --auth jwt. For a server of your own: %nats server generate ./srv",
     )
 
 

@@ -10,11 +10,13 @@ from typing import Any
 
 import click
 
+from natslab import labs
 from natslab.commands.cli.flags import flag, many
 from natslab.commands.cli.info import Facts, Pairs
 from natslab.commands.cli.results import Rows, one_line, rows_text
 from natslab.errors import CommandError
 from natslab.servers.authority import store
+from natslab.servers.authority.lab_operator import LabOperator
 from natslab.servers.authority.store import Account, Holder, Operator
 from natslab.text import available, figure, size
 
@@ -24,7 +26,19 @@ TAGS = many("--tags", help="add this tag")
 NO_TAGS = many("--no-tags", help="take this tag away")
 
 
+def lab_operator() -> LabOperator | None:
+    """That of this kernel's lab, when it is in operator mode."""
+    return labs.lab.fleet.operator if labs.lab else None
+
+
+def home() -> Path:
+    """The nsc folder that lines are about: that of a lab in operator mode, or else the person's own."""
+    return own.home if (own := lab_operator()) else store.root()
+
+
 def _config() -> Path:
+    if own := lab_operator():
+        return own.home / "config.json"
     root = os.environ.get("XDG_CONFIG_HOME")
     return (Path(root) if root else Path.home() / ".config") / "nats" / "cli" / "config.json"
 
@@ -36,14 +50,14 @@ def select(name: str) -> None:
 
 def operator_of(name: str | None) -> Operator:
     """The operator of that name, the selected one, or the only one. Raises CommandError."""
-    known = {one.name: one for one in Operator.all()}
+    known = {one.name: one for one in Operator.all(home())}
     if not known:
         raise CommandError("There is no operator.", "Make one: %nats auth operator add LAB")
     if name is None:
         try:
             chosen = json.loads(_config().read_text(encoding="utf-8"))["select_operator"]
         except (OSError, ValueError, KeyError, TypeError):
-            chosen = None
+            chosen = own.name if (own := lab_operator()) else None
         name = chosen if chosen in known else next(iter(known)) if len(known) == 1 else None
         if name is None:
             raise CommandError(

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import click
 
-from natslab.commands.auth.common import operator_of
+from natslab.commands.auth.common import home, operator_of
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import FILE, Number, flag, switch
 from natslab.commands.cli.registry import impossible
@@ -16,7 +16,8 @@ from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 from natslab.servers.authority import store
 from natslab.servers.authority.store import Operator
-from natslab.servers.config.quoting import key, quote
+from natslab.servers.config.quoting import quote
+from natslab.servers.config.trust import Trust
 
 _LEAST = 10  # letters of a password, as the nats command line has it
 
@@ -42,7 +43,7 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
         f"server_name: {quote(target.name or 'server')}",
         f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}",
     ]
-    if operator is not None or Operator.all():
+    if operator is not None or Operator.all(home()):
         trusted = operator_of(operator)
         lines = [*common, *trust(trusted, folder / "accounts")]
         how = f"It trusts the operator {trusted.name}."
@@ -56,14 +57,8 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
 
 def trust(operator: Operator, folder: Path) -> list[str]:
     """The lines with which a server trusts the operator, and keeps account claims in `folder`."""
-    return [
-        f"operator: {quote(operator.token)}",
-        f"system_account: {quote(str(operator.nats['system_account']))}",
-        f'resolver {{ type: full, dir: {quote(str(folder))}, allow_delete: true, interval: "2m" }}',
-        "resolver_preload {",
-        *(f"  {key(one.subject)}: {quote(one.token)}" for one in operator.accounts()),
-        "}",
-    ]
+    accounts = {one.subject: one.token for one in operator.accounts()}
+    return Trust(operator.token, str(operator.nats["system_account"]), accounts).lines(folder, "2m")
 
 
 @SERVER.verb("passwd", "mkpasswd", "pass", "password", example="%nats server passwd --generate", records="")

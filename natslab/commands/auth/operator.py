@@ -47,9 +47,9 @@ def add(
     """Make an operator with its system account."""
     if name is None:
         raise CommandError("What is it called?", "%nats auth operator add LAB")
-    made = Operator.new(name)
+    made = Operator.new(name, common.home())
     if signing_key:
-        made.nats["signing_keys"] = [store.keep(keys.fresh("operator"))]
+        made.nats["signing_keys"] = [store.keep(keys.fresh("operator"), common.home())]
     _set(made, service, account_server)
     made.tagged(tags)
     made.save()
@@ -123,7 +123,7 @@ def _shown(operator: Operator) -> Shown:
 @switch("--names", help="only the names")
 def operators(context: Context, names: bool) -> Listed | Names:
     """List the operators."""
-    found = Operator.all()
+    found = Operator.all(common.home())
     if names:
         return Names([one.name for one in found], "There is no operator.")
     return Listed(
@@ -163,12 +163,12 @@ def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
         raise CommandError(f"{one_line(str(token), 200)} is not that of an operator.", "Name its JWT.")
     name = str(said.get("name") or token.stem)
     for path in key:
-        store.keep(keys.found_in(_read(path), str(path)))
+        store.keep(keys.found_in(_read(path), str(path)), common.home())
     return _shown(_placed(name, _read(token).strip()))
 
 
 def _placed(name: str, token: str) -> Operator:
-    folder = store.root() / "stores" / store.checked(name, "an operator")
+    folder = common.home() / "stores" / store.checked(name, "an operator")
     if folder.exists():
         raise CommandError(f"There is an operator {name} already.", "Remove its folder first, or rename it.")
     store.write(folder / f"{name}.jwt", token)
@@ -218,9 +218,13 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
 
 
 def _one(of: Holder, signing: list[str] | None = None) -> dict[str, Any]:
-    facts: dict[str, Any] = {"name": of.name, "key": {"key": store.seed(of.subject)}, "token": of.token}
+    facts: dict[str, Any] = {
+        "name": of.name,
+        "key": {"key": store.seed(of.subject, of.home)},
+        "token": of.token,
+    }
     if signing is not None:
-        facts["signingKeys"] = [{"key": store.seed(public)} for public in signing]
+        facts["signingKeys"] = [{"key": store.seed(public, of.home)} for public in signing]
     return facts
 
 
@@ -250,7 +254,7 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown
         claims.read(token[1])
     operator = _placed(name, facts["token"])
     for seed in seeds:
-        store.keep(seed)
+        store.keep(seed, common.home())
     for path, token_text in placed:
         store.write(operator.path.parent / path, token_text)
     return _shown(operator)
@@ -288,7 +292,7 @@ def signing_keys(context: Context, name: str | None) -> Names:
 def add_key(context: Context, name: str | None) -> Text:
     """Make a signing key, and show its public half."""
     operator = operator_of(name)
-    public = store.keep(keys.fresh("operator"))
+    public = store.keep(keys.fresh("operator"), common.home())
     operator.nats.setdefault("signing_keys", []).append(public)
     operator.save()
     return Text(public)

@@ -72,7 +72,7 @@ def add(
     common.allow(may, rules)
     made = {
         "kind": "user_scope",
-        "key": store.keep(keys.fresh("account")),
+        "key": store.keep(keys.fresh("account"), common.home()),
         "role": role,
         "template": may,
         "description": description or "",

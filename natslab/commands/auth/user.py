@@ -200,6 +200,11 @@ def rm(
     """Remove a user's files. Its login goes on working until it is revoked."""
     owner = account_of(operator, account)
     user = _named(owner, name)
+    if (own := common.lab_operator()) and user.subject in own.users:
+        raise CommandError(
+            f"The lab itself logs in as {user.name}.",
+            f"Try it with another user: {command('%nats auth user add', 'joe', owner.name)}",
+        )
     line = command("%nats auth user rm", user.name, owner.name, flags="--revoke -f" if revoke else "-f")
     need_force(force, f"This removes the user {user.name} and its key.", line)
     if revoke:

@@ -38,7 +38,7 @@ class Place:
         self.login: dict[str, Any] = {}
         if context.elsewhere:
             url = str(said.get("server_url") or "").partition(",")[0].strip()
-            self._read_login(context)
+            self._read_login(context, context.credentials())
         if not url:
             context.alive()
             fleet = context.lab.fleet
@@ -47,7 +47,9 @@ class Place:
             login = fleet.login(name=self.name)
             url = login["servers"][0]
             if not context.elsewhere:
-                self.login = {"user": login["user"], "pass": login["password"]}
+                if file := login.get("user_credentials"):
+                    login["user_credentials"] = login_files.credentials(Path(file))
+                self._read_login(context, login)
         parts = urlsplit(url if "://" in url else f"nats://{url}")
         try:
             self.host, self.port = parts.hostname or "", parts.port or 4222
@@ -71,9 +73,9 @@ class Place:
             check_subject(prefix)
             self.login["inbox"] = prefix
 
-    def _read_login(self, context: Context) -> None:
-        """What the flags say, as a raw client wants it."""
-        said, known = context.common, context.credentials()
+    def _read_login(self, context: Context, known: dict[str, Any]) -> None:
+        """A login for nats.connect, as a raw client wants it."""
+        said = context.common
         for name, theirs in (("user", "user"), ("pass", "password"), ("auth_token", "token")):
             if known.get(theirs):
                 self.login[name] = str(known[theirs])

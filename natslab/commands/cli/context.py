@@ -25,6 +25,7 @@ from natslab.errors import ClientError, CommandError, LabError, NatslabError, Se
 from natslab.servers.clients.connection import Plain
 from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
+from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.text import listed
 
@@ -124,6 +125,12 @@ class Context:
             return False
         only_server = not any(self.common.get(name) for name in _ELSEWHERE[1:])
         return not (only_server and self._own_url(self.common["server_url"]) is not None)
+
+    @property
+    def accounts(self) -> Names:
+        """The names of accounts and users for the keys that a lab in operator mode knows them by."""
+        away = self.elsewhere and self.common.get("server_url")
+        return Names() if labs.lab is None or away else labs.lab.fleet.names
 
     @property
     def where(self) -> str:

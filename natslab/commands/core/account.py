@@ -28,7 +28,7 @@ ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
 async def info(context: Context) -> Facts:
     """Show the account, its permissions, and what it uses of JetStream."""
     async with context.client() as client:
-        user = (await _ask(context, client, "$SYS.REQ.USER.INFO")).get("data") or {}
+        user = context.accounts.named(await _ask(context, client, "$SYS.REQ.USER.INFO")).get("data") or {}
         said = getattr(client, "_server_info", {})
         prefix = (context.js_api_prefix or "").rstrip(".")
         domain = context.js_domain or context.domain

@@ -60,7 +60,7 @@ async def follow(
     finally:
         if not listener.is_closed:
             await sub.unsubscribe()
-    traced = Traced(subject, hops(events), deliver)
+    traced = Traced(subject, hops(context.accounts.named(events)), deliver)
     if not _complete(events):
         traced.notes.append("a server on the way did not report in time.")
     return traced

@@ -15,6 +15,7 @@ from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.commands.cli.server_names import place
 from natslab.errors import CommandError, LabError
 from natslab.lab import Lab
+from natslab.servers.config.topology import AUTH
 from natslab.text import listed
 
 _SIZE = re.compile(r"(\d+)\s*(?:(k|m|g)(?:i?b)?|b)?", re.IGNORECASE)
@@ -50,6 +51,7 @@ _ANY_SHAPE = together(
         help="join servers by wires that can be cut (the default); --no-wires: directly",
     ),
     switch("--http", help="open the unauthenticated monitoring port too"),
+    flag("--auth", type=click.Choice(AUTH), help="jwt: operator mode, for %nats auth; passwords otherwise"),
 )
 _NAME = flag("--name", help="what the pictures call the lab")
 
@@ -170,6 +172,10 @@ def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
         result.notes += _cost(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
             result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
+        if lab.fleet.operator:
+            result.notes.append("%nats auth now works on this lab's operator, not in your nsc folders.")
+        if lab.fleet.operator and lab.fleet.links:
+            result.notes.append("in operator mode the raft view misses commits, unless you add --no-wires.")
     return result
 
 

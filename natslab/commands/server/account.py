@@ -97,7 +97,7 @@ async def purge(context: Context, account: str, force: bool) -> Text:
         f"purge would remove {few} of {one_line(account)} for good.",
         command("%nats server account purge", account, flags="-f"),
     )
-    subject = f"ACCOUNT.PURGE.{account}"
+    subject = f"ACCOUNT.PURGE.{context.accounts.key(account)}"
     async with context.system() as system:
         await Api(system, timeout=context.timeout, heard=context.heard()).call(subject)
     end = time.monotonic() + context.timeout
@@ -139,7 +139,8 @@ async def _streams(servers: Servers, account: str) -> list[str]:
 
 def _to(export: dict[str, Any]) -> str:
     approved = [str(name) for name in export.get("approved_accounts") or []]
-    return f"{export.get('type', '')}, to {listed(sorted(approved)) if approved else 'everybody'}"
+    others = "accounts with an activation token" if export.get("token_req") else "everybody"
+    return f"{export.get('type', '')}, to {listed(sorted(approved)) if approved else others}"
 
 
 def _from(taken: dict[str, Any]) -> str:

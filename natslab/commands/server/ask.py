@@ -113,7 +113,7 @@ async def _gather(
     sub = await system.subscribe(inbox)
     begun = time.monotonic()
     answers: list[Answer] = []
-    payload = json.dumps(body).encode() if body else b""
+    payload = json.dumps(context.accounts.keyed(body)).encode() if body else b""
     try:
         await system.publish(subject, payload, reply=inbox)
         if context.trace_on:
@@ -137,7 +137,7 @@ async def _gather(
             if context.trace_on:
                 context.trace.append(f"<<< {msg.data.decode('utf-8', 'replace')[:2000]}")
             if isinstance(answer, dict):
-                answers.append(Answer(answer, time.monotonic() - begun))
+                answers.append(Answer(context.accounts.named(answer), time.monotonic() - begun))
     finally:
         if not system.is_closed:
             await sub.unsubscribe()

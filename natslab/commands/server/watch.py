@@ -210,7 +210,7 @@ class _Requests(Watching):
         what = 3 if words[1:2] and words[1] in _LONGER else 2
         asset = words[what : what + (2 if self._flags["record_consumer"] else 1)]
         who = _ACCOUNT_OF.search((msg.headers or {}).get("Nats-Request-Info", ""))
-        account = who[1] if who else ""
+        account = self._place.accounts.name(who[1]) if who else ""
         if not self._account.search(account):
             return
         key = ".".join(words[:what]), account, " > ".join(asset)

@@ -49,10 +49,10 @@ def user(name: str, subject: str, *, scoped: bool = False) -> Claims:
     return {"name": name, "sub": subject, "nats": {**may, "type": "user"}}
 
 
-def signed(claims: Claims, seed: str) -> str:
-    """The token; `claims` gets its issuer, time and id."""
+def signed(claims: Claims, seed: str, issued: int | None = None) -> str:
+    """The token; `claims` gets its issuer, its time (`issued`, or now) and its id."""
     claims["nats"]["version"] = 2
-    claims |= {"iss": keys.public(seed), "iat": int(time.time()), "jti": ""}
+    claims |= {"iss": keys.public(seed), "iat": issued or int(time.time()), "jti": ""}
     digest = hashlib.sha256(json.dumps(claims, sort_keys=True).encode()).digest()
     claims["jti"] = base64.b32encode(digest).decode().rstrip("=")
     said = ".".join(_packed(json.dumps(part, separators=(",", ":")).encode()) for part in (_HEADER, claims))

@@ -19,30 +19,30 @@ from natslab.text import available
 
 
 def root() -> Path:
-    """Where `nsc` keeps it all."""
+    """Where `nsc` keeps it all: the `home` of everything here, unless another is given."""
     home = os.environ.get("XDG_DATA_HOME")
     return (Path(home) if home else Path.home() / ".local" / "share") / "nats" / "nsc"
 
 
-def seed(public: str) -> str:
+def seed(public: str, home: Path | None = None) -> str:
     """The seed of that key. Raises CommandError when it is not on this machine."""
     try:
-        return _key_file(public).read_text(encoding="ascii").strip()
+        return _key_file(public, home).read_text(encoding="ascii").strip()
     except (OSError, ValueError):
         raise CommandError(
-            f"The seed of {public} is not on this machine.", f"It would lie in {_key_file(public)}."
+            f"The seed of {public} is not on this machine.", f"It would lie in {_key_file(public, home)}."
         ) from None
 
 
-def keep(new: str) -> str:
+def keep(new: str, home: Path | None = None) -> str:
     """Keep a seed; returns its public key."""
     public = keys.public(new)
-    write(_key_file(public), new)
+    write(_key_file(public, home), new)
     return public
 
 
-def _key_file(public: str) -> Path:
-    return root() / "keys" / "keys" / public[:1] / public[1:3] / f"{public}.nk"
+def _key_file(public: str, home: Path | None) -> Path:
+    return (home or root()) / "keys" / "keys" / public[:1] / public[1:3] / f"{public}.nk"
 
 
 def label(name: str) -> str:
@@ -67,6 +67,7 @@ class Holder:
     """Who has claims: an operator, an account or a user. `.nats` is what NATS adds to a JWT."""
 
     kind = ""
+    _depth = 0  # folders between `home` and its file
 
     def __init__(self, path: Path, said: claims.Claims | None = None) -> None:
         self.path = path
@@ -81,6 +82,11 @@ class Holder:
     def name(self) -> str:
         """Its name."""
         return self.path.stem
+
+    @property
+    def home(self) -> Path:
+        """The folder that has its claims and its keys."""
+        return self.path.parents[self._depth]
 
     @property
     def subject(self) -> str:
@@ -102,9 +108,9 @@ class Holder:
         """The public key that signs it."""
         raise NotImplementedError
 
-    def save(self) -> None:
+    def save(self, issued: int | None = None) -> None:
         """Sign it anew and store it. Raises CommandError."""
-        write(self.path, claims.signed(self.claims, seed(self.issuer())))
+        write(self.path, claims.signed(self.claims, seed(self.issuer(), self.home), issued))
 
     def tagged(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
         """Add and remove tags, which have small letters."""
@@ -132,24 +138,25 @@ class Operator(Holder):
     """Who signs accounts."""
 
     kind = "operator"
+    _depth = 2
 
     @classmethod
-    def all(cls) -> list[Operator]:
+    def all(cls, home: Path | None = None) -> list[Operator]:
         """Those that are stored."""
-        return [cls(folder / f"{folder.name}.jwt") for folder in _folders(root() / "stores")]
+        return [cls(folder / f"{folder.name}.jwt") for folder in _folders((home or root()) / "stores")]
 
     @classmethod
-    def new(cls, name: str) -> Operator:
+    def new(cls, name: str, home: Path | None = None, *, system: str = "SYSTEM") -> Operator:
         """A new one, with its system account. Raises CommandError for a name that is taken."""
-        folder = root() / "stores" / checked(name, "an operator")
+        folder = (home or root()) / "stores" / checked(name, "an operator")
         if folder.exists():
             raise CommandError(f"There is an operator {name} already.", "Take another name.")
-        made = cls(folder / f"{name}.jwt", claims.operator(name, keep(keys.fresh("operator"))))
+        made = cls(folder / f"{name}.jwt", claims.operator(name, keep(keys.fresh("operator"), home)))
         made.save()
         write(
             folder / ".nsc", json.dumps({"managed": False, "name": name, "kind": "operator", "version": "1"})
         )
-        made.nats["system_account"] = made.add("SYSTEM").subject
+        made.nats["system_account"] = made.add(system).subject
         made.save()
         return made
 
@@ -170,7 +177,7 @@ class Operator(Holder):
         if any(one.name == name for one in self.accounts()):
             raise CommandError(f"There is an account {name} already.", "Take another name.")
         folder = self.path.parent / "accounts" / checked(name, "an account")
-        public = keep(keys.fresh("account"))
+        public = keep(keys.fresh("account"), self.home)
         made = Account(folder / f"{name}.jwt", claims.account(name, public), operator=self)
         made.save()
         return made
@@ -180,6 +187,7 @@ class Account(Holder):
     """Who signs users; they hear only each other, exports and imports apart."""
 
     kind = "account"
+    _depth = 4
 
     def __init__(self, path: Path, said: claims.Claims | None = None, *, operator: Operator) -> None:
         super().__init__(path, said)
@@ -221,7 +229,7 @@ class Account(Holder):
         if path.exists():
             raise CommandError(f"There is a user {name} already.", "Take another name.")
         issuer = self.role(role)["key"] if role and role != self.subject else self.subject
-        said = claims.user(name, keep(keys.fresh("user")), scoped=issuer != self.subject)
+        said = claims.user(name, keep(keys.fresh("user"), self.home), scoped=issuer != self.subject)
         said["iss"] = issuer
         if issuer != self.subject:
             said["nats"]["issuer_account"] = self.subject
@@ -232,6 +240,7 @@ class User(Holder):
     """Who logs in."""
 
     kind = "user"
+    _depth = 5
 
     def __init__(self, path: Path, said: claims.Claims | None = None, *, account: Account) -> None:
         super().__init__(path, said)
@@ -250,20 +259,22 @@ class User(Holder):
         """The text of a file that logs in; valid for so many seconds, 0 for ever."""
         token = self.token
         if lasting:
-            token = claims.signed({**self.claims, "exp": int(time.time() + lasting)}, seed(self.issuer()))
+            expiring = {**self.claims, "exp": int(time.time() + lasting)}
+            token = claims.signed(expiring, seed(self.issuer(), self.home))
         return (
             f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
             "************************* IMPORTANT *************************\n"
             "NKEY Seed printed below can be used to sign and prove identity.\n"
             "NKEYs are sensitive and should be treated as secrets.\n\n"
-            f"-----BEGIN USER NKEY SEED-----\n{seed(self.subject)}\n------END USER NKEY SEED------\n\n"
+            f"-----BEGIN USER NKEY SEED-----\n{seed(self.subject, self.home)}\n"
+            "------END USER NKEY SEED------\n\n"
             "*************************************************************\n"
         )
 
     def remove(self) -> None:
         """Delete its claims and its seed."""
         self.path.unlink(missing_ok=True)
-        _key_file(self.subject).unlink(missing_ok=True)
+        _key_file(self.subject, self.home).unlink(missing_ok=True)
 
 
 def _folders(of: Path) -> Iterator[Path]:

@@ -27,6 +27,12 @@ def _no_dollar(subject: str) -> bool:
     return not subject.startswith("$")
 
 
+def _identity(login: dict[str, Any]) -> list[object]:
+    """What says who logs in, among the options of nats.connect."""
+    options = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
+    return [login.get(option) or None for option in options]
+
+
 class ClientRegistry:
     """Every client of one lab, and what they report; any thread may use it.
 
@@ -52,7 +58,7 @@ class ClientRegistry:
         self.ackers: dict[str, str] = {}
         #: Requests to JetStream's API that may change something: subject, client, body, time.time().
         self._requests: deque[tuple[str, str, bytes, float]] = deque(maxlen=ASKED)
-        self._login: tuple[object, object] | None = None
+        self._login: list[object] | None = None
         self._account = ""
         # Bounded only for a lab that nobody watches; a source takes them 20 times a second.
         self._reports: deque[records.Report] = deque(maxlen=UNREAD)
@@ -66,8 +72,8 @@ class ClientRegistry:
         self._strangers: dict[tuple[str, int], tuple[str, str]] = {}
 
     def trust(self, login: dict[str, Any], account: str) -> None:
-        """Clients with this user and password are in `account` and may ask for traces."""
-        self._login = (login.get("user"), login.get("password"))
+        """Clients with this login are in `account` and may ask for traces."""
+        self._login = _identity(login)
         self._account = account
 
     # --- clients ----------------------------------------------------------------------------
@@ -79,10 +85,9 @@ class ClientRegistry:
         ever. Raises ClientError when no server can be reached or the login is refused.
         """
         merged = {**login, **options}
-        known = self._login is not None and self._login == (merged.get("user"), merged.get("password"))
-        plain = not any(merged.get(k) for k in ("token", "user_credentials", "nkeys_seed", "nkeys_seed_str"))
+        known = self._login == _identity(merged)
         label = self._reserve(name)
-        client = Client(self, label, known and plain, self._account if known and plain else "")
+        client = Client(self, label, known, self._account if known else "")
         try:
             await client.open(login, {**options, "name": name})
         except BaseException:

@@ -5,21 +5,24 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
+import glob
 import itertools
 import json
+import os
 import shutil
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from nats.aio.client import Client
 
 from natslab.errors import LabError, ServerError
 from natslab.listeners import Listeners
 from natslab.servers.cluster import membership
+from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.readiness import ready
 from natslab.servers.cluster.system_connections import SystemConnections
-from natslab.servers.config.server import Config, Logins
+from natslab.servers.config.server import LEARNER, Config, Logins, lab_accounts
 from natslab.servers.config.topology import Topology, WireType
 from natslab.servers.process import binary
 from natslab.servers.process import supervisor as supervisors
@@ -30,7 +33,11 @@ from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import Carrier
 from natslab.servers.proxy.wires import End, Wiring
 
+if TYPE_CHECKING:
+    from natslab.servers.authority.lab_operator import LabOperator
+
 _USERS = ("app", "sys", "watcher")
+_NSC = ".natslab.nsc"  # the folder of a lab's operator
 
 
 class Fleet:
@@ -44,6 +51,8 @@ class Fleet:
         self.store = store
         self._supervisor = supervisor
         self._logins = Logins.fresh()
+        self.operator = self._operator() if topology.auth == "jwt" else None
+        self.names = Names(self.operator)
         self._program = program
         self._hearers: Listeners[[Change]] = Listeners()
         self.own = SystemConnections(self._login)
@@ -71,6 +80,7 @@ class Fleet:
         store = store or topology.store
         if store is not None:
             store = store.expanduser().absolute()
+            _check_auth(store, topology)
             await supervisor.lock(store)
         folder: Path | None = None
         try:
@@ -98,7 +108,7 @@ class Fleet:
             await asyncio.shield(asyncio.ensure_future(self._stop()))
 
     def login(self, role: str = "app", name: str | None = None) -> dict[str, Any]:
-        """For `nats.connect(**login)`: servers, or the one called `name`, a user and its password.
+        """For `nats.connect(**login)`: servers, or the one called `name`, and a user's credentials.
 
         Without a name the servers of one cluster, so that a client fails over, and no leafnode.
 
@@ -113,9 +123,10 @@ class Fleet:
         return self._login(role, servers)
 
     def url(self, name: str | None = None) -> str:
-        """One server (or the first) with the learner's credentials in it. Raises LabError."""
+        """One server (or the first) with the learner's password in it, if there is one. Raises LabError."""
         server = next(iter(self.servers.values())) if name is None else self.server(name)
-        return f"nats://app:{self._logins.app}@127.0.0.1:{server.port}"
+        login = "" if self.operator else f"app:{self._logins.app}@"
+        return f"nats://{login}127.0.0.1:{server.port}"
 
     def server(self, name: str) -> Server:
         """The server of that name. Raises LabError when there is none."""
@@ -137,6 +148,7 @@ class Fleet:
 
         The body's keys are the JSON names of the server's options (account=, subscriptions=True,
         limit= ...; a boolean is no number). The server ignores names that it does not know.
+        Accounts and users go by name, in operator mode too.
         Raises ServerError when the server is down, does not answer (frozen?) or refuses.
         """
         it = self.server(server)
@@ -150,13 +162,15 @@ class Fleet:
         account = "acc" if what.lower() == "connz" else "account"
         body = {account if key in ("acc", "account") else key: value for key, value in body.items()}
         subject = f"$SYS.REQ.SERVER.{it.id}.{what.upper()}"
-        answer = await self._request(server, subject, json.dumps(body).encode() if body else b"")
+        answer = await self._request(
+            server, subject, json.dumps(self.names.keyed(body)).encode() if body else b""
+        )
         if error := answer.get("error"):
             raise ServerError(
                 f"Server {server} refused {what}: {error.get('description', error)}.",
                 "Look at the names of the options.",
             )
-        data: dict[str, Any] = answer.get("data") or answer.get("statsz") or answer
+        data: dict[str, Any] = self.names.named(answer.get("data") or answer.get("statsz") or answer)
         return data
 
     async def system(self, name: str | None = None) -> Client:
@@ -196,7 +210,8 @@ class Fleet:
 
     def configs(self) -> dict[str, Config]:
         """What the description says that the servers' configurations are."""
-        return self.topology.configs(self._logins, self.folder, self.store, self._dial)
+        trust = self.operator.trust if self.operator else None
+        return self.topology.configs(self._logins, self.folder, self.store, self._dial, trust)
 
     def make(self, name: str) -> Server:
         """A new server of the description; not started."""
@@ -246,11 +261,17 @@ class Fleet:
     # how
 
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
-        return {
-            "servers": [f"nats://127.0.0.1:{server.port}" for server in servers],
-            "user": role,
-            "password": getattr(self._logins, role),
-        }
+        urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
+        if self.operator:
+            return {"servers": urls, "user_credentials": str(self.operator.credentials[role])}
+        return {"servers": urls, "user": role, "password": getattr(self._logins, role)}
+
+    def _operator(self) -> LabOperator:
+        from natslab.servers.authority.lab_operator import LabOperator  # other labs need no cryptography
+
+        # Streams are stored under the key of their account: a store that keeps them keeps the keys too.
+        home = (self.store or self.folder) / _NSC
+        return LabOperator(home, self.folder, lab_accounts(self._logins, self.topology.mappings))
 
     def _dial(self, type: WireType, a: str, b: str) -> int:
         """The port at which `a` finds `b`: that of their wire, or where `b` itself will listen."""
@@ -315,6 +336,21 @@ class Fleet:
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": "a listener of server changes raised", "exception": e}
                 )
+
+
+def _check_auth(store: Path, topology: Topology) -> None:
+    """Refuse a store whose streams this lab would not see: they belong to other accounts."""
+    jwt = topology.auth == "jwt"
+    if not jwt and os.path.isdir(store / _NSC):
+        raise LabError(
+            f"The store folder {store} is that of a lab in operator mode.",
+            "Add --auth jwt, or give another folder.",
+        )
+    if jwt and glob.glob(f"*/jetstream/{LEARNER}", root_dir=store):
+        raise LabError(
+            f"The store folder {store} is that of a lab with passwords.",
+            "Leave out --auth, or give another folder.",
+        )
 
 
 async def _clear(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:

@@ -17,6 +17,7 @@ from natslab.errors import LabError
 from natslab.servers.config import links as config_links
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.quoting import key, listed, quote
+from natslab.servers.config.trust import Trust
 
 MB = 1024 * 1024
 
@@ -122,6 +123,7 @@ class Config:
     leafs: Leafs | None = None
     remote: Remote | None = None
     domain: str = ""  # JetStream's, in a lab with leafnodes
+    trust: Trust | None = None  # operator mode: the accounts are JWTs, and not in the file
 
     def account(self, name: str) -> Account:
         """The account of that name. Raises LabError when there is none."""
@@ -132,7 +134,12 @@ class Config:
         raise LabError(f"There is no account {name!r}.", f"The accounts are {names}.")
 
     def with_account(self, account: Account) -> Config:
-        """The same with the account of that name replaced, or added."""
+        """The same with the account of that name replaced, or added. Raises LabError in operator mode."""
+        if self.trust:
+            raise LabError(
+                "In operator mode accounts are JWTs, and not in a server's configuration.",
+                "Change one with %nats auth account, and push it.",
+            )
         kept = [account if one.name == account.name else one for one in self.accounts]
         if account not in kept:
             kept.append(account)
@@ -169,12 +176,20 @@ class Config:
             *config_links.cluster_text(self.cluster),
             *config_links.gateway_text(self.gateway, self.cluster),
             *config_links.leafnodes_text(self.leafs, self.remote, LEARNER),
+            *self._accounts(),
+        ]
+        return "\n".join(lines) + "\n"
+
+    def _accounts(self) -> list[str]:
+        if self.trust:
+            # Often, so that a server that was away soon has what was pushed meanwhile.
+            return self.trust.lines(self.log.parent / "accounts", "2s")
+        return [
             f"system_account: {quote(SYS)}",
             "accounts {",
             *(f"  {line}" for account in self.accounts for line in _account(account)),
             "}",
         ]
-        return "\n".join(lines) + "\n"
 
 
 def lab_accounts(

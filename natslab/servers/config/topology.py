@@ -13,12 +13,15 @@ from natslab.errors import LabError
 from natslab.servers.config import server as server_config
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.server import Config, Logins, Target
+from natslab.servers.config.trust import Trust
+from natslab.text import available
 
 WireType: TypeAlias = Literal["route", "gateway", "leafnode"]
 Ports: TypeAlias = Callable[[WireType, str, str], int]
 
 CLUSTER = "C1"  # what a lab's only cluster is called
 MOST = 9  # servers in one lab
+AUTH = ("jwt",)  # how clients log in, other than with passwords
 
 
 @dataclass(frozen=True)
@@ -36,7 +39,7 @@ class Topology:
 
     `port` is the first server's on 127.0.0.1 (None: the system picks). `store` is a folder that
     outlives the lab, with one folder per server in it (None: a temporary one). `http` opens the
-    unauthenticated monitoring port. `max_payload` is bytes.
+    unauthenticated monitoring port. `max_payload` is bytes. `auth` is one of AUTH (None: passwords).
     """
 
     names: tuple[str, ...]
@@ -48,6 +51,16 @@ class Topology:
     clusters: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # name -> its servers
     hubs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # leafnode -> servers of its hub
     wires: bool = True  # what joins two servers goes through a Link of ours
+    auth: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.auth is not None and self.auth not in AUTH:
+            raise LabError(f"A lab has no authentication called {self.auth!r}.", available(AUTH))
+        if self.auth and self.hubs:
+            raise LabError(
+                "A lab with leafnodes cannot run in operator mode.",
+                "Leave out --auth, or take a cluster: %natslab up --servers 3 --auth jwt",
+            )
 
     @property
     def pairs(self) -> tuple[Wire, ...]:
@@ -119,7 +132,12 @@ class Topology:
         return dataclasses.replace(self, names=names, clusters=clusters, hubs=hubs)
 
     def configs(
-        self, logins: Logins, folder: Path, store: Path | None, dial: Ports | None = None
+        self,
+        logins: Logins,
+        folder: Path,
+        store: Path | None,
+        dial: Ports | None = None,
+        trust: Trust | None = None,
     ) -> dict[str, Config]:
         """The configuration of each server; its files are in `folder`/NAME, its store in `store`/NAME.
 
@@ -146,6 +164,7 @@ class Topology:
                 leafs=Leafs(own["leafnode"]) if "leafnode" in own else None,
                 remote=Remote(hubs, logins.peer) if hubs else None,
                 domain=self.domain_of(name),
+                trust=trust,
             )
         return made
 
@@ -240,7 +259,7 @@ def _check_name(name: str, of: str) -> None:
 
 
 def _made(names: Iterable[str], common: Mapping[str, object], **own: object) -> Topology:
-    """Of what labs have in common: port, max_payload, store (a path), http, and mappings.
+    """Of what labs have in common: port, max_payload, store (a path), http, auth, and mappings.
 
     A mapping leads to one subject, or to weighted targets.
     """

@@ -1,0 +1,30 @@
+"""Operator mode in nats-server's syntax: whom a server trusts, and where it keeps account claims."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from natslab.servers.config.quoting import key, quote
+
+
+@dataclass(frozen=True)
+class Trust:
+    """The operator's JWT, the system account's public key, and the accounts to begin with: key -> JWT."""
+
+    operator: str
+    system: str
+    accounts: Mapping[str, str]
+
+    def lines(self, folder: Path, interval: str) -> list[str]:
+        """With a full resolver in `folder`, which compares with those of other servers every `interval`."""
+        kept = f"dir: {quote(str(folder))}, allow_delete: true, interval: {quote(interval)}"
+        return [
+            f"operator: {quote(self.operator)}",
+            f"system_account: {quote(self.system)}",
+            f"resolver {{ type: full, {kept} }}",
+            "resolver_preload {",
+            *(f"  {key(public)}: {quote(token)}" for public, token in self.accounts.items()),
+            "}",
+        ]

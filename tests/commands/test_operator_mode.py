@@ -1,0 +1,120 @@
+"""A lab in operator mode: what is signed and pushed its servers obey, and the rest works as in any lab."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import nats
+import pytest
+
+from natslab import Lab, labs
+from natslab.errors import LabError
+from tests.kit.streams import go, refusal
+
+
+@pytest.fixture(autouse=True)
+def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """The person's own folders, which are not there yet."""
+    for variable in ("XDG_DATA_HOME", "XDG_CONFIG_HOME"):
+        monkeypatch.setenv(variable, str(tmp_path / "home"))
+    monkeypatch.chdir(tmp_path)
+    yield tmp_path / "home"
+    go("%natslab down")
+
+
+@pytest.mark.parametrize("servers", [1, 3])
+def test_a_user_logs_in_from_the_push_until_the_revocation(servers: int) -> None:
+    go(f"%natslab up --auth jwt --servers {servers}")
+    go("auth account add TEAM")
+    go("auth user add joe TEAM")
+    go("auth user credential joe.creds joe TEAM")
+    assert [state for _, state in go("auth account push TEAM").rows] == ["updated"] * servers
+    assert not go("auth account query TEAM").notes
+    assert repr(go("pub a hi --creds joe.creds")) == "Published 2 bytes to a"
+    assert "Account: TEAM" in repr(go("account info --creds joe.creds"))
+    go("auth user rm joe TEAM --revoke -f")
+    go("auth account push TEAM")
+    assert "refused the login" in refusal("pub a hi --creds joe.creds").what
+
+
+def test_an_account_that_was_not_pushed_is_unknown() -> None:
+    Lab.up(auth="jwt")
+    go("auth account add TEAM")
+    assert "push TEAM" in refusal("auth account query TEAM --timeout 1s").hint
+
+
+def test_what_is_signed_goes_with_the_lab(home: Path) -> None:
+    with Lab.up(auth="jwt") as lab:
+        go("auth operator add OTHER")
+        go("auth account keys add A sensor")
+        go("auth user add joe A --key sensor")
+        go("auth operator select OTHER")
+        assert "logs in as sys" in refusal("auth user rm sys SYS --operator natslab -f").what
+    assert not home.exists()
+    assert not lab.fleet.folder.exists()
+    assert refusal("auth account ls").what == "There is no operator."
+
+
+def test_pictures_and_reports_are_those_of_any_lab() -> None:
+    lines = (
+        "sub new --as ann", "pub old hi", "trace old", "stream add S --subjects s --defaults", "pub s x -J",
+        "consumer add S C --pull --defaults", "consumer next S C", "%natslab picture routing",
+        "%natslab picture stream", "%natslab picture acks", "server account info LAB",
+        "server account purge A -f",
+    )  # fmt: skip
+    said = []
+    for auth in (None, "jwt"):
+        with Lab.up(auth=auth, mappings={"old": "new"}) as lab:
+            said.append([repr(go(line)) for line in lines])
+            assert not re.search(r"[A-Z2-7]{56}", lab.save("tape").read_text())
+    assert said[0] == said[1]
+
+
+def test_other_clients_log_in() -> None:
+    lab = Lab.up(auth="jwt")
+
+    async def users() -> list[str]:
+        clients = [await nats.connect(**lab.login), await lab.connect("ann")]
+        said = lab.server("n1").report("connz", account="A", auth=True)
+        for client in clients:
+            await client.close()
+        return [one["authorized_user"] for one in said["connections"]]
+
+    assert asyncio.run(users()) == ["app", "app"]
+    assert "n1 counts the same" in repr(go("bench pub x --msgs 10"))
+
+
+def test_what_was_pushed_outlasts_a_reload_and_a_restart() -> None:
+    lab = Lab.up(auth="jwt")
+    server = lab.server("n1")
+    go("auth account mappings add A old new")
+    go("auth account push A")
+    for change in (server.reload, server.restart):
+        change()
+        go("rtt --on n1")  # a server loads an account when it is first used
+        assert list(server.report("accountz", account="A")["account_detail"]["mappings"]) == ["old"]
+
+
+def test_a_store_keeps_streams_and_logins() -> None:
+    with Lab.up(auth="jwt", store="kept"):
+        go("stream add S --subjects s --defaults")
+        go("pub s x -J")
+        go("auth user add joe A --credential joe.creds")
+    assert "Add --auth jwt" in refusal("%natslab up --store kept").hint
+    with Lab.up(auth="jwt", store="kept"):
+        assert go("stream info S --creds joe.creds").state.messages == 1
+
+
+def test_what_cannot_be_is_refused() -> None:
+    with Lab.up(store="kept"):
+        go("stream add S --subjects s --defaults")
+        with pytest.raises(LabError, match="Another lab"):
+            Lab.up(auth="jwt")
+    assert "with passwords" in refusal("%natslab up --auth jwt --store kept").what
+    assert "leafnodes" in refusal("%natslab leaf hub edge1 --auth jwt").what
+    with pytest.raises(LabError, match="no authentication called 'jtw'"):
+        Lab.up(auth="jtw")
+    assert labs.lab is None
