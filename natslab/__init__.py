@@ -22,6 +22,7 @@ from natslab.errors import (
 )
 
 if TYPE_CHECKING:
+    from natslab.commands.lab.attach import attach
     from natslab.lab import Lab, current, open
     from natslab.servers.clients.jsapi import JetStreamError
     from natslab.servers.process.binary import version as server_version
@@ -32,7 +33,7 @@ __version__ = "0.1.0"
 former_paths.install()
 __all__ = [
     "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
-    "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "current", "events",
+    "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "attach", "current", "events",
     "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
 ]  # fmt: skip
 
@@ -57,6 +58,12 @@ def __getattr__(name: str) -> Any:
 
         front.otherwise(front.Front(act=_act))
         return getattr(lab, name)
+    if name == "attach":
+        from natslab import front
+        from natslab.commands.lab.attach import attach
+
+        front.otherwise(front.Front(act=_act))
+        return attach
     if name in _LATER:
         module, what = _LATER[name]
         found = importlib.import_module(module)

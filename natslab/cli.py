@@ -187,9 +187,14 @@ def test(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | Non
 # --- doctor and nats -------------------------------------------------------------------------------
 
 
-@main.command()
-def doctor() -> None:
-    """Check what natslab needs on this machine."""
+@main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def doctor(words: tuple[str, ...]) -> None:
+    """Check this machine; with a URL or context, say what needs attention in that NATS."""
+    if words:
+        from natslab import terminal
+
+        terminal.main(["natslab", "doctor", *words])
     from natslab.commands.cli.results import rows_text
     from natslab.commands.doctor import examine
 

@@ -12,10 +12,11 @@ import click
 from click.shell_completion import CompletionItem
 
 from natslab.commands import parse
+from natslab.commands.cli.flags import ENVIRONMENT
 from natslab.commands.cli.registry import NATS
 from natslab.errors import NatslabError
 from natslab.magics.editor.complete import complete
-from natslab.terminal import FROM_ENVIRONMENT, settings
+from natslab.terminal import settings
 
 _BREAKS = (":", "=", "@")  # where bash begins a new word
 _PATIENCE = "--timeout=500ms"  # of a person who waits for a word
@@ -62,7 +63,7 @@ def _login(words: list[str]) -> list[str]:
         name: param
         for param in NATS.params
         for name in param.opts
-        if isinstance(param, click.Option) and {*FROM_ENVIRONMENT, "--context"} & {*param.opts}
+        if isinstance(param, click.Option) and {*ENVIRONMENT, "--context"} & {*param.opts}
     }
     found = []
     for number, word in enumerate(words):

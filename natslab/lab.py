@@ -41,6 +41,7 @@ from natslab.text import available
 
 if TYPE_CHECKING:
     from natslab.playback.view import View
+    from natslab.sources.survey.source import Survey
 
 T = TypeVar("T")
 
@@ -52,6 +53,12 @@ def _called(name: str) -> str:
     """What pictures call a lab: one that nobody named, by its notebook, as Jupyter tells the kernel."""
     notebook = Path(os.environ.get("JPY_SESSION_NAME", "")).stem
     return notebook[:_LONG] if notebook and name == "lab" else name
+
+
+def _chosen() -> None:
+    """Who asks for a lab that is up already means the next lines for it, not for an attached NATS."""
+    if labs.remote() is not None:
+        labs.choose(None)
 
 
 class LabServer:
@@ -175,6 +182,7 @@ class Lab:
         self._acks = Acks(fleet, hub, tape, self._monitor)
         self._advisories = Advisories(fleet, hub, tape, self._acks, self._monitor)
         self._reports.delivering = (self._streams.delivering, self._acks.delivering)
+        self._survey: Survey | None = None
         self._watch = watch
         self._started: list[Any] = []
 
@@ -211,6 +219,7 @@ class Lab:
         """
         described = (name, store, port, watch, wires, clustered) != ("lab", None, None, True, True, False)
         if servers is None and not (described or options) and labs.lab is not None:
+            _chosen()
             return labs.lab
         servers = 1 if servers is None else servers
         options |= {"store": store, "port": port}
@@ -258,6 +267,7 @@ class Lab:
         with _starting:  # a cell and the workbench may ask at once
             if (there := labs.lab) is not None:
                 if there.fleet.topology == topology and there.name == name:
+                    _chosen()
                     return there
                 raise LabError("Another lab is up in this kernel.", "Stop it first: %natslab down")
             waiting = front.Waiting()
@@ -563,8 +573,11 @@ class Lab:
 
         key = (name, *of)
         if key not in self._views:
+            settle = self._surveyed if name == "overview" else self._settled_look
+            if name == "overview" and labs.lab is self:
+                loop().submit(self._surveying())
             self._views[key] = View(
-                self.tape, name, of, settle=self._settled_look, act=front.act, watched=self._monitor.watch
+                self.tape, name, of, settle=settle, act=labs.acting_on(None), watched=self._monitor.watch
             )
         return self._views[key]
 
@@ -572,6 +585,26 @@ class Lab:
     def views(self) -> list[View]:
         """The views that were asked for so far."""
         return list(self._views.values())
+
+    @property
+    def survey(self) -> Survey:
+        """The source of the overview; it asks nothing before somebody wants it. Raises ServerError."""
+        return run(self._surveying())
+
+    async def _surveying(self) -> Survey:
+        from natslab.sources.survey.source import of_lab
+
+        async with self._connecting:
+            if self._survey is None:
+                self._survey = await of_lab(self.fleet, self.tape)
+                self._started.append(self._survey)
+            return self._survey
+
+    def _surveyed(self) -> None:
+        if labs.lab is self and not loop().inside():
+            self.settle()
+            with contextlib.suppress(LabError):  # no server answers, as the picture says
+                run(self.survey.poll())
 
     @property
     def monitor(self) -> Monitor:

@@ -17,6 +17,7 @@ import click
 from natslab import front
 from natslab.commands import parse
 from natslab.commands.cli import stored_context
+from natslab.commands.cli.flags import ENVIRONMENT
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import Help, Result
 from natslab.commands.jobs.job import Handle
@@ -24,13 +25,6 @@ from natslab.commands.run import Command
 from natslab.errors import Cancelled, LabError, NatslabError, ServerError, render
 from natslab.loop import run
 
-#: What the environment says where the line does not; the CLI's names.
-FROM_ENVIRONMENT = {
-    "--server": "NATS_URL", "--user": "NATS_USER", "--password": "NATS_PASSWORD", "--token": "NATS_TOKEN",
-    "--creds": "NATS_CREDS", "--nkey": "NATS_NKEY", "--tlscert": "NATS_CERT", "--tlskey": "NATS_KEY",
-    "--tlsca": "NATS_CA", "--timeout": "NATS_TIMEOUT", "--jwt": "NATS_JWT", "--seed": "NATS_SEED",
-    "--socks-proxy": "NATS_SOCKS_PROXY",
-}  # fmt: skip
 #: Arguments whose text may come through a pipe.
 _PIPED = ("payload", "body", "value")
 _PART = 2**22  # bytes of a pipe that are read at once
@@ -39,6 +33,7 @@ _HERE = [
     (re.compile(there), here)
     for there, here in (
         (r"%?%(?:nats|js)(?= |$)", "natslab nats"),
+        (r"%natslab (?:attach|doctor)", "natslab doctor"),
         (r"%natslab status", "natslab nats server list"),
         (r"(^|[.?!] )%natslab log", r"\1The server's log"),
         (r"%natslab log", "the server's log"),
@@ -80,7 +75,7 @@ def do(words: list[str]) -> int:
     Raises NatslabError, whose hints are lines of a terminal.
     """
     front.use(front.Front(prints=True, note=_tell))
-    line = shlex.join([*settings(words), *words])
+    line = shlex.join(words if words[:1] == ["natslab"] else [*settings(words), *words])
     try:
         command: Any = parse(line, python=False)
         if not _takes_pipe(command):
@@ -122,7 +117,7 @@ def settings(words: list[str]) -> list[str]:
     said = {word.partition("=")[0] for word in words}
     return [
         f"{flag}={os.environ[name]}"
-        for flag, name in FROM_ENVIRONMENT.items()
+        for flag, name in ENVIRONMENT.items()
         if os.environ.get(name)
         and not any(said & set(param.opts) for param in NATS.params if flag in param.opts)
     ] + _context(words, said)

@@ -145,3 +145,8 @@ def zulu(at: datetime.datetime) -> str:
 def stamp(ahead: float) -> str:
     """The time so many seconds from now, as JetStream's JSON writes it."""
     return zulu(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=ahead))
+
+
+def release(version: str) -> tuple[int, ...]:
+    """Major and minor of a server's version, to compare: (2, 11) of "2.11.3-RC.1"."""
+    return tuple(map(int, re.findall(r"\d+", version)[:2]))

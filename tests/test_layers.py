@@ -26,7 +26,7 @@ ORDER = [
     "views",
     "front",
     "playback",
-    "lab labs",
+    "attached lab labs",
     "commands",
     "magics",
 ]

@@ -39,8 +39,8 @@ def test_nothing_of_the_released_surface_is_gone() -> None:
 def test_public_names_are_there_and_meant() -> None:
     assert set(natslab.__all__) == {
         "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
-        "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "current", "events",
-        "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
+        "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "attach", "current",
+        "events", "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
     }  # fmt: skip
     assert all(getattr(natslab, name) for name in natslab.__all__)
     assert set(natslab.__all__) <= set(dir(natslab))

@@ -23,7 +23,7 @@ _FIRST = {
     ),
     NATSLAB: (
         "up", "super", "leaf", "status", "add", "remove", "down", "kill", "term", "freeze", "thaw", "restart",
-        "cut", "hold", "delay", "heal",
+        "cut", "hold", "delay", "heal", "attach", "detach", "use",
     ),
     JS: tuple(JETSTREAM),
 }  # fmt: skip

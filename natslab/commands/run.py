@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import inspect
 from collections.abc import Coroutine, Mapping
 from typing import TYPE_CHECKING, Any
@@ -11,6 +12,7 @@ from natslab import front, labs
 from natslab.commands.catalogue import seek
 from natslab.commands.cli import client_errors, registry, shell_words
 from natslab.commands.cli.context import Context, masked
+from natslab.commands.cli.guard import guard
 from natslab.commands.cli.registry import NATSLAB, ROOTS, Parsed, read
 from natslab.commands.cli.results import Help, Result
 from natslab.commands.cli.unreachable import because, doubt
@@ -49,12 +51,16 @@ class Command:
 
         Raises NatslabError when it cannot be done, Cancelled when the person interrupts.
         """
+        with labs.pinned(labs.remote()) if self._parsed.root is not NATSLAB else contextlib.nullcontext():
+            return self._run()
+
+    def _run(self) -> Any:
         parsed = self._parsed
         if parsed.verb is None:
             help = Help(parsed.help.rstrip())
             help.exits(int(parsed.unfinished))
             return help
-        context = Context(self.line, parsed.path, parsed.common, self._body)
+        context = Context(self.line, parsed.path, dict(parsed.common), self._body)
         context.typed = self._typed
         if self._names is not None:
             context.names = self._names
@@ -64,13 +70,14 @@ class Command:
             return explain(parsed.verb, context)
         if parsed.root is not NATSLAB:
             context.check()
+            guard(parsed.verb, context)
         self._mark(True)
         try:
             result = parsed.verb.run(context, **self.values)
             if inspect.iscoroutine(result):
                 waiting = front.Waiting()
                 context.waits = waiting.waits
-                result = waiting.run(_watched(context, result))
+                result = waiting.run(labs.on(labs.remote(), _watched(context, result)))
         except Cancelled:
             raise
         except BaseException as e:
@@ -95,7 +102,7 @@ class Command:
         try:
             # `term` ends a server, or only a message.
             fault = verb.records == "fault" and not self.values.get("consumer")
-            labs.current().mark("fault" if fault else "run", self.line, ok)
+            labs.target().mark("fault" if fault else "run", self.line, ok)
         except LabError:
             return
 

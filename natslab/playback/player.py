@@ -51,7 +51,7 @@ class Player:
         self._encoder = msgspec.msgpack.Encoder()
         self._decoder = msgspec.msgpack.Decoder(self.view.State)
         self._state: ViewState = self.view.start(of)
-        self._state.lab = tape.lab
+        self._state.lab, self._state.foreign = tape.lab, tape.foreign
         self._n = 0
         self._cut = 0
         # Places of the tape in order, and the state there.

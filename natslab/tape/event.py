@@ -269,6 +269,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     routez gatewayz leafz: what the server says of its links: `links`, each with `to` (a server's name),
     `type`, in_msgs, out_msgs, in_bytes, out_bytes, rtt (seconds); leafz also `account` and `subjects`.
     wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
+    overview: the verdict on a whole NATS; see overview.py.
     advisory: what a server published on $JS.EVENT.>, with `type`. Of the audit of API requests those that
     changed something: subject, request, client, and `purged`, how many messages a purge took.
     """

@@ -32,6 +32,7 @@ class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
     lab: str
     first: int = 0
     cut: int = 0
+    foreign: bool = False
     natslab: str = ""  # the version that wrote it; with it a last line tells how many events there are
 
 
@@ -52,9 +53,11 @@ class Tape:
     ----------
     lab: the name of the lab it tells about.
     started: time.time() when it began; now when left out.
+    foreign: it tells about an attached NATS, of which only reports are known.
     """
 
-    def __init__(self, lab: str = "lab", started: float | None = None) -> None:
+    def __init__(self, lab: str = "lab", started: float | None = None, foreign: bool = False) -> None:
+        self.foreign = foreign
         self.lab = lab
         self.started = time.time() if started is None else started
         self.recorded = False  # it was opened, or is a part of another: nothing will happen
@@ -122,7 +125,7 @@ class Tape:
 
     def part(self, first: int, last: int) -> Tape:
         """A tape of its own that shows the events with first < n <= last; it knows what was before."""
-        part = Tape(self.lab, self.started)
+        part = Tape(self.lab, self.started, self.foreign)
         part.recorded = True
         part._first, part._cut = max(first, self.first), self.cut
         for event in self.between(0, last):
@@ -139,7 +142,9 @@ class Tape:
         with self._lock:
             if not self._journal.open:
                 raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
-            head = _Head(FORMAT, self.started, mended(self.lab), self._first, self.cut, __version__)
+            head = _Head(
+                FORMAT, self.started, mended(self.lab), self._first, self.cut, self.foreign, __version__
+            )
             try:
                 with rewriting(target) as out:
                     out.write(_encoder.encode(head) + b"\n")
@@ -176,7 +181,7 @@ class Tape:
             )
         if head.natslab:  # an editor may have added a line end
             lines = [line for line in lines if line.strip()]
-        tape = cls(head.lab, head.started)
+        tape = cls(head.lab, head.started, head.foreign)
         tape.recorded = True
         tape._first, tape._cut = head.first, head.cut
         tape._over = 0.0

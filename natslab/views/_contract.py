@@ -54,6 +54,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     selection: str = ""
     width: int = WIDTH  # of the picture
     lab: str = "lab"
+    foreign: bool = False  # an attached NATS: only reports are known of it
     servers: dict[str, str] = {}  # name -> state
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> the server that leads it, "" when nobody does

@@ -96,6 +96,8 @@ _NOT_RUN = {
     "save",
     "open",
     "doctor",
+    "attach",  # any word with a dot would be a host
+    "sample",
     "view",
     "picture",
 }

@@ -28,7 +28,7 @@ NO_TAGS = many("--no-tags", help="take this tag away")
 
 def lab_operator() -> LabOperator | None:
     """That of this kernel's lab, when it is in operator mode."""
-    return labs.lab.fleet.operator if labs.lab else None
+    return labs.lab.fleet.operator if labs.lab and labs.remote() is None else None
 
 
 def home() -> Path:

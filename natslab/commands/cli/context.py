@@ -1,4 +1,4 @@
-"""Which connection a line uses: the lab's own clients, or, with --server and its like, somewhere else.
+"""Which connection a line uses: the lab's own clients, those of an attached NATS, or what --server says.
 
 Connections elsewhere are plain nats-py: nothing is traced or drawn there.
 """
@@ -21,7 +21,7 @@ from natslab import labs
 from natslab.commands.cli import client_errors, login_files, shell_words, stored_context
 from natslab.commands.cli.results import one_line
 from natslab.commands.cli.server_names import place
-from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
+from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.servers.clients.connection import Plain
 from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
@@ -30,6 +30,7 @@ from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.text import listed
 
 if TYPE_CHECKING:
+    from natslab.attached import Attached
     from natslab.lab import Lab
 
 _ELSEWHERE = (
@@ -48,7 +49,8 @@ _ELSEWHERE = (
 )
 _ELECTION = 12.0  # seconds; measured 3 to 11
 _SECRET = re.compile(r"(?<=://)[^/@\s,'\"]*@")
-_SECRET_FLAG = re.compile(r"(--(?:password|token|seed|jwt)(?:=|\s+))('[^']*'|\"[^\"]*\"|\S+)")
+_USERINFO = re.compile(r"(^|,\s*)(\w+://)?[^,]*@")  # of addresses, with a scheme or without
+_SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))('[^']*'|\"[^\"]*\"|\S+)")
 
 
 def masked(line: str) -> str:
@@ -78,6 +80,8 @@ class Context:
         self.trace: list[str] = []  # API requests and replies
         self.values: dict[str, Any] = {}  # what the verb's arguments and flags say
         self.given: frozenset[str] = frozenset()  # those of them that the line gives
+        self.attached: Attached | None = None  # where the line goes, if there
+        self._shares = False  # it can use the connections that watch there
         self.place = ""  # the server that its connection was with, once there was one
         #: What had come so far, in a sentence, for the error when the server goes away.
         self.came: Callable[[], str] = str
@@ -119,11 +123,13 @@ class Context:
     @property
     def elsewhere(self) -> bool:
         """Whether the line is not about the lab: it says where to connect, as whom, or what file to read."""
-        if self.values.get("archive"):
+        if self.values.get("archive") or self.attached is not None:
             return True
         if not any(self.common.get(name) for name in _ELSEWHERE):
             return False
-        only_server = not any(self.common.get(name) for name in _ELSEWHERE[1:])
+        only_server = self.path != "natslab attach" and not any(
+            self.common.get(name) for name in _ELSEWHERE[1:]
+        )
         return not (only_server and self._own_url(self.common["server_url"]) is not None)
 
     @property
@@ -135,8 +141,10 @@ class Context:
     @property
     def where(self) -> str:
         """The place, for a sentence."""
+        if self.attached is not None:
+            return self.attached.name
         if self.common.get("server_url"):
-            return _SECRET.sub("", str(self.common["server_url"]))
+            return _USERINFO.sub(r"\1\2", str(self.common["server_url"]))
         with contextlib.suppress(LabError):
             names = list(self.lab.fleet.servers)
             return str(self.common.get("on") or (names[0] if len(names) == 1 else "the lab"))
@@ -154,10 +162,49 @@ class Context:
         """Take what --context says, and refuse flags that cannot work here. Raises CommandError."""
         if self.common.get("context"):
             self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
+        there = labs.remote()
+        if (
+            there is not None
+            and not self.common.get("server_url")
+            and not self.path.startswith("nats context")
+        ):
+            self._go_to(there)
         if self.common.get("on"):
             if self.elsewhere:
                 raise CommandError("--on and --server name two places.", "Use one of them.")
             self.common["on"] = place(self.common["on"], self.lab).name
+
+    def _go_to(self, there: Attached) -> None:
+        """Take address and login of the attached NATS, but for what the line says itself."""
+        if there.tape.over:
+            raise LabError(f"{there.name} is no longer attached.", "Attach it again: %natslab attach")
+        if self.common.get("on"):
+            raise CommandError(f"--on names a server of a lab, and {there.name} is none.", "Leave it out.")
+        said = {
+            name
+            for name in (*_ELSEWHERE, "inbox_prefix", "as_name", "connection_name")
+            if self.common.get(name)
+        }
+        logins = {name for kind in stored_context.LOGINS for name in kind}
+        flags = dict(there.flags)
+        if said & logins:
+            flags = {name: value for name, value in flags.items() if name not in logins}
+            flags["server_url"] = _USERINFO.sub(r"\1\2", flags["server_url"])
+        self.common |= {name: value for name, value in flags.items() if not self.common.get(name)}
+        self.attached, self._shares = there, not said
+
+    @contextlib.asynccontextmanager
+    async def _shared(self, client: Client) -> AsyncIterator[Client]:
+        """A connection that watches the attached NATS; what is refused there would look like silence."""
+        if not client.is_connected:
+            raise ClientError(
+                f"The connection to {self.where} is lost.", "%natslab status shows when it is back."
+            )
+        before = client.last_error
+        try:
+            yield self._at(client)
+        except (Timeout, TimeoutError) as e:
+            raise (error_after(client, before) or e) from None
 
     def name(self, default: str) -> str:
         """The connection's name."""
@@ -174,7 +221,10 @@ class Context:
         of the handle which the command begins.
         """
         name = self.name(default) if named else default
-        if self.elsewhere or self.common.get("on") or self.common.get("inbox_prefix"):
+        if self.attached is not None and self._shares:
+            async with self._shared(self.attached.survey.observers[-1].client) as shared:
+                yield shared
+        elif self.elsewhere or self.common.get("on") or self.common.get("inbox_prefix"):
             async with _closed_after(await self.open(name)) as made:
                 yield self._at(made)
         else:
@@ -240,8 +290,16 @@ class Context:
     @contextlib.asynccontextmanager
     async def system(self) -> AsyncIterator[Client]:
         """A connection to the system account: the lab's, or the one that the flags name."""
-        if self.elsewhere:
-            async with _closed_after(await self._foreign("natslab")) as made:
+        if self.attached is not None and self._shares:
+            if (observer := self.attached.survey.system) is None:
+                raise ClientError(
+                    f"That needs the system account, and {self.where} is attached without it.",
+                    "Attach again with a second login: --system CONTEXT",
+                )
+            async with self._shared(observer.client) as shared:
+                yield shared
+        elif self.elsewhere:
+            async with _closed_after(await self.open("natslab")) as made:
                 yield made
         else:
             self.alive()
@@ -312,7 +370,7 @@ class Context:
             except NatslabError:
                 raise
             except Exception as e:
-                where = _SECRET.sub("", url)
+                where = _USERINFO.sub(r"\1\2", url)
                 if isinstance(e, ValueError) or "connect url" in str(e):
                     raise ClientError(
                         f"{where!r} is not an address.", "Write it as nats://HOST:PORT"

@@ -199,7 +199,7 @@ def common() -> list[click.Parameter]:
     """Fresh copies of the flags that may stand before or after every verb of `%nats`.
 
     Names, letters and defaults are the CLI's; its environment variables are not read, because the
-    lab of the notebook decides where a line goes. The last five are natslab's own.
+    lab of the notebook decides where a line goes. The last four are natslab's own.
     """
 
     def opt(*names: str, **more: Any) -> click.Option:
@@ -243,8 +243,16 @@ def common() -> list[click.Parameter]:
         ),
         opt("--as", "as_name", help="the lab's client of this name does it"),
         opt("--on", help="on this server of the lab"),
+        click.Option(["--force", "-f"], is_flag=True, default=False, help="do it on an attached NATS too"),
         yes("explain", help="say what it would do and show the bytes on the wire; do nothing"),
     ]
 
 
+#: What the environment says where the line does not; the CLI's names.
+ENVIRONMENT = {
+    "--server": "NATS_URL", "--user": "NATS_USER", "--password": "NATS_PASSWORD", "--token": "NATS_TOKEN",
+    "--creds": "NATS_CREDS", "--nkey": "NATS_NKEY", "--tlscert": "NATS_CERT", "--tlskey": "NATS_KEY",
+    "--tlsca": "NATS_CA", "--timeout": "NATS_TIMEOUT", "--jwt": "NATS_JWT", "--seed": "NATS_SEED",
+    "--socks-proxy": "NATS_SOCKS_PROXY",
+}  # fmt: skip
 COLORS = ["blue", "cyan", "double", "green", "magenta", "red", "rounded", "yellow"]

@@ -32,7 +32,7 @@ FIELDS = {
 }  # fmt: skip
 #: The flags that say who connects, by the kind of login.
 LOGINS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
-_FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
+FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
 #: What a file of the CLI has besides.
 _MORE = {
     "description": "", "nsc": "", "windows_cert_store": "", "windows_cert_match_by": "",
@@ -133,7 +133,7 @@ def flags_of(name: str, said: Mapping[str, Any]) -> dict[str, Any]:
     logins = {flag for kind in LOGINS for flag in kind}
     own |= logins if own & logins or "@" in str(said.get("server_url") or "") else set()
     found = {flag: facts[field] for flag, field in FIELDS.items() if facts.get(field) and flag not in own}
-    for flag in found.keys() & {*_FILES, "password", "token", "jwt", "seed"}:
+    for flag in found.keys() & {*FILES, "password", "token", "jwt", "seed"}:
         found[flag] = _resolved(str(found[flag]), flag, name)
     return found if "server_url" in own else {"server_url": DEFAULT_URL, **found}
 
@@ -161,6 +161,6 @@ def _resolved(value: str, flag: str, name: str) -> str | Path:
             f"The context {one_line(name, 60)} takes its {flag} from another program ({scheme}).",
             "natslab reads files: nats context add NAME --creds FILE",
         )
-    if flag in _FILES:
+    if flag in FILES:
         return Path(value.removeprefix("file://")).expanduser()
     return value

@@ -11,12 +11,12 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.results import Hop, Traced
+from natslab.commands.cli.results import Hop, Traced, one_line
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, Timeout
 from natslab.servers.clients.client import TRACE, TRACE_PREFIX
 from natslab.servers.clients.client import Client as LabClient
-from natslab.text import natural
+from natslab.text import natural, release
 
 _KINDS = {0: "client", 1: "route", 2: "gateway", 3: "system", 4: "leafnode", 5: "jetstream", 6: "account"}
 _ONLY = "Nats-Trace-Only"
@@ -31,6 +31,12 @@ async def follow(
     server says anything, ClientError when the publish is refused.
     """
     headers = dict(headers)
+    version = str(client._server_info.get("version", ""))
+    if release(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
+        raise ClientError(
+            f"{context.where} runs {one_line(version, 20)}, and tracing needs 2.11; nothing was sent.",
+            "Who subscribes to it: %nats account report connections",
+        )
     if not deliver:
         headers[_ONLY] = "true"
     came: asyncio.Queue[Msg] = asyncio.Queue()

@@ -46,7 +46,7 @@ _names: weakref.WeakKeyDictionary[Any, dict[str, int]] = weakref.WeakKeyDictiona
 def jobs() -> dict[int, Handle]:
     """Every live verb of this kernel that runs now, by number."""
     try:
-        return labs.current().jobs
+        return labs.target().jobs
     except LabError:
         return _alone
 
@@ -370,7 +370,7 @@ class Handle(Result):
         """Give it a number and list it among the jobs."""
         self._registry = jobs()
         try:
-            counter = _numbers.setdefault(labs.current(), itertools.count(1))
+            counter = _numbers.setdefault(labs.target(), itertools.count(1))
         except LabError:
             counter = _alone_numbers
         self.id = next(counter)

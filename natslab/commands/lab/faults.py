@@ -59,7 +59,7 @@ def term(
     if server is not None and consumer is not None:
         if seq is None:
             raise CommandError("term needs the sequence too.", f"%natslab term {server} {consumer} SEQ")
-        return labs.current().do(term_message(context, server, consumer, seq, reason))
+        return labs.current().do(labs.on(None, term_message(context, server, consumer, seq, reason)))
     if reason:
         raise CommandError(
             "--reason belongs to a message.", "%natslab term STREAM CONSUMER SEQ --reason TEXT"

@@ -1,4 +1,4 @@
-"""`%natslab log conf view picture jobs stop doctor`: looking at the lab, and its live verbs."""
+"""`%natslab log conf view picture jobs stop`: looking at the lab, and its live verbs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import time
 import click
 
 from natslab import front, labs
-from natslab.commands import doctor as checks
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import COUNT, DURATION, NUMBER, flag, switch
 from natslab.commands.cli.registry import NATSLAB
@@ -135,12 +134,3 @@ def stop(context: Context, ids: tuple[int, ...]) -> Text:
     return Text(
         f"Stopped {count} job{'s' if count != 1 else ''}." if count else "Nothing runs in the background."
     )
-
-
-@NATSLAB.verb("doctor", example="%natslab doctor", records="")
-def doctor(context: Context) -> Rows:
-    """Check what natslab needs: the server's program, ports, JupyterLab, the extension."""
-    found = checks.examine()
-    rows = [[c.name, c.verdict, c.detail] for c in found]
-    facts = [{"name": c.name, "ok": c.ok, "essential": c.essential, "detail": c.detail} for c in found]
-    return Rows("", ["What", "Verdict", "Detail"], rows, facts)

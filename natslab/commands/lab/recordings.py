@@ -25,7 +25,7 @@ def record(context: Context, what: str) -> Text | Recording:
 
     In Python the same is: with lab.record() as rec: …
     """
-    lab = labs.current()
+    lab = labs.target()
     if what == "on":
         if lab.recording is not None:
             raise CommandError(
@@ -45,7 +45,7 @@ def record(context: Context, what: str) -> Text | Recording:
 @click.argument("path", type=FILE)
 def save(context: Context, path: Path) -> Text:
     """Write the tape, all that happened, to a file."""
-    lab = labs.current()
+    lab = labs.target()
     saved = lab.save(path)
     cut = lab.tape.cut
     less = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import re
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import click
+import msgspec
 
 from natslab import labs
 from natslab.commands.cli.context import Context
@@ -13,10 +14,13 @@ from natslab.commands.cli.flags import COUNT, FILE, NUMBER, flag, switch, togeth
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.commands.cli.server_names import place
-from natslab.errors import CommandError, LabError
+from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.servers.config.topology import AUTH
-from natslab.text import listed
+from natslab.text import count_of, listed, size
+
+if TYPE_CHECKING:
+    from natslab.attached import Attached
 
 _SIZE = re.compile(r"(\d+)\s*(?:(k|m|g)(?:i?b)?|b)?", re.IGNORECASE)
 
@@ -65,7 +69,7 @@ _NAME = flag("--name", help="what the pictures call the lab")
 def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **said: Any) -> Text:
     """Start real nats-servers for this notebook."""
     options = _checked(**said)
-    before = _present()
+    before = labs.lab
     lab = Lab.up(servers, name=_called(name, before), clustered=cluster, **options)
     return _is_up(context, lab, before)
 
@@ -87,7 +91,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
         if cluster in sizes:
             raise CommandError(f"The cluster {cluster} is there twice.", "Give each its own name.")
         sizes[cluster] = int(number)
-    before = _present()
+    before = labs.lab
     lab = Lab.supercluster(sizes, name=_called(name, before), **options)
     return _is_up(context, lab, before)
 
@@ -108,7 +112,7 @@ def leaf(
     if hub is None:
         raise CommandError("leaf needs a hub and an edge.", "For example: %natslab leaf hub edge1")
     options = _checked(**said)
-    before = _present()
+    before = labs.lab
     lab = Lab.leafnodes(hub, edges, servers=servers, name=_called(name, before), **options)
     return _is_up(context, lab, before)
 
@@ -192,13 +196,6 @@ def _cost(lab: Lab) -> list[str]:
     return said
 
 
-def _present() -> Lab | None:
-    try:
-        return labs.current()
-    except LabError:
-        return None
-
-
 def _facts(lab: Lab) -> dict[str, Any]:
     return {
         "name": lab.name,
@@ -218,7 +215,7 @@ def _facts(lab: Lab) -> dict[str, Any]:
 @NATSLAB.verb("down", example="%natslab down", records="")
 def down(context: Context) -> Text:
     """Stop the servers and remove what they kept; views of the lab stay readable."""
-    lab = _present()
+    lab = labs.lab
     if lab is None:
         return Text("There is no lab to stop.")
     lab.down()
@@ -227,7 +224,9 @@ def down(context: Context) -> Text:
 
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
-    """Show the servers and their states, the clients and the live verbs."""
+    """Show the servers and their states, the clients and the live verbs; what watching costs."""
+    if (there := labs.remote()) is not None:
+        return _attached(there)
     lab = labs.current()
     facts = _facts(lab)
     rows = [[s["name"], s["state"]] for s in facts["servers"]]
@@ -238,4 +237,22 @@ def status(context: Context) -> Rows:
     ]
     rows += [[name, "client"] for name in facts["clients"]]
     rows += [[f"job {number}", one_line(text, 80)] for number, text in facts["jobs"].items()]
+    rows += [[labs.attached.name, "attached, not in use"]] if labs.attached else []
     return Rows("", ["Name", "State"], rows, facts)
+
+
+def _attached(there: Attached) -> Rows:
+    overview, cost = there.survey.overview, there.survey.cost
+    rows = [[node.name, "up" if node.up else "does not answer"] for node in overview.servers]
+    rows += [[account, f"login, sees {what}"] for account, what in overview.logins]
+    rows += [[f"job {number}", one_line(job.line, 80)] for number, job in there.jobs.items()]
+    rows += [[labs.lab.name, "lab, not in use"]] if labs.lab else []
+    title = (
+        f"{there.name} is attached. Watching it takes {count_of(cost.connections, 'connection')}, "
+        f"and took {count_of(cost.requests, 'request')} and {size(cost.bytes)} in the last minute."
+    )
+    servers = [msgspec.structs.asdict(node) for node in overview.servers]
+    facts = {"name": there.name, "servers": servers, "cost": msgspec.structs.asdict(cost)}
+    result = Rows(title, ["Name", "State"], rows, facts)
+    result.notes += map(one_line, overview.gaps)
+    return result

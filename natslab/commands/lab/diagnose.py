@@ -1,0 +1,168 @@
+"""`%natslab doctor sample`: the verdict of the overview as a table, and a sample of who talks past whom."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import click
+import msgspec
+
+from natslab import front, labs
+from natslab.commands import doctor as machine
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.report import Part, Report
+from natslab.commands.cli.results import Rows, one_line
+from natslab.commands.lab.attach import WHERE, connect
+from natslab.errors import CommandError
+from natslab.loop import run
+from natslab.servers.clients.subject import check_subject
+from natslab.sources.diagnosis.reports import Sample
+from natslab.sources.survey import sample as sampling
+from natslab.sources.survey.observer import Observer
+from natslab.sources.survey.source import EVERY, SECOND, Survey
+from natslab.tape.overview import Finding, Overview
+from natslab.text import listed
+from natslab.views.overview.words import COLUMNS, headline, row
+
+WELL, UNKNOWN, TROUBLE = 0, 1, 2  # exit status
+_LONGEST = 600.0  # seconds of --wait
+
+
+class Diagnosis(Report):
+    """The verdict on a NATS, below the checks of this machine if they were made; `overview` has it all."""
+
+    def __init__(self, overview: Overview | None, checks: list[machine.Check]) -> None:
+        self.overview = overview
+        self.findings = overview.findings if overview else []
+        said = headline(overview) if overview else ""
+        facts = [{"name": c.name, "ok": c.ok, "essential": c.essential, "detail": c.detail} for c in checks]
+        facts += [
+            {
+                "ok": False,
+                "essential": False,
+                "detail": f.sentence,
+                "level": f.level,
+                **msgspec.to_builtins(f),
+            }
+            for f in self.findings
+        ]
+        parts = [
+            Part("", ["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]),
+            Part(said, COLUMNS, [row(one) for one in self.findings]),
+        ]
+        super().__init__(parts, facts, said)
+        if overview:
+            self.notes += [*([said] if checks and not self.findings else []), *map(one_line, overview.gaps)]
+            self.exits(TROUBLE if overview.troubles else WELL if overview.complete else UNKNOWN)
+
+    def terminal(self) -> str:
+        """Each finding with its figures, which a notebook has in the picture."""
+        return "\n\n".join([self.empty, *map(_paragraph, self.findings)]) if self.overview else repr(self)
+
+
+def _paragraph(found: Finding) -> str:
+    line = found.line.replace("%natslab sample", "natslab doctor … --sample")
+    line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
+    lines = (
+        f"{found.level.upper()}  {found.name}, {found.kind}",
+        found.sentence,
+        found.evidence.text(),
+        line,
+    )
+    return "\n  ".join(one_line(text, 400) for text in lines)
+
+
+@NATSLAB.verb("doctor", example="%natslab doctor", records="")
+@WHERE
+@flag("--wait", type=DURATION, help="watch so long first; 10s where the line names the NATS")
+@switch("--sample", help="take a sample of the traffic too, as %natslab sample")
+@switch("--json", help="show the facts as JSON")
+def doctor(
+    context: Context, /, target: str | None, wait: float | None, sample: bool, **flags: Any
+) -> Diagnosis:
+    """Say what needs attention: in the NATS that is named or attached; else on this machine and in its lab.
+
+    In a terminal the exit status is 0 when all is well, 2 with a trouble, and 1 when it cannot be told.
+    """
+    if not 0 <= (wait or 0) <= _LONGEST:
+        raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
+    if target or any(flags.values()):
+        with connect(target, None, EVERY, flags) as there:
+            if sample:
+                there.sample()
+            return Diagnosis(_examined(there.survey, SECOND if wait is None else wait), [])
+    if sample:
+        _sample(context, (), sampling.COUNT, sampling.SECONDS)
+    checks = [] if labs.remote() else machine.examine()
+    survey = labs.target().survey if labs.remote() or labs.lab else None
+    return Diagnosis(_examined(survey, wait or 0) if survey else None, checks)
+
+
+def _examined(survey: Survey, wait: float) -> Overview:
+    waiting = front.Waiting()
+    return waiting.run(_watch(survey, wait, waiting.waits))
+
+
+async def _watch(survey: Survey, wait: float, waits: Callable[[str], None]) -> Overview:
+    """Rounds for so long; and then for as long as a suspicion needs to become sure, or to pass."""
+    waits("for more reports, to see what changes")
+    left = wait
+    await survey.poll(older=1.0 if wait else 0.0)
+    while left > 0:
+        await asyncio.sleep(min(left, SECOND))
+        await survey.poll()
+        left -= SECOND
+    if wait and survey.verdict.pending:
+        waits("whether a suspicion lasts")
+        await asyncio.sleep(survey.verdict.pending)
+        await survey.poll()
+    return survey.overview
+
+
+@NATSLAB.verb("sample", example="%natslab sample 'orders.>' --wait 2s", records="")
+@click.argument("subjects", nargs=-1)
+@flag("--count", type=COUNT, default=sampling.COUNT, show_default=True, help="at most so many messages")
+@flag("--wait", type=DURATION, default="10s", show_default=True, help="at most so long")
+def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
+    """Listen briefly, and find subjects that nobody hears, near misses, and clients that get no answer.
+
+    Without subjects it listens under the first tokens of all subscriptions and streams. Payloads are dropped
+    unread. Meanwhile a request that nobody else hears ends in a timeout instead of "no responders".
+    """
+    for subject in subjects:
+        check_subject(subject, wildcards=True)
+    taken = _sample(context, subjects, count, wait)
+    found = [
+        f for f in labs.target().survey.overview.findings if f.kind == "subject" or f.rule == "never answered"
+    ]
+    where = one_line(listed(taken.patterns))
+    empty = (
+        f"All that was published on {where} is heard."
+        if taken.counts
+        else f"Nothing was published on {where}."
+    )
+    facts = [
+        {"subject": s, "messages": n, "heard": s not in taken.unheard}
+        for s, n in sorted(taken.counts.items())
+    ]
+    return Rows(f"Sampled {where}." if found else "", COLUMNS, [row(one) for one in found], facts, empty)
+
+
+def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
+    if (there := labs.remote()) is not None:
+        return there.sample(*subjects, count=count, seconds=seconds)
+    survey = context.lab.survey
+
+    async def take() -> Sample:
+        observer = Observer(await context.open("natslab sample"))
+        try:
+            await observer.start(system=False)
+            return await survey.sample(observer, subjects, count, seconds)
+        finally:
+            await observer.client.close()
+
+    return run(labs.on(None, take()))

@@ -1,0 +1,131 @@
+"""Collecting who is there: servers (VARZ), connections (CONNZ), and services ($SRV.STATS)."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+
+import msgspec
+
+from natslab.sources.diagnosis.reports import Entry, Json, Round, unix
+from natslab.sources.survey.observer import GAP, Observer, server_of
+from natslab.text import amount, listed
+
+REMEMBERED = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
+MOST = 4096  # connections of one server
+APART = 8.0  # seconds between two readings of a queue member
+#: An old server names a token as the user.
+_SECRET = ("authorized_user", "jwt", "tls_peer_certs")
+
+
+class _Endpoint(msgspec.Struct):
+    num_requests: int = 0
+    num_errors: int = 0
+    last_error: str | None = None
+
+
+class _Stats(msgspec.Struct):
+    """What an answer to $SRV.STATS must have: any program may have written it."""
+
+    id: str
+    name: str
+    endpoints: list[_Endpoint] | None = None
+
+
+async def servers(system: Observer, now: Round, last: Round) -> None:
+    """Who answers. One that was silent before is not waited for: it would cost each round the timeout."""
+    subject = "$SYS.REQ.SERVER.PING.VARZ"
+    known = {name for name, said in system.servers.items() if said != last.silent.get(name)}
+    for answer in await system.gather(subject, expect=known):
+        now.varz[answered(now, answer)] = answer.get("data") or {}
+    for name, said in tuple(system.servers.items()):
+        if now.servers and name not in now.servers:
+            now.silent[name] = said
+            if now.at - unix(said.get("time")) > REMEMBERED:
+                del system.servers[name]
+
+
+def answered(now: Round, answer: Json) -> str:
+    """Note the server of an answer, and its clock; returns its name."""
+    name = server_of(answer)
+    if name:
+        now.servers[name] = answer["server"]
+        now.silent.pop(name, None)
+        now.at = max(now.at, unix(answer["server"].get("time")))
+    return name
+
+
+async def connz(observer: Observer, now: Round, body: Json) -> list[Json]:
+    """CONNZ of all servers: of all accounts for the system account, else of the login's own."""
+    subject = f"$SYS.REQ.{'SERVER' if observer.system else 'ACCOUNT'}.PING.CONNZ"
+    if not observer.may(subject):
+        now.gaps.append(f"No connections: this login may not ask {subject}.")
+    known = list(now.varz) if observer.system else []
+    answers = await observer.gather(subject, {"auth": True, **body}, expect=known, gap=0 if known else GAP)
+    return [answer for answer in answers if answered(now, answer) and answer.get("data")]
+
+
+def entries(observer: Observer, answers: list[Json]) -> Iterator[Entry]:
+    """The connections in these answers, without secrets."""
+    for answer in answers:
+        at = unix(answer["data"].get("now"))
+        for one in answer["data"].get("connections") or []:
+            for name in _SECRET:
+                one.pop(name, None)
+            one.setdefault("account", "$G" if observer.system else observer.account)
+            yield Entry(server_of(answer), at, one)
+
+
+def _theirs(entry: Entry) -> bool:
+    """Whether it is a client, and not natslab: watchers would find themselves."""
+    return entry.get("kind") == "Client" and not str(entry.get("name")).startswith("natslab ")
+
+
+async def connections(observer: Observer, now: Round, last: Round) -> None:
+    """The open ones with their subscriptions."""
+    answers = await connz(observer, now, {"subscriptions_detail": True, "limit": MOST})
+    if answers:
+        now.seen.add("connections")
+    if cut := [server_of(a) for a in answers if a["data"].get("total", 0) > MOST]:
+        now.gaps.append(f"Of {listed(cut)} only {amount(MOST)} connections are read.")
+    if 0 < len(answers) < servers_named(observer) and not observer.system:
+        # After a reload only one server answers an account (2.10 to 2.15).
+        now.gaps.append(f"Only {listed(sorted(map(server_of, answers)))} told of connections.")
+    for entry in filter(_theirs, entries(observer, answers)):
+        key = (entry.server, entry.get("cid"))
+        entry.follows(last.connections.get(key))
+        now.connections[key] = entry
+        if any(sub.get("qgroup") for sub in entry.subscriptions):
+            readings = now.members[key] = (entry.before and last.members.get(key)) or deque(maxlen=12)
+            if not readings or entry.at - readings[-1][0] >= APART:
+                readings.append((entry.at, entry.get("out_msgs"), entry.get("in_msgs")))
+
+
+def servers_named(observer: Observer) -> int:
+    """How many servers there are at least: those that have answered, or two if INFO names a cluster."""
+    return max(
+        len(observer.servers), 2 if observer.info.get("cluster") and observer.info.get("connect_urls") else 1
+    )
+
+
+async def closed(observer: Observer, now: Round, last: Round) -> None:
+    """Those that ended. They add up over the rounds: one flapping client soon fills the newest hundred."""
+    body = {"state": 1, "sort": "stop", "limit": 100 if last.seen else 1000}
+    found = filter(_theirs, entries(observer, await connz(observer, now, body)))
+    every = last.closed | {(e.server, e.get("cid"), e.get("start")): e for e in found}
+    now.closed = {key: e for key, e in every.items() if now.at - unix(e.get("stop")) < REMEMBERED}
+
+
+async def services(account: Observer, now: Round, last: Round) -> None:
+    """The statistics of the account's services (ADR-32)."""
+    for answer in await account.gather("$SRV.STATS", timeout=0.5):
+        try:
+            stats = msgspec.convert(answer, _Stats)
+        except msgspec.ValidationError:
+            continue
+        endpoints = stats.endpoints or []
+        answer["num_requests"] = sum(one.num_requests for one in endpoints)
+        answer["num_errors"] = sum(one.num_errors for one in endpoints)
+        answer["last_error"] = next((one.last_error for one in endpoints if one.last_error), "")
+        entry = now.services[stats.id] = Entry("", now.at, answer)
+        entry.follows(last.services.get(stats.id))

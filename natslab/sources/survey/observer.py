@@ -1,0 +1,171 @@
+"""An observer: one login on one connection, which asks only what its permissions allow and counts the cost.
+
+Each refused publish is an error in the operator's log, so nothing is probed: USER.INFO tells the rules.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import gzip
+import itertools
+import json
+import time
+import zlib
+from collections import deque
+from collections.abc import Collection, Mapping
+from typing import Any
+
+import msgspec
+import nats.errors
+from nats.aio.client import Client
+from nats.aio.msg import Msg
+
+from natslab.errors import ClientError
+from natslab.tape.subject import matches
+
+INBOX = "_INBOX.natslab"
+USER_INFO = "$SYS.REQ.USER.INFO"
+PATIENCE = 2.0  # seconds for an answer that is small
+GAP = 0.15  # seconds of silence after which no unexpected answer is waited for
+
+Json = dict[str, Any]
+
+
+class Observer:
+    """Asks over `client`, and lives on its loop."""
+
+    def __init__(self, client: Client) -> None:
+        self.client = client
+        self.account = ""
+        self.system = False
+        #: What each server that has answered says of itself, however late: name, cluster, domain, ver, time.
+        self.servers: dict[str, Json] = {}
+        self._permissions: Json = {}
+        self._inbox = client.new_inbox()
+        self._numbers = itertools.count(1)
+        self._open: dict[str, asyncio.Queue[Json | None]] = {}
+        self._spent: deque[tuple[float, int, int]] = deque(maxlen=10_000)  # when, requests, bytes
+        self._error: Exception | None = None
+
+    async def start(self, system: bool | None = None) -> None:
+        """Learn who this is, and unless it is said whether of the system account. Raises ClientError."""
+        self._error = self.client.last_error
+        await self.client.subscribe(f"{self._inbox}.*", cb=self._came)
+        if await self._refused():
+            prefix = self._inbox.rpartition(".")[0]
+            raise ClientError(
+                f"This login may not subscribe to {prefix}.>, where answers would come.",
+                "Name one that it may use with --inbox-prefix, or see the users in: %natslab attach --help",
+            )
+        asking = asyncio.ensure_future(self._identify())
+        try:
+            if await self._refused():
+                raise ClientError(
+                    f"This login may not ask {USER_INFO}, so natslab asks nothing else.",
+                    "Ask your admin for a read-only user; the lines for it: %natslab attach --help",
+                )
+            await asking
+        finally:
+            asking.cancel()
+        # No report names the system account, but in any other nobody answers this.
+        self.system = bool(await self.ask("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
+
+    async def _identify(self) -> None:
+        said = (await self.ask(USER_INFO) or {}).get("data") or {}
+        self.account = str(said.get("account", self.account))
+        self._permissions = said.get("permissions") or {}
+
+    async def _refused(self) -> bool:
+        for _ in range(2):  # nats-py's first PING overtakes what is still buffered
+            await self.client.flush()
+        return self._violated()
+
+    def _violated(self) -> bool:
+        before, self._error = self._error, self.client.last_error
+        return self._error is not before and "permissions violation" in str(self._error).lower()
+
+    async def refresh(self) -> None:
+        """After a refusal, learn the permissions anew: a reload may have changed them."""
+        if self._violated():
+            await self._identify()
+            if self._violated():
+                self._permissions = {"publish": {"deny": [">"]}}
+
+    def may(self, subject: str, verb: str = "publish") -> bool:
+        """Whether its permissions allow to publish, or to subscribe, there."""
+        rules = self._permissions.get(verb) or {}
+        allowed = not rules.get("allow") or any(matches(one, subject) for one in rules["allow"])
+        return allowed and not any(matches(one, subject) for one in rules.get("deny") or ())
+
+    @property
+    def info(self) -> Json:
+        """The INFO of the server that it is connected to."""
+        return self.client._server_info
+
+    def spent(self) -> tuple[int, int]:
+        """Requests, and bytes of answers, in the last minute."""
+        recent = [one for one in tuple(self._spent) if time.monotonic() - one[0] < 60]
+        return sum(one[1] for one in recent), sum(one[2] for one in recent)
+
+    async def ask(
+        self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = PATIENCE
+    ) -> Json | None:
+        """The first answer, if there is one."""
+        return next(iter(await self.gather(subject, body, gap=0, timeout=timeout)), None)
+
+    async def gather(
+        self,
+        subject: str,
+        body: Mapping[str, Any] | None = None,
+        *,
+        expect: Collection[str] = (),
+        gap: float = GAP,
+        timeout: float = PATIENCE,
+    ) -> list[Json]:
+        """Scatter-gather: the answers of the servers in `expect`, and others until there is a `gap`.
+
+        None at all where asking is not allowed, nobody listens, or the connection is lost.
+        """
+        if not (self.may(subject) and self.client.is_connected):
+            return []
+        reply = f"{self._inbox}.{next(self._numbers)}"
+        came = self._open[reply] = asyncio.Queue()
+        answers: list[Json] = []
+        awaited, end = set(expect), time.monotonic() + timeout
+        zipped = {"Accept-Encoding": "gzip"} if subject.startswith("$SYS.") else None
+        self._spent.append((time.monotonic(), 1, 0))
+        try:
+            await self.client.publish(subject, json.dumps(body).encode() if body else b"", reply, zipped)
+            while True:
+                left = end - time.monotonic()
+                async with asyncio.timeout(left if awaited or not answers else min(gap, left)):
+                    said = await came.get()
+                if said is None:
+                    return answers
+                answers.append(said)
+                awaited.discard(server_of(said))
+        except (TimeoutError, nats.errors.Error):
+            return answers
+        finally:
+            del self._open[reply]
+
+    async def _came(self, msg: Msg) -> None:
+        self._spent.append((time.monotonic(), 0, len(msg.data)))
+        said = _decoded(msg.data)
+        if said is not None and (name := server_of(said)):
+            self.servers[name] = said["server"]
+        if msg.subject in self._open and (said is not None or (msg.headers or {}).get("Status") == "503"):
+            self._open[msg.subject].put_nowait(said)
+
+
+def server_of(answer: Json) -> str:
+    """The name of the server whose answer this is; "" for that of a service, or of the JetStream API."""
+    server = answer.get("server")
+    return str(server.get("name", "")) if isinstance(server, dict) else ""
+
+
+def _decoded(data: bytes) -> Json | None:
+    with contextlib.suppress(OSError, EOFError, zlib.error, msgspec.DecodeError, UnicodeError):
+        return msgspec.json.decode(gzip.decompress(data) if data[:2] == b"\x1f\x8b" else data, type=Json)
+    return None

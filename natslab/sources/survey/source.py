@@ -1,0 +1,233 @@
+"""The survey: rounds of reports, the verdict on each, and the Snap "overview" that tells it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import dataclasses
+import time
+from collections import Counter
+from collections.abc import Sequence
+
+import msgspec
+import nats.errors
+
+from natslab.errors import ClientError, ServerError
+from natslab.listeners import Listeners
+from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.config.server import LEARNER
+from natslab.sources.diagnosis.reports import Round, Sample
+from natslab.sources.diagnosis.servers import absent
+from natslab.sources.diagnosis.verdict import Verdict
+from natslab.sources.survey import connections, jetstream, sample
+from natslab.sources.survey.observer import PATIENCE, Observer
+from natslab.tape.event import Snap
+from natslab.tape.overview import Cost, Node, Overview
+from natslab.tape.tape import Tape
+from natslab.text import listed, natural, release
+
+EVERY = 30.0  # seconds between two rounds
+LAB = 2.0  # the same in a lab
+SECOND = 10.0  # until the second one: the first differences
+FIRST = 0.7  # seconds after which what is there of the first round is told
+CONFIG = 300.0  # seconds for which the configuration of a large NATS is trusted
+LARGE = 500  # consumers
+
+
+class Survey:
+    """Asks a NATS for its reports every so many seconds. Lives on natslab's loop.
+
+    Parameters
+    ----------
+    system, account: the logins, at least one of them.
+    home: the account in which lines run, where it has no observer.
+    domain, prefix: the JetStream domain that lines mean, and the subject of its API.
+    """
+
+    def __init__(
+        self,
+        tape: Tape,
+        system: Observer | None,
+        account: Observer | None,
+        *,
+        every: float = EVERY,
+        home: str = "",
+        domain: str = "",
+        prefix: str = "$JS.API",
+    ) -> None:
+        self.system, self.account = system, account
+        self.observers = [one for one in (system, account) if one is not None]
+        self.every = every
+        self.round = Round()
+        self.overview = Overview()
+        #: Told each whole round, for what else belongs on the tape.
+        self.polled: Listeners[[Round]] = Listeners()
+        self._tape = tape
+        self._home = account.account if account else home
+        self._domain = domain or str(self.observers[-1].info.get("domain", ""))
+        self._prefix = prefix
+        self.verdict = Verdict()
+        self._one = asyncio.Lock()
+        self._coming = Round()
+        self._told = asyncio.Event()
+        self._configured = self._polled = float("-inf")
+        self._task: asyncio.Task[None] | None = None
+
+    async def start(self) -> None:
+        """Begin; returns when there is an overview, of a first round that may still be under way."""
+        self._task = asyncio.create_task(self._follow())
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(self._told.wait(), FIRST)
+        if not self._told.is_set():
+            self._tell(
+                dataclasses.replace(self._coming, complete=False, gaps=["More reports are on their way."])
+            )
+
+    async def stop(self) -> None:
+        """End."""
+        while self._task is not None and not self._task.done():
+            self._task.cancel()  # more than once: nats-py may swallow it
+            await asyncio.wait({self._task}, timeout=0.1)
+
+    async def _follow(self) -> None:
+        pause = min(SECOND, self.every)
+        while True:
+            try:
+                await self.poll(whole=not self.round.seen, older=pause / 2)
+            except Exception as e:  # an old verdict must not stand as that of now
+                self._tell(Round(complete=False, gaps=[f"A report was not understood: {e!r}."]))
+            await asyncio.sleep(pause)
+            pause = self.every
+
+    async def poll(self, *, whole: bool = True, older: float = 0.0) -> Overview:
+        """One round now, if the last is `older` than so many seconds; not `whole`, as cheap as can be."""
+        async with self._one:
+            if time.monotonic() - self._polled >= older:
+                now = self._coming = Round(account=self._home, domain=self._domain)
+                await self._collect(now, self.round, whole)
+                self._polled = time.monotonic()
+                if now.seen:  # else the history stays for when the connection is back
+                    self.round = now
+                self.polled.tell(now)
+                self._tell(now)
+            return self.overview
+
+    async def _collect(self, now: Round, last: Round, whole: bool) -> None:
+        system, account = self.system, self.account
+        for observer in self.observers:
+            await observer.refresh()
+        if system:
+            await connections.servers(system, now, last)
+        asked = system if system and system.may("$SYS.REQ.SERVER.PING.CONNZ") else self.observers[-1]
+        work = [connections.connections(asked, now, last), connections.closed(asked, now, last)]
+        # A leafnode's domain may have a system account of its own.
+        reached = any(said.get("domain", "") == self._domain for said in now.servers.values())
+        if by_jsz := system and system.may(jetstream.JSZ) and (reached or not account):
+            assert system is not None
+            config = whole or len(last.consumers) < LARGE or time.monotonic() - self._configured > CONFIG
+            self._configured = time.monotonic() if config else self._configured
+            work.append(jetstream.from_jsz(system, now, last, config=config))
+        elif account:
+            work.append(jetstream.from_api(account, self._prefix, now, last, whole=whole))
+        else:
+            now.gaps.append(f"No streams: this login may not ask {jetstream.JSZ}.")
+        if account:
+            work.append(connections.services(account, now, last))
+        await asyncio.gather(*work)
+        if by_jsz and account and now.complete and absent(now):
+            await jetstream.missing(account, self._prefix, now)
+        if last.sample and now.at - last.sample.at < connections.REMEMBERED:
+            now.sample = last.sample
+        if any(one.client.is_closed for one in self.observers):
+            now.complete, now.gaps = False, ["The server has ended this login. Attach again."]
+        elif not all(one.client.is_connected for one in self.observers):
+            now.complete, now.gaps = False, ["The connection is lost; natslab keeps trying."]
+        elif not now.seen:
+            now.complete, now.gaps = False, now.gaps or ["No server answers."]
+
+    async def sample(self, account: Observer, patterns: Sequence[str], count: int, seconds: float) -> Sample:
+        """Take a sample as that login; what it finds is in the overview for ten minutes."""
+        known = await self.poll()
+        if not known.complete or any(gap.startswith("No streams: this login") for gap in known.gaps):
+            raise ClientError(f"It is not known who listens. {' '.join(known.gaps)}", "See: %natslab doctor")
+        taken = await sample.take(account, self.system, self.round, patterns, count, seconds)
+        async with self._one:
+            self.round.sample = taken
+        await self.poll(whole=False)
+        return taken
+
+    @property
+    def cost(self) -> Cost:
+        """What it took of the servers in the last minute."""
+        spent = [one.spent() for one in self.observers]
+        return Cost(len(spent), sum(one[0] for one in spent), sum(one[1] for one in spent))
+
+    def _tell(self, now: Round) -> None:
+        tables = {"streams": now.streams, "consumers": now.consumers, "connections": now.connections}
+        made = Overview(
+            servers=_nodes(now),
+            findings=self.verdict.of(now),
+            counts={name: len(table) for name, table in tables.items() if name in now.seen},  # type: ignore[arg-type]
+            gaps=[*sorted(set(now.gaps)), *_old(now)],
+            all_servers=bool(now.varz),
+            complete=now.complete,
+        )
+        if self._tape.foreign:
+            made.logins, made.cost = [(one.account, _sees(one)) for one in self.observers], self.cost
+        if made != self.overview and not self._tape.over:
+            data = msgspec.to_builtins(made)
+            self._tape.append(Snap(t=self._tape.now(), source="survey", what="overview", data=data))
+        self.overview = made
+        self._told.set()
+
+
+async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
+    """A running survey of a lab, by the system account alone: the learner sees none of its requests.
+
+    Raises ServerError when no server answers.
+    """
+    observer = Observer(await fleet.system())
+    try:
+        await asyncio.wait_for(observer.start(system=True), PATIENCE)
+    except (TimeoutError, nats.errors.Error):
+        raise ServerError("No server of this lab answers.", "See: %natslab status") from None
+    survey = Survey(tape, observer, None, every=LAB, home=LEARNER)
+    await survey.start()
+    return survey
+
+
+def _nodes(now: Round) -> list[Node]:
+    clients = Counter(entry.server for entry in now.connections.values())
+    leads = Counter(entry.server for entry in now.streams.values())
+    every = {name: {"cluster": away.cluster} for name, away in absent(now).items()} | now.servers
+    nodes = [
+        Node(
+            name,
+            said.get("cluster", ""),
+            said.get("ver", ""),
+            name in now.servers,
+            clients[name],
+            leads[name],
+        )
+        for name, said in every.items()
+    ]
+    return sorted(nodes, key=lambda node: (node.cluster, natural(node.name)))
+
+
+def _old(now: Round) -> list[str]:
+    old = sorted(name for name, said in now.servers.items() if release(said.get("ver", "")) < (2, 11))
+    return [f"No traces on {listed(old)}: they need nats-server 2.11."] if old else []
+
+
+def _sees(observer: Observer) -> str:
+    if observer.system:
+        asks = {"servers": "VARZ", "streams": "JSZ", "clients": "CONNZ"}
+        may = [what for what, report in asks.items() if observer.may(f"$SYS.REQ.SERVER.PING.{report}")]
+        return f"{listed(may)} of all accounts"
+    asks = {
+        "streams": "$JS.API.STREAM.LIST",
+        "clients": "$SYS.REQ.ACCOUNT.PING.CONNZ",
+        "services": "$SRV.STATS",
+    }
+    may = [what for what, subject in asks.items() if observer.may(subject)]
+    return f"its own {listed(may)}" if may else "nothing"

@@ -1,0 +1,82 @@
+"""The evidence beside a finding, to scale: bars, moments on a time axis, or two names letter by letter."""
+
+from __future__ import annotations
+
+import difflib
+
+from natslab.drawing.glyphs import message
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import STATES
+from natslab.drawing.text import fit, text_width
+from natslab.tape.overview import Bar, Evidence
+from natslab.text import lasting
+
+_LOOKS = {state: f"fill {state}" for state in STATES} | {
+    "stored": "edge ink3 base-panel2",
+    "used": "fill ink",
+    "free": "fill line",
+    "missing": "edge ink3 none dash",
+}
+_LEAST, _GAP = 3, 2  # pixels of a part that is not nothing, and between two
+
+
+def draw(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
+    """Into a box of 68 pixels' height whose top left is (x, y)."""
+    figure = fit(evidence.figure, width * 0.7, "t12 w6")
+    words = fit(f" {evidence.words}", width - text_width(figure, "t12 w6"), "t12")
+    pen.label("figure", x, y + 12, [(figure, "t12 w6"), (words, "t12 ink2")])
+    if evidence.bars:
+        _bars(pen, evidence.bars[:2], x, y + 22, width)
+    elif evidence.span:
+        _moments(pen, evidence, x, y + 32, width)
+    elif evidence.names:
+        _names(pen, evidence.names, x, y + 35, width)
+    if evidence.more:
+        low = 66 if len(evidence.bars) > 1 else 56
+        pen.label("more", x + width, y + low, evidence.more, "t12 ink2 end", room=width)
+
+
+def _bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
+    indent = min(96, max(text_width(bar.label, "t11") + 8 if bar.label else 0 for bar in bars))
+    whole = max(sum(amount for amount, _ in bar.parts) for bar in bars) or 1
+    for i, bar in enumerate(bars):
+        top, left = y + 16 * i, x + indent
+        if bar.label:
+            pen.label(f"bar{i}", x, top + 9.5, bar.label, "t11 ink2", room=indent - 6)
+        parts = [(amount, what) for amount, what in bar.parts if amount > 0]
+        room = width - indent + _GAP - len(parts) * (_LEAST + _GAP)
+        for amount, what in parts:
+            wide = _LEAST + room * amount / whole
+            pen.rect(
+                f"bar{i}/{what}",
+                left,
+                top,
+                wide,
+                14 if len(bars) == 1 else 11,
+                _LOOKS.get(what, "fill ink3"),
+                2,
+            )
+            left += wide + _GAP
+
+
+def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
+    pen.path("axis", f"M{x:g} {y:g}H{x + width:g}", "edge line")
+    places = {round((width - 12) * (1 - min(1, max(0, ago) / evidence.span)) / 3) for ago in evidence.moments}
+    for place in sorted(places):
+        if len(evidence.moments) > 8:
+            pen.rect(f"at{place}", x + 5 + 3 * place, y - 6, 2, 12, "fill dead")
+        else:
+            pen.add(*message(f"{pen.key}/at{place}", "terminated", x + 6 + 3 * place, y, 6.5))
+    pen.label("from", x, y + 24, f"{lasting(evidence.span, hours=True)} ago", "t11 ink3")
+    pen.label("to", x + width, y + 24, "now", "t11 ink3 end")
+
+
+def _names(pen: Pen, names: list[str], x: float, y: float, width: float) -> None:
+    cut = [fit(name, width - 84, "t12 mono w6") for name in names[:2]]
+    for i, (word, name) in enumerate(zip(("published", "awaited"), cut, strict=False)):
+        edits = difflib.SequenceMatcher(None, name, cut[i - 1]).get_opcodes()
+        runs = [
+            (name[a:b], "t12 mono ink2" if op == "equal" else "t12 mono w6 under") for op, a, b, *_ in edits
+        ]
+        pen.label(f"{word}/word", x, y + 19 * i, word, "t11 ink3")
+        pen.label(word, x + 70, y + 19 * i, [run for run in runs if run[0]])

@@ -1,0 +1,70 @@
+"""The map of the overview: servers by cluster, each with the number of its first finding."""
+
+from __future__ import annotations
+
+import itertools
+
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import Mark, Scene
+from natslab.drawing.shapes import cross
+from natslab.drawing.text import fit, plain, text_width
+from natslab.tape.overview import Node
+from natslab.text import amount, count_of
+
+MOST = 15  # servers that are drawn
+_WIDE, _HIGH = 134, 56  # of one
+
+
+def number(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool = True) -> None:
+    """The number of a finding around (x, y)."""
+    pen.circle("disc", x, y, r, "fill ink" if strong else "edge ink3 base-ground")
+    pen.label("number", x, y + 4, str(n), f"t11 w6 middle {'ground' if strong else 'ink2'}")
+
+
+def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -> float:
+    """Clusters flow like words in a line; returns where the map ends."""
+    drawn = {n.name for n in sorted(nodes, key=lambda n: (n.up, n.name not in numbers))[:MOST]}
+    across = int((scene.width - 48 - 16) // _WIDE)
+    x, bottom = 24.0, top
+    for i, (cluster, group) in enumerate(
+        itertools.groupby((n for n in nodes if n.name in drawn), lambda n: n.cluster)
+    ):
+        members = list(group)
+        width = 16 + _WIDE * min(across, len(members))
+        head = 26 if any(node.cluster for node in nodes) else 8
+        height = head + 6 + _HIGH * -(-len(members) // across)
+        if x + width > scene.width - 24:
+            x, top = 24.0, bottom + 10
+        pen = Pen(f"cluster/{i}")
+        pen.rect("floor", x, top, width, height, "fill panel", 10)
+        pen.label("name", x + 14, top + 20, cluster, "t12 w6", room=width - 28)
+        scene.marks += pen.marks
+        for j, node in enumerate(members):
+            at = x + 34 + _WIDE * (j % across), top + head + 28 + _HIGH * (j // across)
+            scene.marks.append(_server(node, numbers.get(node.name, 0), *at))
+        x, bottom = x + width + 12, max(bottom, top + height)
+    if len(nodes) > MOST:
+        pen = Pen("servers")
+        pen.label("more", 24, bottom + 18, f"and {count_of(len(nodes) - MOST, 'more server')}", "t12 ink2")
+        scene.marks += pen.marks
+        bottom += 24
+    return bottom
+
+
+def _server(node: Node, finding: int, x: float, y: float) -> Mark:
+    pen = Pen(f"srv/{node.name}")
+    pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
+    lines = [count_of(node.clients, "client"), f"leads {amount(node.leads)}"] if node.up else ["no answer"]
+    runs = [(fit(line, 84, "t11"), "t11 ink2") for line in lines]
+    if text_width(plain(node.name), "t12 w6") <= 32:
+        pen.label("name", x, y + 4, plain(node.name), f"t12 w6 middle{'' if node.up else ' ink3 strike'}")
+    else:
+        runs.insert(0, (fit(node.name, 84, "t11 w6", tail=3), "t11 w6"))
+        if not node.up:
+            pen.path("cross", cross(x, y, 5), "edge ink3", 2)
+    for i, run in enumerate(runs):
+        pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
+    if finding:
+        number(pen, finding, x + 14, y - 16, 8.5)
+    said = f"has {lines[0]} and leads {count_of(node.leads, 'stream')}" if node.up else "does not answer"
+    return pen.group(f"Server {plain(node.name)} {said}.", state={"version": plain(node.version)})

@@ -1,0 +1,130 @@
+"""Each trouble is found on a plain server, by the read-only users, and its healthy neighbour is not."""
+
+import contextlib
+
+import nats.errors
+import pytest
+from nats.js.api import Placement
+
+from natslab import Lab
+from natslab.loop import run
+from natslab.sources.diagnosis import servers, streams
+from natslab.sources.survey import connections
+from natslab.views import overview
+from tests.attached import troubles
+from tests.kit.foreign import Foreign, go, until
+from tests.views import pictures
+
+LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins", "account only"])
+
+
+@pytest.fixture(autouse=True)
+def sooner(monkeypatch):
+    monkeypatch.setattr(connections, "APART", 0.1)
+    monkeypatch.setattr(streams, "RATE", 0.5)
+    monkeypatch.setattr(streams, "SKEW", 0.3)
+    monkeypatch.setattr(pictures, "keep", lambda *_: None)  # real figures differ from run to run
+
+
+def found(there):
+    return {(one.rule, one.name) for one in there.look().findings}
+
+
+@pytest.mark.parametrize(
+    ("rule", "name"),
+    [
+        ("never acks", "billing"),
+        ("nak loop", "mailer"),
+        ("slow member", "price-2"),
+        ("slow consumer", "dashboard"),
+        ("full", "EXPORTS"),
+        ("filling", "EVENTS"),
+        ("service errors", "stock"),
+        ("reconnects", "cron"),
+        ("redelivers", "render"),
+        ("never answered", "checkout"),
+        ("no limits", "AUDIT"),
+    ],
+)
+def test_a_trouble_and_its_neighbour(tmp_path, rule, name):
+    with Foreign(tmp_path, conf='write_deadline: "200ms"') as shop:
+        run(getattr(troubles, rule.replace(" ", "_"))(shop))
+        for system in ("watcher", None):
+            there = shop.attach(system=system)
+            assert until(lambda there=there: found(there)) == {(rule, name)}
+            state = there.view("overview").state
+            pictures.check(overview, state)
+            if (line := state.findings[0].line) != "%natslab sample":
+                assert name in repr(go(line))
+        assert "Violation" not in shop.log()
+
+
+@LOGINS
+def test_who_talks_past_whom(shop, system):
+    run(troubles.never_answered(shop))
+    run(troubles.nobody_hears(shop))
+    there = shop.attach("app", system)
+    result = go("natslab sample --count 60")
+    assert sum(one["messages"] for one in result) == 60
+    expected = {
+        ("near miss", "shop.resreve.eu"),
+        ("nobody hears", "shop.clicks"),
+    }
+    assert found(there) == expected
+    assert "checkout asks there, but inventory waits for shop.reserve.*" in repr(result)
+    pictures.check(overview, there.view("overview").state)
+    go("sub shop.clicks")
+    assert ("nobody hears", "shop.clicks") not in found(there)
+
+
+@pytest.mark.parametrize(("limit", "expected"), [("10", {("threshold", "billing")}), ("1000", set())])
+def test_the_operators_threshold_counts_before_ours(shop, limit, expected):
+    run(troubles.never_acks(shop, metadata={"io.nats.monitor.unprocessed-critical": limit}))
+    there = shop.attach()
+    until(lambda: go("consumer info ORDERS billing").json()["delivered"]["consumer_seq"] > 20)
+    assert found(there) == expected
+
+
+def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch):
+    async def make(client, name, **config):
+        with contextlib.suppress(nats.errors.Error):
+            return await client.jetstream(timeout=1).add_stream(name=name, max_msgs=10, **config)
+
+    with Foreign(tmp_path, 3) as shop:
+        client = run(shop.connect("maker"))
+        until(lambda: run(make(client, "SAFE", num_replicas=3)))
+        until(lambda: run(make(client, "LONE", placement=Placement(tags=["e3"]))))
+        there = shop.attach()
+        monkeypatch.setattr(servers, "RESTART", 60.0)
+        shop.kill("e3")
+        assert not found(there)
+        assert "It may be a restart." in there.view("overview").describe()
+        monkeypatch.setattr(servers, "RESTART", 3.0)
+        said = [("e3", "Does not answer. LONE is out of reach. 1 stream has one copy less.")]
+        until(lambda: [(one.name, one.sentence) for one in there.look().findings] == said)
+        pictures.check(overview, there.view("overview").state)
+        for system in ("watcher", None):  # who has never seen it alive
+            there = shop.attach(system=system)
+            until(lambda there=there: [(one.name, one.sentence) for one in there.look().findings] == said)
+        shop.start("e3")
+        until(lambda: not found(there))
+
+
+def test_a_mirror_behind_a_slow_line():
+    with Lab.leafnodes() as lab:
+        go("stream add ORDERS --subjects orders --max-msgs 1000 --defaults")
+        go("stream add NEAR --mirror ORDERS --max-msgs 1000 --defaults")
+        far = '{"max_msgs": 1000, "mirror": {"name": "ORDERS", "external": {"api": "$JS.edge1.API"}}}'
+        go("--js-domain edge1 stream add ORDERS --subjects edge --max-msgs 1000 --defaults")
+        go("stream add FAR", far)
+        go("pub edge first -J --on edge1")
+        until(lambda: go("stream info FAR").json()["state"]["messages"])
+        lab.delay("hub", "edge1", 2.0)
+        go("pub edge late -J --on edge1")
+        written = lab.tape.now()
+        until(lambda: lab.tape.now() > written + 0.4)
+        view = lab.view("overview")
+        go("pub orders timely -J")
+        assert [(one.rule, one.name) for one in until(lambda: view.state.findings)] == [
+            ("mirror behind", "FAR")
+        ]

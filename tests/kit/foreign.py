@@ -1,0 +1,126 @@
+"""A NATS that is not ours: plain nats-servers with the accounts SHOP and SYS, and plain nats-py clients."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import subprocess
+import time
+from pathlib import Path
+
+import nats
+
+import natslab
+from natslab.commands import parse
+from natslab.commands.lab.attach import READ_ONLY
+from natslab.loop import run
+from natslab.servers.process import binary
+from natslab.servers.process.ports import free_port
+
+PASSWORD = "s3cr3t-pw"
+WATCHER, VIEWER = READ_ONLY.replace("CHANGE_ME", PASSWORD).split("# in your account")
+
+
+def go(line, body=None):
+    return parse(line, body).run()
+
+
+async def quiet(_):
+    pass
+
+
+def until(condition, timeout=30.0, pause=0.05):
+    end = time.monotonic() + timeout
+    while not (found := condition()):
+        assert time.monotonic() < end, f"not within {timeout} s"
+        time.sleep(pause)
+    return found
+
+
+class Foreign:
+    """Servers e1, e2, ... with the users app and viewer (SHOP), admin and watcher (SYS).
+
+    `conf` is added to each configuration, `users` to SHOP. NATSLAB_FOREIGN_SERVER names another program.
+    """
+
+    def __init__(self, folder: Path, servers=1, conf="", users="", jetstream=True, program=None):
+        self.folder = folder
+        self.program = program or os.environ.get("NATSLAB_FOREIGN_SERVER") or binary.find()
+        self.ports = {f"e{n + 1}": free_port() for n in range(servers)}
+        self.processes = {}
+        self.clients = []
+        self._tasks = []
+        routes = {name: f"127.0.0.1:{free_port()}" for name in self.ports}
+        for name, port in self.ports.items():
+            others = ", ".join(f'"nats://route:{PASSWORD}@{at}"' for at in routes.values())
+            cluster = f"""cluster {{name: EAST, listen: "{routes[name]}", routes: [{others}]
+                authorization {{user: route, password: {PASSWORD}}} }}"""
+            (folder / f"{name}.conf").write_text(f"""
+                server_name: {name}
+                server_tags: [{name}]
+                listen: "127.0.0.1:{port}"
+                log_file: "{folder / name}.log"
+                {f'jetstream {{store_dir: "{folder / name}"}}' if jetstream else ""}
+                {cluster if servers > 1 else ""}
+                system_account: SYS
+                accounts {{
+                  SYS {{users: [{{user: admin, password: {PASSWORD}}}\n{WATCHER}]}}
+                  SHOP {{jetstream: {jetstream}
+                    users: [{{user: app, password: {PASSWORD}}}\n{VIEWER}\n{users}]}}
+                }}
+                {conf}""")
+
+    def __enter__(self):
+        with contextlib.ExitStack() as undo:
+            undo.push(self)
+            self.start(*self.ports)
+            undo.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        go("natslab detach")
+        run(self._close())
+        for name in self.processes:
+            self.kill(name)
+
+    async def _close(self):
+        for task in self._tasks:
+            while task.cancel():
+                await asyncio.wait({task}, timeout=0.1)
+        await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
+
+    def start(self, *names):
+        for name in names:
+            (self.folder / f"{name}.log").write_text("")
+            self.processes[name] = subprocess.Popen([self.program, "-c", self.folder / f"{name}.conf"])
+        until(lambda: all("Server is ready" in self.log(name) for name in names), pause=0.01)
+
+    def kill(self, name):
+        self.processes[name].kill()
+        self.processes[name].wait()
+
+    def log(self, name="e1"):
+        return (self.folder / f"{name}.log").read_text(errors="replace")
+
+    def url(self, user="app", name="e1"):
+        return f"nats://{f'{user}:{PASSWORD}@' if user else ''}127.0.0.1:{self.ports[name]}"
+
+    def attach(self, user="viewer", system="watcher", **more):
+        return natslab.attach(self.url(user), system=system and self.url(system), **{"name": "shop", **more})
+
+    async def connect(self, name, on="e1", **options):
+        """A client of SHOP, on natslab's loop."""
+        self.clients.append(await nats.connect(self.url("app", on), name=name, error_cb=quiet, **options))
+        return self.clients[-1]
+
+    def repeat(self, work, pause=0.05):
+        """Await `work()` again and again until the end; call it on natslab's loop."""
+
+        async def again():
+            while True:
+                with contextlib.suppress(nats.errors.Error, TimeoutError):
+                    await work()
+                await asyncio.sleep(pause)
+
+        self._tasks.append(asyncio.create_task(again()))
