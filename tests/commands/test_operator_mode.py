@@ -12,6 +12,7 @@ import pytest
 
 from natslab import Lab, labs
 from natslab.errors import LabError
+from natslab.tape.event import Raft
 from tests.kit.streams import go, refusal
 
 
@@ -118,3 +119,8 @@ def test_what_cannot_be_is_refused() -> None:
     with pytest.raises(LabError, match="no authentication called 'jtw'"):
         Lab.up(auth="jtw")
     assert labs.lab is None
+
+
+def test_raft_is_read_on_the_wires(wait_for) -> None:
+    lab = Lab.up(3, auth="jwt")
+    wait_for(lambda: any(isinstance(event, Raft) for event in lab.tape.between(0, lab.tape.head)))

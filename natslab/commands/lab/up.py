@@ -178,8 +178,6 @@ def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
             result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
         if lab.fleet.operator:
             result.notes.append("%nats auth now works on this lab's operator, not in your nsc folders.")
-        if lab.fleet.operator and lab.fleet.links:
-            result.notes.append("in operator mode the raft view misses commits, unless you add --no-wires.")
     return result
 
 

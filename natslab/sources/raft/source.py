@@ -58,6 +58,7 @@ class RaftWire:
 
     def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
+        self._system = fleet.names.key(SYS)
         self._tape = tape
         self._names: dict[str, str] = {}
         self.talk = Talk(self._tell, self._name)
@@ -141,10 +142,10 @@ class RaftWire:
         if not link.connected:
             self.talk.parted(link.a, link.b)
         if link not in self._links:
-            self._links[link] = link.listen(self._framed, account(SYS), sampled=True)
+            self._links[link] = link.listen(self._framed, account(self._system), sampled=True)
 
     def _framed(self, frame: Frame) -> None:
-        if frame.account != SYS or not frame.subject.startswith(_WIRE):
+        if frame.account != self._system or not frame.subject.startswith(_WIRE):
             return
         self.talk.hear(
             frame.src,
