@@ -541,7 +541,7 @@ class Lab:
         self._reports.flush()
         if await self._traces.settled(max(0.01, end - time.monotonic())):
             self.hub.cool()
-        self._reports.flush()
+        self._reports.read()
         if self._watch:
             await settled(
                 self.fleet,

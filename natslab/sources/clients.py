@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypedDict
 
 from natslab.servers.clients import records
+from natslab.servers.clients.readings import Reading
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
@@ -17,6 +19,7 @@ from natslab.tape import event
 from natslab.tape.tape import Tape
 
 PACE = 0.05  # seconds between two looks at the hub
+COUNTERS = 10  # one look in so many reads counters that change with every message
 AGE = 0.015  # seconds in which a nak may still come that is older than the delivery it caused
 
 
@@ -58,17 +61,33 @@ class Clients:
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
             self._task = None
-            self.flush()
+            self.read()
         self._hub.flush = _nothing
 
     def flush(self) -> None:
         """Put everything that the clients reported so far on the tape, also unfinished counts."""
         self._take(force=True)
 
+    def read(self) -> None:
+        """As `flush`, and with the backlogs and the counters of services as they are now."""
+        self.flush()
+        self._read(counters=True)
+
     async def _follow(self) -> None:
-        while True:
+        for look in itertools.count():
             await asyncio.sleep(PACE)
             self._take(force=False)
+            self._read(counters=look % COUNTERS == 0)
+
+    def _read(self, counters: bool) -> None:
+        self._snaps("backlog", self._hub.backlogs.read(exact=counters))
+        if counters:
+            self._snaps("services", self._hub.services.read())
+
+    def _snaps(self, what: str, readings: Iterable[Reading]) -> None:
+        for at, client, data in readings:
+            t = at - self._tape.started
+            self._tape.append(event.Snap(t=t, source="clients", place=client.server, what=what, data=data))
 
     def _take(self, force: bool) -> None:
         waiting, self._waiting = self._waiting, []
@@ -81,6 +100,8 @@ class Clients:
                 self._waiting = [said, *drained]
                 return
             self._tape.append(self._event(said))
+            if self._hub.services.fresh:  # an endpoint is known before its first request
+                self._snaps("services", self._hub.services.read())
             if isinstance(said, records.Delivered) and attempt is not None:
                 for cause in self.delivering:
                     cause(attempt, said)

@@ -42,6 +42,7 @@ _VARZ = (
     "version",
     "start",
     "max_payload",
+    "max_pending",
     "max_connections",
     "connections",
     "total_connections",
@@ -105,6 +106,7 @@ class Monitor:
     connz: `connections` of all accounts but the lab's own, each with `client` (its label), `account` where
     it is not A, and `subscriptions` ({subject, qgroup, sid, msgs, max}); at most 1000 subscriptions,
     `left_out` counts the rest.
+    slow: `connections` that the server closed as slow consumers, with `client` and `reason`; each once.
     varz: the few that do not change by being looked at, and of `cluster` the name.
     accountz: `account_name`, `mappings`.
     routez, gatewayz, leafz: see Between.
@@ -127,6 +129,8 @@ class Monitor:
         self.polled: Listeners[[]] = Listeners()
         self._told: dict[tuple[str, str], dict[str, Any]] = {}
         self._strangers: dict[_Cid, _Stranger] = {}
+        self._slow: dict[str, tuple[int, int]] = {}  # server -> its slow_consumers at the last two polls
+        self._cut: dict[str, set[tuple[int, str]]] = {}  # server -> cid and end of those that were told
         self._mappings: dict[str, dict[str, list[str]]] = {}  # server -> source -> targets
         self._streams: dict[str, set[str]] = {}  # server -> subjects of its streams
         self._details: dict[str, int] = {}  # server -> how many streams
@@ -340,7 +344,10 @@ class Monitor:
         if jsz is not None:
             details = self._jetstream(server, jsz)
         if connz is not None:
+            before = self._told.get((server, "connz"), {}).get("connections", [])
             await self._connections(server, clients)
+            if varz is not None:
+                await self._slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
         if jsz is None:
             return None
         # One that has just started does not know yet that it is in a cluster (measured).
@@ -526,12 +533,35 @@ class Monitor:
 
     async def _reasons(self, server: str) -> dict[int, str]:
         """Why connections ended, by connection id, in the server's words."""
+        return {int(one["cid"]): str(one.get("reason", "")) for one in await self._closed(server)}
+
+    async def _closed(self, server: str) -> list[dict[str, Any]]:
         # The filter by account knows open connections only (measured).
         closed = await self._ask(server, "connz", state=1, auth=True, limit=10_000)
-        return {int(c["cid"]): str(c.get("reason", "")) for c in (closed or {}).get("connections") or []}
+        return (closed or {}).get("connections") or []
+
+    async def _slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:
+        """Tell whom the server has cut off; `before` are its connections at the poll before."""
+        # The counter only says when to look: it may rise twice for one, and before the list has it.
+        last = self._slow.get(server, (0, 0))
+        self._slow[server] = last[1], count
+        if last == (count, count):
+            return
+        labels = {row["cid"]: row["client"] for row in (*before, *self._told[server, "connz"]["connections"])}
+        told = self._cut.setdefault(server, set())
+        for one in await self._closed(server):
+            cid, stop = int(one["cid"]), str(one.get("stop"))
+            slow = str(one.get("reason")).startswith("Slow Consumer")
+            if slow and one.get("account") not in (SYS, LAB) and (cid, stop) not in told:
+                told.add((cid, stop))
+                row = {key: one[key] for key in (*_CONN, "reason") if key in one}
+                data = {"connections": [row | ({"client": labels[cid]} if cid in labels else {})]}
+                self._tape.append(
+                    Snap(t=self._since(stop), source="monitor", place=server, what="slow", data=data)
+                )
 
     def _since(self, start: object) -> float:
-        """The server's stamp of a connection's beginning in tape seconds; now if it has none."""
+        """The server's stamp of a connection's beginning or end in tape seconds; now if it has none."""
         with contextlib.suppress(ValueError):
             return min(
                 max(0.0, datetime.fromisoformat(str(start)).timestamp() - self._tape.started),

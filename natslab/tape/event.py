@@ -270,11 +270,15 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     `type`, in_msgs, out_msgs, in_bytes, out_bytes, rtt (seconds); leafz also `account` and `subjects`.
     wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
     overview: the verdict on a whole NATS; see overview.py.
+    backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,
+    each with its _limit; received and dropped so far; `name` identifies it, gone=True is its last reading.
+    services: `instances`, the answers of all to $SRV.STATS; with `name` only of the instance of that id. Of a
+    client of the lab also each endpoint's `sid`, and gone=True at its last reading.
     advisory: what a server published on $JS.EVENT.>, with `type`. Of the audit of API requests those that
     changed something: subject, request, client, and `purged`, how many messages a purge took.
     """
 
-    what: str  # one of the words above, or varz connz subsz accountz jsz
+    what: str  # one of the words above, or varz connz slow subsz accountz jsz
     data: dict[str, Any] = {}
 
 

@@ -13,9 +13,11 @@ from natslab.commands.cli.results import one_line
 from natslab.commands.core.messaging import answers
 from natslab.errors import CommandError, NoResponders
 from natslab.servers.clients.subject import check_subject
+from natslab.tape.event import Snap
 from natslab.text import command
 
 _ALL = 1_000_000  # more instances than anybody runs
+_COUNTERS = ("subject", "queue_group", "num_requests", "num_errors", "processing_time")
 _GAP = 0.3  # seconds without a further answer that end the wait
 
 WHY = (
@@ -63,7 +65,27 @@ async def ask(
         pass
     if not found:
         raise _nobody(name, id)
+    if what == "STATS" and not context.elsewhere and context.lab.watched:
+        for one in found:
+            _record(context, one)
     return sorted(found, key=lambda one: [str(one.get(word)) for word in ("name", "version", "id")])
+
+
+def _record(context: Context, stats: dict[str, Any]) -> None:
+    """Put an instance's counters on the tape: the lab never asks by itself. Its own data stay out."""
+    endpoints = stats.get("endpoints")
+    kept = {
+        **{key: str(stats.get(key, "")) for key in ("name", "id", "version")},
+        "endpoints": [
+            {key: one[key] for key in _COUNTERS if key in one}
+            for one in (endpoints if isinstance(endpoints, list) else [])
+            if isinstance(one, dict)
+        ],
+    }
+    tape = context.lab.tape
+    tape.append(
+        Snap(t=tape.now(), source="lab", what="services", data={"name": kept["id"], "instances": [kept]})
+    )
 
 
 def _nobody(name: str, id: str) -> CommandError:

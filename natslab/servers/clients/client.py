@@ -99,6 +99,7 @@ class Client(Connection):
 
     def _dropped(self, e: nats.errors.SlowConsumerError) -> None:
         self._lost.add(e.sid, e.subject, 0, pattern=e.sub._subject, sid=e.sid, queue=e.sub._queue or "")
+        self.hub.backlogs.dropped(self, e.sub)
 
     async def _complained(self, why: str) -> None:
         refused = _REFUSED_TRACE.search(why)
@@ -126,6 +127,7 @@ class Client(Connection):
     # --- subscribing ------------------------------------------------------------------------
 
     async def _send_subscribe(self, sub: NatsSubscription) -> None:
+        self.hub.services.subscribed(self, sub)
         self._tell_sub(sub, limit=sub._max_msgs)
         await super()._send_subscribe(sub)
 
@@ -201,6 +203,8 @@ class Client(Connection):
         sub = self._subs.get(sid)
         if sub is not None and subject not in self._quiet:
             now = time.time()
+            if not sub._pending_queue.empty():
+                self.hub.backlogs.waits(self, sub)
             last = sub._max_msgs > 0 and sub._received + 1 >= sub._max_msgs
             text = subject.decode(errors="replace")
             if "\ufffd" in text:

@@ -15,6 +15,7 @@ from natslab.servers.clients import records
 from natslab.servers.clients.client import Client
 from natslab.servers.clients.connection import Connection
 from natslab.servers.clients.meter import Meter, Stores
+from natslab.servers.clients.readings import Backlogs, Services
 
 GRACE = 2.0  # seconds in which a closed connection is still known as ours
 UNREAD = 100_000  # reports that are kept when nobody takes them
@@ -44,6 +45,8 @@ class ClientRegistry:
     def __init__(self, trace: bool = True) -> None:
         self.trace = trace
         self.clients: dict[str, Client] = {}
+        self.backlogs = Backlogs()
+        self.services = Services()
         #: Whether messages to this subject may be traced: not what a stream would store.
         self.traceable: Callable[[str], bool] = _no_dollar
         #: Told the subjects of a stream that a client of this lab has just made; a source sets it.

@@ -1,0 +1,15 @@
+"""Services: their instances, and of each endpoint requests, errors and latency.
+
+For lessons:
+
+    state.services["tea"]            its instances, also those that are gone
+    instance.name, .version, .gone   "ann", "1.0.0", and "", "stopped", "died" or "silent"
+    instance.endpoints["tea.brew"]   Endpoint: .requests, .errors, .unanswered, .latency (seconds)
+"""
+
+from natslab.views.services.fold import fold
+from natslab.views.services.picture import SOURCES, TITLE, draw
+from natslab.views.services.state import Endpoint, Instance, State, start
+from natslab.views.services.words import describe, table
+
+__all__ = ["SOURCES", "TITLE", "Endpoint", "Instance", "State", "describe", "draw", "fold", "start", "table"]

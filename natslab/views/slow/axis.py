@@ -1,0 +1,49 @@
+"""The time axis that all lanes share; a time in which no level changed is left out."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable
+from itertools import accumulate, pairwise
+
+PAUSE = 3.0  # seconds without a change that are left out
+SHORTEST = 0.1  # seconds of an axis
+APART = 64  # pixels between two ticks
+_STEPS = [digit * 10.0**power for power in range(-2, 6) for digit in (1, 2, 5)]
+
+
+class Axis:
+    """Places between `left` and `right` for the times of all readings."""
+
+    def __init__(self, times: Iterable[float], left: float, right: float) -> None:
+        self.left, self.right = left, right
+        self._times = sorted(set(times))
+        gaps = [b - a for a, b in pairwise(self._times)]
+        busy = max(SHORTEST, sum(gap for gap in gaps if gap <= PAUSE))
+        passed = [0.0, *accumulate(gap if gap <= PAUSE else min(PAUSE, busy / 10) for gap in gaps)]
+        self._scale = (right - left - 16) / max(SHORTEST, passed[-1])  # the last level needs some width
+        self._places = [left + self._scale * seconds for seconds in passed]
+        self._paused = [i for i, gap in enumerate(gaps) if gap > PAUSE]
+
+    def x(self, t: float) -> float:
+        """Where a time is that lies in no pause."""
+        i = bisect_right(self._times, t) - 1
+        return self._places[i] + self._scale * (t - self._times[i])
+
+    def pauses(self) -> list[float]:
+        """The middle of each time that is left out."""
+        return [(self._places[i] + self._places[i + 1]) / 2 for i in self._paused]
+
+    def ticks(self) -> list[tuple[float, str]]:
+        """Round times since the first reading, with their places."""
+        step = next((step for step in _STEPS if step * self._scale >= APART), _STEPS[-1])
+        first = self._times[0]
+        begins = [first, *(self._times[i + 1] for i in self._paused)]
+        ends = [*(self._times[i] for i in self._paused), max(self._times[-1], first + SHORTEST)]
+        out: list[tuple[float, str]] = []
+        for begin, end in zip(begins, ends, strict=True):
+            for n in range(int((begin - first) / step), int((end - first) / step) + 1):
+                t = first + n * step
+                if begin <= t <= end and (not out or self.x(t) - out[-1][0] >= APART - 1):
+                    out.append((self.x(t), f"{n * step:g} s"))
+        return out

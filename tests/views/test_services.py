@@ -1,0 +1,126 @@
+"""The services view, held against what real services answer."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import nats
+from nats.micro import add_service
+from nats.micro.request import Request, ServiceError
+
+from natslab.lab import Lab
+from natslab.tape.event import Snap
+from natslab.views import services
+from tests.kit.streams import Bench
+from tests.views.pictures import check
+
+
+async def handle(request: Request) -> None:
+    if request.data == b"raise":
+        raise ServiceError("400", "too many")
+    if request.data == b"hang":
+        await asyncio.Event().wait()
+    await (request.respond_error("404", "none left") if request.data == b"no" else request.respond(b"yes"))
+
+
+def serve(lab: Lab, client: Any, name: str, version: str = "1.0.0", **more: Any) -> Any:
+    service = lab.do(add_service(client, name=name, version=version, **more))
+    lab.do(service.add_endpoint(name="get", subject=f"{name}.get", handler=handle))
+    for _ in range(2):
+        lab.do(client.flush())
+    return service
+
+
+def ask(lab: Lab, subject: str, *bodies: bytes) -> None:
+    for body in bodies:
+        lab.do(lab.do(lab.client("web")).request(subject, body, timeout=5))
+
+
+def seen(lab: Lab, *of: str) -> Any:
+    state = lab.view("services", *of).state
+    check(services, state)
+    return state
+
+
+def test_every_error_counts_and_looking_asks_nobody(lab: Lab) -> None:
+    ann, called = lab.do(lab.connect("ann")), []
+    serve(lab, ann, "tea", stats_handler=called.append)
+    ask(lab, "tea.get", b"", b"raise", b"no", b"")
+    state = seen(lab, "tea")
+    assert services.describe(state) == (
+        "tea runs on 1 instance: 4 requests, 2 errors.",
+        "Last error of ann: 404 none left.",
+    )
+    endpoint = state.services["tea"][0].endpoints["tea.get"]
+    assert [failed for _, failed in endpoint.answers] == [False, True, True, False]
+    assert endpoint.num_errors == 1, "nats-py counts only what is raised"
+    assert (ann.stats["in_msgs"], called) == (4, [])
+
+
+def test_the_dead_keep_their_row_and_a_namesake_gets_its_own(lab: Lab) -> None:
+    serve(lab, lab.do(lab.connect("ben")), "soup")
+    for _ in range(3):
+        lab.do(lab.do(lab.client("web")).publish("soup.get", b"hang", reply="one.inbox"))
+    lab.settle()
+    lab.kill_client("ben")
+    again = serve(lab, lab.do(lab.connect("ben")), "soup", "2.0.0")
+    ask(lab, "soup.get", b"")
+    lab.do(again.stop())
+    rows = services.table(seen(lab, "soup.*")).rows
+    assert [" ".join(row[1:9]) for row in rows[:-1]] == [
+        "ben 1.0.0 died soup.get q 3 0 3",
+        "ben 2.0.0 stopped soup.get q 1 0 0",
+    ]
+
+
+def test_a_flood_to_two_queue_groups(lab: Lab, wait_for: Callable[..., float]) -> None:
+    both = [serve(lab, lab.do(lab.connect(group)), "cake", queue_group=group) for group in ("old", "new")]
+    lab.do(lab.do(lab.client("web")).publish_many("cake.get", b"raise", 3000, reply="nobody"))
+    wait_for(lambda: all(one.stats().endpoints[0].num_errors == 3000 for one in both))
+    state = seen(lab, "cake")
+    assert services.table(state).rows[-1][6:9] == ["6000", "6000", "0"]
+    assert "cake.get has several queue groups" in services.describe(state)[1]
+
+
+def test_another_program_is_counted_when_somebody_asks_it(go: Bench, wait_for: Callable[..., float]) -> None:
+    lab = go.lab
+    client = lab.do(nats.connect(**lab.login, name="far"))
+    serve(lab, client, "mail", metadata={"token": "hush-hush"})
+    ask(lab, "mail.get", b"", b"raise")
+    assert services.describe(seen(lab, "mail"))[0] == "mail runs on 1 instance."
+    answers = go("nats service stats mail").facts
+    said = "mail runs on 1 instance: 2 requests, 1 error."
+    assert services.describe(seen(lab, "mail"))[0] == said
+    assert "hush-hush" not in str(lab.tape.between(0, lab.tape.head))
+    lab.do(client.close())
+    wait_for(lambda: seen(lab, "mail").services["mail"][0].gone == "stopped")
+
+    alone = services.start(())  # from nothing but the answers
+    for instances, sentence in ((answers, said), ([], said.replace("on 1", "on 0 of 1")), (answers, said)):
+        services.fold(alone, Snap(what="services", data={"instances": instances}))
+        check(services, alone)
+        assert services.describe(alone)[0] == sentence and "mean" in services.table(alone).text()
+
+
+def test_many_instances_long_names_and_answers_that_are_none() -> None:
+    def stats(n: int) -> dict[str, Any]:
+        counts = {
+            "num_requests": 999 * 10 ** (n % 7),
+            "num_errors": 9999 * (n % 2),
+            "processing_time": 10**11,
+        }
+        endpoints = [{"subject": f"{e}.{'W' * 60}", "queue_group": "W" * 50, **counts} for e in range(n % 7)]
+        return {
+            "name": f"<b>\n{'W' * 40}{n % 5}",
+            "id": f"WWWWW{n}",
+            "version": f"1.{n % 3}.0-beta",
+            "endpoints": endpoints,
+        }
+
+    junk = [None, {"name": 5}, {"name": "a", "id": "b", "endpoints": [{"subject": "s", "num_errors": -1}]}]
+    state = services.start(())
+    services.fold(state, Snap(what="services", data={"instances": [*junk, *map(stats, range(100))]}))
+    check(services, state)
+    assert services.describe(state)[0].startswith("5 services run on 100 instances")

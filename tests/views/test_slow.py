@@ -1,0 +1,124 @@
+"""The slow view, held against what handlers and the server have counted."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any
+
+import nats
+import pytest
+
+from natslab.lab import Lab
+from natslab.tape.event import Server, Snap
+from natslab.views import slow
+from tests.kit.streams import Bench
+from tests.views.pictures import check, keyed
+
+
+def seen(lab: Lab, *of: str) -> Any:
+    state = lab.view("slow", *of).state
+    check(slow, state)
+    return state
+
+
+@pytest.mark.parametrize(
+    ("name", "limits", "count", "ceiling"),
+    [
+        ("few", {"pending_msgs_limit": 10}, 50, "pending_msgs_limit 10"),
+        ("many", {"pending_msgs_limit": 10}, 5000, "pending_msgs_limit 10"),
+        ("large", {"pending_bytes_limit": 100}, 50, "pending_bytes_limit 100 B"),
+    ],
+)
+def test_a_burst_between_two_readings(go: Bench, name: str, limits: Any, count: int, ceiling: str) -> None:
+    handled, errors = [], []
+
+    async def handle(msg: Any) -> None:
+        handled.append(msg)
+
+    async def note(error: Exception) -> None:
+        errors.append(error)
+
+    async def burst() -> None:
+        client = await go.lab.connect(name, error_cb=note)
+        await client.subscribe("orders", cb=handle, **limits)
+        await client.sync()
+        go(f"nats pub orders 123456789 --count {count}")
+        await client.drain()
+
+    asyncio.run(burst())
+    state = seen(go.lab, name)
+    lane = state.lane(name)
+    assert (lane.sent, lane.taken, lane.lost, lane.waiting) == (count, len(handled), len(errors), 0)
+    assert lane.peak >= 10 and ceiling in slow.table(state).text()
+    assert slow.describe(state)[0] == f"{name} dropped {len(errors)} messages."
+
+
+def test_what_waits_is_lost_by_close(go: Bench, wait_for: Callable[..., float]) -> None:
+    async def leave() -> None:
+        client = await go.lab.connect("idle")
+        await client.subscribe("jobs")
+        await client.sync()
+        go("nats pub jobs x --count 7")
+        await client.sync()
+        wait_for(lambda: slow.describe(seen(go.lab, "jobs"))[0] == "idle is 7 messages behind.")
+        await client.close()
+
+    asyncio.run(leave())
+    assert slow.describe(seen(go.lab, "jobs"))[0] == "idle dropped 7 messages."
+
+
+@pytest.mark.parametrize("name", ["own", "stranger"])
+def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Callable[..., float]) -> None:
+    lab, n1 = go.lab, go.lab.server("n1")
+    camera = lab.do(lab.client("camera"))
+
+    async def stand_still() -> None:
+        client = await (lab.connect(name) if name == "own" else nats.connect(**lab.login, name=name))
+        await client.subscribe(name)
+        await client.flush()
+        await client.flush()
+        lab.do(camera.publish_many(name, bytes(10**6), 30))
+        lab.settle()
+        lane = seen(lab, name).lane(name)
+        assert 10**6 < lane.waiting < lane.limit == n1.report("varz")["max_pending"] and not lane.cut
+
+        alone = slow.start(())  # from nothing but the server's own report
+        slow.fold(alone, Snap(place="n1", what="connz", data=n1.report("connz")))
+        check(slow, alone)
+        assert alone.lane(name).sent == 30 and "max_pending not known" in slow.table(alone).text()
+
+        lab.do(camera.publish_many(name, bytes(10**6), 70))
+        wait_for(lambda: seen(lab, name).lane(name).cut)
+        await client.close()
+
+    asyncio.run(stand_still())
+    (said,) = [c for c in n1.report("connz", state=1)["connections"] if c.get("name") == name]
+    (lane,) = [lane for lane in seen(lab, name).lanes.values() if lane.where == "server"]
+    assert (lane.cut, lane.waiting, lane.sent) == (said["reason"], said["pending_bytes"], said["out_msgs"])
+
+
+def test_a_consumer_is_as_far_behind_as_the_server_says(go: Bench) -> None:
+    go("js stream add JOBS --subjects work --max-msgs 20 --defaults")
+    go("js consumer add JOBS ledger --pull --defaults")
+    go("nats pub work x -J --count 9")
+    go("js consumer next JOBS ledger --count 2 --hold")
+    lane = seen(go.lab, "JOBS").lane("ledger")
+    assert (lane.waiting, lane.unacked, lane.limit) == (7, 2, 20)
+    go("js stream rm JOBS -f")
+    assert not seen(go.lab, "JOBS").lanes
+
+
+def test_many_readers_with_long_names_over_a_long_time() -> None:
+    state = slow.start(())
+    slow.fold(state, Snap(place="n1", what="varz", data={"max_pending": 2**26}))
+    for n in range(400):
+        rows = [
+            {"cid": cid, "name": f"<b>\n{'W' * 40}{cid}", "pending_bytes": 5000 * n * cid, "out_msgs": 10**10}
+            for cid in range(1, 21)
+        ]
+        slow.fold(state, Snap(t=n + n // 150 * 3600, place="n1", what="connz", data={"connections": rows}))
+    assert "and 15 more" in keyed(check(slow, state))["more"].runs[0][0]
+    slow.fold(state, Server(t=9000, name="n1", state="down"))
+    check(slow, state)
+    assert slow.describe(state)[0].endswith("is gone.")
