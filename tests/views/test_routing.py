@@ -157,10 +157,11 @@ def test_weights_declared_and_observed() -> None:
     story.sub("old", "w.v1").sub("new", "w.v2")
     for i in range(10):
         story.pub("web", "w.x", to="w.v1" if i != 3 else "w.v2")
-    said = " ".join(texts(story.check()))
-    assert "declared 50 %, seen 90 %" in said
-    assert "declared 10 %, seen 10 %" in said
-    assert "declared 40 %, seen 0 %" in said
+    assert {"50 %", "5 ± 3", "9"} <= set(texts(story.check()))
+    said = routing.table(story.state).text()
+    assert "configured 50 %, seen 90 %" in said
+    assert "configured 10 %, seen 10 %" in said
+    assert "configured 40 %, seen 0 %" in said
     assert story.state.received == {"old": 9, "new": 1}
 
 

@@ -29,7 +29,7 @@ from natslab.views import routing
 from natslab.views.routing import State
 from tests.kit.streams import Bench
 from tests.kit.watching import Watched, watching
-from tests.views.pictures import check
+from tests.views.pictures import check, keyed
 from tests.views.routings import Story, texts, way
 
 # --- from a real server -----------------------------------------------------------------------
@@ -173,8 +173,7 @@ def test_a_real_mapping() -> None:
     assert sorted(story.state.rules["A"]["w.x"]) == [("w.v1", 90), ("w.v2", 10)]
     story.check()
     story.state.selection = f"msg/{story.state.messages[0].id}"
-    said = " ".join(texts(story.check()))
-    assert "declared 90 %" in said and "declared 10 %" in said
+    assert {"90 %", "27 ± 3", "10 %", "3 ± 3"} <= set(texts(story.check()))
 
 
 @pytest.fixture
@@ -209,6 +208,28 @@ def test_what_was_seen_of_a_mapping_is_forgotten_with_it(
         go("pub price hello --count 20")
         lab.settle()
         assert lab.view("routing").state.branches["price"] == {to: 20}
+
+
+def test_weights_as_configured_and_as_seen(lab: Lab, go: Bench, mapped: Callable[[str], None]) -> None:
+    mapped("""
+      "m.pay.>": [{destination: "m.v2.pay.>", weight: 30%}]
+      m.mail: [{destination: m.mail, weight: 75%}]
+      m.here: [{destination: m.east, weight: 60%, cluster: EAST}, {destination: m.any, weight: 100%}]
+      "m.*.*.t": "m.{{wildcard(2)}}.{{partition(3,1)}}.{{wildcard(1)}}"
+    """)
+    view = lab.view("routing", "m.>")
+    assert {"70 %", "30 %", "the rest"} <= set(texts(check(routing, view.state)))
+    new, post = go("sub m.v2.> --as new"), go("sub m.mail --as post")
+    go("trace m.mail")  # a dry run is no message
+    for subject, count in ("m.pay.eu.card", 100), ("m.mail", 100), ("m.oslo.attic.t", 1), ("m.mail", 1):
+        go(f"pub {subject} hello --count {count}")
+        lab.settle()
+    state = view.state
+    assert state.rules["A"]["m.here"] == [("m.any", 100)]
+    assert state.branches["m.pay.>"] == {"m.v2.pay.>": new.count, "m.pay.>": 100 - new.count}
+    assert f"Of 101 traced: {post.count} to m.mail and {101 - post.count} lost." in view.describe()
+    marks = keyed(check(routing, state))
+    assert {f"rule/m.*.*.t/move/{move}" for move in ("2/1", "1/2", "1/3")} <= set(marks)
 
 
 def test_a_real_stream() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab.tape.event import Base, Conn, End, Event, Hop, Many, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import Base, Conn, End, Event, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.routing.state import (
@@ -14,12 +14,12 @@ from natslab.views.routing.state import (
     Burst,
     Message,
     Publisher,
+    Rules,
     State,
     Stream,
     Subscription,
-    fills,
+    branch_of,
     is_delivery,
-    rule_of,
 )
 
 PENDING = 200  # messages whose trace is not complete yet
@@ -51,6 +51,8 @@ def fold(state: State, event: Event) -> None:
         _store(state, event)
     elif isinstance(event, Snap):
         _snap(state, event)
+    elif isinstance(event, Server):
+        state.clusters[event.name] = event.cluster
 
 
 def _sub(state: State, event: Sub) -> None:
@@ -129,7 +131,7 @@ def _conn(state: State, event: Conn) -> None:
             sub.limit = -sub.limit - 1
         elif event.state == "closed":
             _close(sub, event.n)
-            sub.limit = max(0, sub.limit)
+            sub.limit, sub.account = max(0, sub.limit), state.account_of(sub)
     if event.state == "closed":
         state.accounts.pop(event.client, None)
         state.places.pop(event.client, None)
@@ -266,16 +268,18 @@ def _forget(state: State) -> None:
 
 
 def _branch(state: State, message: Message) -> None:
-    step = next((h for h in message.hops if h.step == "map"), None)
-    source = rule_of(state, message)[0]
-    if not source and step is None:
+    step = message.mapping
+    if step is None or message.dry:
         return
-    source = source or message.published_as
+    source, name = branch_of(state, step)
+    if own := state.rules_at.get(step.place, {}).get(source):
+        for account, rules in state.rules.items():
+            if rules.get(source) != own:
+                _rules(state, account, {**rules, source: own})
     if source not in state.branches and len(state.branches) >= PENDING:
         return
+    state.mapped[source] = step
     taken = state.branches.setdefault(source, {})
-    to = step.to if step is not None else message.published_as
-    name = next((d for d, _ in rule_of(state, message)[1] if fills(d, to)), to)
     if name in taken or len(taken) < PENDING:
         taken[name] = taken.get(name, 0) + 1
 
@@ -355,22 +359,31 @@ def _snap(state: State, event: Snap) -> None:
     if event.what == "accountz":
         detail = event.data.get("account_detail") or event.data
         if isinstance(detail, dict):
-            rules = _weights(detail.get("mappings") or {})
-            account = str(detail.get("account_name", ""))
-            for source, before in state.rules.get(account, {}).items():
-                if sorted(rules.get(source, [])) != sorted(before):
-                    state.branches.pop(source, None)  # what was seen belongs to the mapping before
-            if rules or account in state.rules:
-                state.rules[account] = rules
+            cluster = state.clusters.get(event.place, "")
+            own = state.rules_at[event.place] = _weights(detail.get("mappings") or {}, cluster)
+            every = {source: to for rules in state.rules_at.values() for source, to in rules.items()}
+            _rules(state, str(detail.get("account_name", "")), every | own)
     elif event.what == "jsz":
         _streams(state, event.place, event.data.get("streams") or [])
     elif event.what == "connz":
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
+            if client in state.places:
+                # A client with a login of its own does not know its account; the report leaves out A.
+                state.accounts[client] = str(conn.get("account", "A"))
             if client in state.strangers:
                 if conn.get("in_msgs") and (client in state.sent or len(state.sent) < PENDING):
                     state.sent[client] = int(conn["in_msgs"])
                 _told(state, client, conn.get("subscriptions") or [])
+
+
+def _rules(state: State, account: str, rules: Rules) -> None:
+    for source, before in state.rules.get(account, {}).items():
+        if rules.get(source) != before:
+            state.branches.pop(source, None)  # what was seen belongs to the mapping before
+            state.mapped.pop(source, None)
+    if rules or account in state.rules:
+        state.rules[account] = rules
 
 
 def _streams(state: State, server: str, said: list[dict[str, Any]]) -> None:
@@ -423,14 +436,20 @@ def _told(state: State, client: str, subs: list[dict[str, Any]]) -> None:
             _count(state, client, sub, got=int(said.get("msgs", 0)) - sub.got)
 
 
-def _weights(mappings: dict[str, Any]) -> dict[str, list[tuple[str, int]]]:
-    """Destinations with their share. The server reports running totals, sorted (measured, 2.15.1)."""
-    out: dict[str, list[tuple[str, int]]] = {}
+def _weights(mappings: dict[str, Any], cluster: str) -> Rules:
+    """Destinations with their share, for a server of `cluster`: those scoped to it, else the others.
+
+    The server reports running totals, sorted, for each cluster anew (measured, 2.15.1).
+    """
+    out: Rules = {}
     for source, given in mappings.items():
+        scope = cluster if any(d.get("cluster") == cluster for d in given) else ""
         shares, before = [], 0
         for d in given:
-            weight = int(d.get("weight", 100))
-            shares.append((str(d.get("subject", "")), weight - before))
-            before = weight
-        out[source] = sorted(shares, key=lambda s: (-s[1], s[0]))
+            if d.get("cluster", "") == scope:
+                weight = int(d.get("weight", 100))
+                shares.append((str(d.get("subject", "")), weight - before))
+                before = weight
+        if shares:
+            out[source] = sorted(shares, key=lambda s: (-s[1], s[0]))
     return out

@@ -9,17 +9,19 @@ import msgspec
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point, around, straight
 from natslab.drawing.pen import Pen, rect
-from natslab.drawing.scene import NARROW, WIDTH, Flight, Group, Legend, Mark, Scene
+from natslab.drawing.scene import NARROW, WIDTH, Action, Flight, Group, Legend, Mark, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.subject import tokens
-from natslab.text import count_of
+from natslab.text import command, count_of
 from natslab.views._contract import blank
 from natslab.views.routing.mapping import CARD_R, card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, half_gap, plan_of, walk
 from natslab.views.routing.rows import Layers, beside, rows_of
+from natslab.views.routing.rules import rules_of
 from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
 from natslab.views.routing.strip import strip_of
+from natslab.views.routing.switches import switches_of
 from natslab.views.routing.verdicts import Shown, shown_of
 from natslab.views.routing.words import note_of, sentence_of
 
@@ -52,7 +54,7 @@ def draw(state: State) -> Scene:
         leaf.lights.append(shown.key)
         leaf.lights += [f"{way}/{name}" for name in active_of(shown) for way in ("pub", "way/in")]
 
-    cards = card(state, shown, plan.root.y)
+    cards = card(state, shown, plan.root.y) if plan.card else []
     for leaf in plan.leaves:
         leaf.lights += [mark.key for mark in cards]
     layers = Layers()
@@ -65,14 +67,24 @@ def draw(state: State) -> Scene:
     wide, look = plan.at.box_r - plan.at.box, "edge hair base-floor" if up else "edge ink3 base-floor dash"
     box = rect("srv/box", plan.at.box, TOP, wide, bottom - TOP, look, 12)
     heads = _heads(state, shown, plan, pubs)
+    rules = rules_of(state, shown.message)
+    switches, bottom = switches_of(state, rules, bottom)
     strip, height = strip_of(state, shown, bottom, plan.at.right)
     sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
     scene = blank(state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients")
     scene.height = round(height, 2)
     scene.width = NARROW if plan.at is SLIM else WIDTH
     scene.sentence, scene.note = sentence_of(state, shown), note_of(state, shown)
-    scene.marks = [box, *heads, *layers.thin, *layers.thick, *layers.things, *strip]
+    scene.marks = [box, *heads, *layers.thin, *layers.thick, *layers.things, *switches, *strip]
     scene.flights, scene.legend = _flights(state, shown, plan, pubs), _legend(shown)
+    if any(rule.weighted and rule.total for rule in rules):
+        scene.legend.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
+    scene.controls = [
+        Action(command("nats pub", rule.last.subject, flags=f"--count {n}"), f"Publish {n}")
+        for rule in rules
+        if rule.met and rule.weighted and rule.last is not None
+        for n in (10, 100)
+    ]
     return scene
 
 
@@ -249,10 +261,7 @@ def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]
             at = names.index(name)
             names[at], names[middle] = names[middle], names[at]
     top = 208.0 if plan.low else 196.0
-    pitch = 56.0
-    if plan.card and len(names) > 1:
-        pitch = max(pitch, plan.card_h / 2 + 16)
-    return list(zip(names, around(len(names), plan.root.y, pitch, top, plan.bottom + 400), strict=True))
+    return list(zip(names, around(len(names), plan.root.y, 56.0, top, plan.bottom + 400), strict=True))
 
 
 def _on(shown: Shown, pubs: list[tuple[str, float]], name: str) -> bool:
@@ -323,7 +332,7 @@ def _stop(plan: Plan, message: Message) -> float | None:
     """Where on its way into the tree a message ended that nobody got; None if somebody or a stream did."""
     if message.outcome == "refused":
         return plan.at.box
-    if message.outcome == "lost":
+    if message.outcome == "lost" and plan.card:
         return CARD_R
     if message.deliveries or message.captured:
         return None

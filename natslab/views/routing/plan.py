@@ -10,7 +10,7 @@ from natslab.drawing.layout import Point, columns
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.tape.subject import tokens
-from natslab.views.routing.mapping import CARD_R, card_height
+from natslab.views.routing.mapping import CARD_H, CARD_R
 from natslab.views.routing.state import State, by_name
 from natslab.views.routing.verdicts import Shown, Verdict
 
@@ -127,7 +127,6 @@ class Plan:
     gap: float
     entry: float  # x of the trunk where all ways into the tree begin
     card: bool
-    card_h: float
     low: bool  # the subject stands on a line of its own
     bottom: float  # of the rows
     keys: dict[str, str]  # subscription -> mark that shows or counts it
@@ -176,9 +175,9 @@ def plan_of(state: State, shown: Shown) -> Plan:
     deep = max([len(tokens(m.subject)) for m in state.messages] + [len(given), 1])
     patterns = [tokens(p) for p, _ in by_leaf]
     depth = max([len(p) for p in patterns] + [deep])
-    card = any(state.rules.values()) or bool(state.branches)
-    # A mapping's card has no room in a narrow picture.
-    at = WIDE if card or state.width == WIDTH else SLIM
+    at = WIDE if state.width == WIDTH else SLIM
+    # A mapping's card has no room in a narrow picture; its rule is drawn below all the same.
+    card = at is WIDE and (any(state.rules.values()) or any(m.mapping for m in state.messages))
     left = CARD_R + 23 if card else at.box + at.pad
     room = at.tree - left
     groups = _groups([*patterns, *([given] if given else [])], depth, max(1, int((room + 16) // 60)))
@@ -212,15 +211,14 @@ def plan_of(state: State, shown: Shown) -> Plan:
         node.leaves.append(leaf)
 
     low = lefts[0] - 14 < at.box + 120
-    card_h = card_height(state, shown) if card else 0.0
     top = (194.0 if low else 180.0) + 4
     leaves = _stack(root, top)
     for node in walk(root):
         _place(node, at.tree, lefts, widths)
         node.walked = bool(given) and not lost and _walks(node.prefix, given)
     _height(root)
-    if card and root.y - card_h / 2 < top - 2:
-        down = top - 2 - (root.y - card_h / 2)
+    if card and root.y - CARD_H / 2 < top - 2:
+        down = top - 2 - (root.y - CARD_H / 2)
         leaves = _stack(root, top + down)
         _height(root)
     bottom = max([leaf.top + leaf.height for leaf in leaves] + [top + PITCH])
@@ -232,10 +230,8 @@ def plan_of(state: State, shown: Shown) -> Plan:
         root.y = top + 60
         bottom = top + 120
     if card:
-        bottom = max(bottom, root.y + card_h / 2 + 6)
-    plan = Plan(
-        at, root, leaves, rest, rest_y, lefts, widths, groups, gap, entry, card, card_h, low, bottom, keys
-    )
+        bottom = max(bottom, root.y + CARD_H / 2 + 6)
+    plan = Plan(at, root, leaves, rest, rest_y, lefts, widths, groups, gap, entry, card, low, bottom, keys)
     plan.gate = root.y
     _routes(plan)
     return plan

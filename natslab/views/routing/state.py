@@ -7,7 +7,7 @@ import re
 import msgspec
 
 from natslab.tape.event import Hop
-from natslab.tape.subject import matches, overlaps
+from natslab.tape.subject import matches, overlaps, tokens
 from natslab.text import natural
 from natslab.views._contract import ViewState
 
@@ -19,6 +19,9 @@ GAP = 1.0  # seconds of silence that end a burst of counted messages
 LINKS = ("route", "gateway", "leafnode")
 #: Subjects that carry the machinery of NATS; shown only if the view is asked for them.
 PLUMBING = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
+
+#: Subject mappings: source -> its destinations, each with its weight in percent.
+Rules = dict[str, list[tuple[str, int]]]
 
 
 class Subscription(msgspec.Struct, omit_defaults=True):
@@ -39,6 +42,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     spans: list[tuple[int, int]] = []  # event numbers between which the server knew it; 0 = still
     since: float = 0.0  # when it began, or came back
     was: int = 0  # another one has taken its place (client, sid) since
+    account: str = ""  # of its client, once that has closed
 
     @property
     def received(self) -> int:
@@ -87,6 +91,11 @@ class Message(msgspec.Struct, omit_defaults=True):
             if hop.step in ("map", "import", "export") and hop.to:
                 return hop.to
         return self.published_as
+
+    @property
+    def mapping(self) -> Hop | None:
+        """The step in which a mapping first met it."""
+        return next((h for h in self.hops if h.step == "map"), None)
 
     @property
     def mapped_to(self) -> str:
@@ -182,6 +191,7 @@ class State(ViewState, kw_only=True):
     `subscriptions`   the open subscriptions sorted by client: `.client .subject .queue .received`
     `received`        label of a client -> messages delivered to it, bulk included
     `published`       messages published, bulk included
+    `branches`        source of a mapping -> destination ("" = lost) -> traced messages that took it
     `reached(subject)`  labels that the newest message to `subject` was delivered to
 
     `of` narrows `last` and `messages` to subjects that match one of its patterns. The machinery of NATS
@@ -197,8 +207,11 @@ class State(ViewState, kw_only=True):
     pending: dict[str, Message] = {}
     messages: list[Message] = []
     burst: Burst = msgspec.field(default_factory=Burst)
-    rules: dict[str, dict[str, list[tuple[str, int]]]] = {}  # account -> source -> (destination, percent)
+    rules: dict[str, Rules] = {}  # by account; where servers differ, of the one that mapped last
+    rules_at: dict[str, Rules] = {}  # by server
+    clusters: dict[str, str] = {}  # server -> its cluster
     branches: dict[str, dict[str, int]] = {}  # source -> destination -> messages seen to take it
+    mapped: dict[str, Hop] = {}  # source -> what it did to the newest of these
     streams: dict[str, Stream] = {}
     accounts: dict[str, str] = {}  # client -> account
     places: dict[str, str] = {}  # client -> the server that it is connected to
@@ -225,6 +238,10 @@ class State(ViewState, kw_only=True):
             if subject in (message.subject, message.published_as):
                 return message.receivers
         return []
+
+    def account_of(self, sub: Subscription) -> str:
+        """The account that a subscription is in; "" as long as that is not known."""
+        return sub.account or self.accounts.get(sub.client, "")
 
     def hides(self, subject: str) -> bool:
         """Whether `subject` is machinery that this view leaves out."""
@@ -271,20 +288,36 @@ def is_delivery(hop: Hop) -> bool:
     return hop.step == "egress" and hop.via not in LINKS and not hop.error
 
 
-def rule_of(state: State, message: Message) -> tuple[str, list[tuple[str, int]]]:
-    """The declared mapping that applies to a message: its source and destinations."""
-    for rules in state.rules.values():
-        best = [s for s in rules if matches(s, message.published_as)]
-        if best:
-            # The server takes the most literal source.
-            source = max(best, key=lambda s: (s == message.published_as, -s.count("*"), len(s)))
-            return source, rules[source]
-    return "", []
+def branch_of(state: State, step: Hop) -> tuple[str, str]:
+    """Source and destination, as configured, that a mapping step took; its own subjects if none fits."""
+    rules = state.rules_at.get(step.place, {})
+    found = [
+        (source, to)
+        for source in rules
+        if matches(source, step.subject)
+        for to, _ in with_rest(rules[source])
+        if fills(to, step.to)
+    ]
+    # The trace does not name the rule: of several that fit, the most literal.
+    return max(
+        found,
+        key=lambda one: (one[0] == step.subject, one[1] == step.to, -one[0].count("*"), len(one[0])),
+        default=(step.subject, step.to),
+    )
+
+
+def with_rest(destinations: list[tuple[str, int]]) -> list[tuple[str, int]]:
+    """The destinations, and "" for what they lose; a rest that stays is one of them in a server's report."""
+    left = 100 - sum(weight for _, weight in destinations)
+    return [*destinations, ("", left)] if destinations and left > 0 else destinations
 
 
 def fills(template: str, subject: str) -> bool:
     """Whether `subject` can come from the destination `template` of a mapping."""
-    if template == subject:
-        return True
-    pattern = re.sub(r"\\\{\\\{.*?\\\}\\\}|\\\$\d+", "[^.]+", re.escape(template))
-    return re.fullmatch(pattern, subject) is not None
+    pattern = []
+    for token in tokens(template):
+        if token == ">" or re.match(r"\{\{\s*(split|slice)", token, re.IGNORECASE):
+            pattern.append(".+")
+        else:
+            pattern.append("[^.]+" if re.fullmatch(r"\{\{.*\}\}|\$\d+", token) else re.escape(token))
+    return re.fullmatch(r"\.".join(pattern), subject) is not None

@@ -34,6 +34,7 @@ class Verdict:
     note: str = ""  # "chosen, 1 of 3"
     differs: bool = False
     missed: str = ""  # its server, which the message did not come to
+    account: str = ""  # its account, where only that kept the message from it
     unknown: bool = False  # it may have got it: nothing tells of single messages to this client
 
     @property
@@ -106,7 +107,7 @@ def shown_of(state: State) -> Shown:
     hidden = sum(1 for s in state.subs.values() if s.open and state.hides(s.subject))
     subs = [s for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)]
     if message is not None:
-        return Shown(message, None, message.subject, _traced(state, message, subs), hidden)
+        return Shown(message, None, message.subject, verdicts_of(state, message, subs), hidden)
     subject = burst.subject if burst is not None else ""
     verdicts = []
     for sub in subs:
@@ -123,6 +124,10 @@ def shown_of(state: State) -> Shown:
                 v.note = f"+{amount(sub.burst)}"
             elif not v.matched:
                 _why_not(v, subject)
+            elif not sub.foreign and (away := state.account_of(sub)):
+                homes = {state.accounts.get(name, away) for name in burst.publishers}
+                if away not in homes:
+                    _elsewhere(v, away)
         verdicts.append(v)
     if burst is not None:
         served = {(v.sub.subject, v.sub.queue) for v in verdicts if v.got and v.sub.queue}
@@ -150,11 +155,18 @@ def _got(state: State, burst: Burst, sub: Subscription) -> bool:
     )
 
 
-def _traced(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
+def _elsewhere(v: Verdict, account: str) -> None:
+    """Its pattern matches, in an account that the message did not come to."""
+    v.matched, v.account = False, account
+    v.why, v.short = [("is in another account", "")], [("other account", "")]
+
+
+def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
+    """Why each of these subscriptions got a traced message, or did not."""
     subject = message.subject
     routed = not message.error and not message.lost
     crossed = any(h.step in ("export", "import") for h in message.hops)
-    home = state.accounts.get(message.publisher, "")
+    home = (message.hops[0].account if message.hops else "") or state.accounts.get(message.publisher, "")
     several = len(state.servers) > 1
     visited = {h.place for h in message.hops if h.place}
     egress = [h for h in message.hops if h.step == "egress" and h.via not in LINKS]
@@ -169,7 +181,7 @@ def _traced(state: State, message: Message, subs: list[Subscription]) -> list[Ve
         hop = hops.pop(0) if hops else None
         if not there and not sub.open and hop is None:
             continue
-        away = state.accounts.get(sub.client, home)
+        away = state.account_of(sub)
         same = crossed or not home or not away or away == home
         # What the trace reached was there, even if its subscribe is on the tape later.
         there = there or hop is not None
@@ -181,6 +193,8 @@ def _traced(state: State, message: Message, subs: list[Subscription]) -> list[Ve
         elif v.got:
             where = f"at {hop.place}" if several and hop is not None and hop.place else ""
             v.note = where if sub.open else ", ".join(w for w in ("left since", where) if w)
+        elif routed and not same and matches(sub.subject, subject):
+            _elsewhere(v, away)
         elif not there:
             v.why = [("was away" if sub.spans[0][0] < message.n else "joined later", "")]
         elif not same:

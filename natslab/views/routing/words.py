@@ -10,6 +10,7 @@ from natslab.tape.subject import example, matches
 from natslab.text import amount, command, count_of, in_words, listed, natural
 from natslab.views._contract import Table
 from natslab.views.routing.plan import plan_of
+from natslab.views.routing.rules import rules_of
 from natslab.views.routing.state import GAP, LINKS, RECENT, Burst, Message, State, by_name
 from natslab.views.routing.verdicts import Run, Shown, shown_of
 
@@ -198,8 +199,10 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         copy = f"a copy would be stored in {listed(stored)}"
     if message.outcome == "refused":
         return [[(f"In its words: {plain(message.error)}", "")]]
+    shares = [[(r.words, "")] for r in rules_of(state, message) if r.met and r.weighted and r.total > 1]
     if message.outcome == "lost":
         return [
+            *shares,
             [("Its destinations leave a rest of the weight, and this message fell into it.", "")],
             [("Nothing told the publisher.", "")],
         ]
@@ -208,17 +211,22 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         pieces.append([(f"Δ The server's trace and the matcher differ: {listed(who[:4])}.", "")])
     if message.dry:
         pieces.append([("A dry run: nothing was delivered or stored.", "")])
+    apart = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
+    if apart is not None:
+        client, account = short_name(apart.sub.client, 24), short_name(apart.account, 24)
+        pieces.append([(f"{client} listens in account {account}, and the message stayed in its own.", "")])
     way = way_of(state, shown, message)
     if way:
         pieces.append([(way, "")])
     if message.mapped_to:
         piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
         pieces.append([*piece, (f", mapped on the way in{', and ' + copy if copy else ''}.", "")])
+    pieces += shares
     if not shown.reached:
         if copy:
             if not message.mapped_to:
                 pieces.append([(f"Nobody was listening, but {copy}.", "")])
-        elif message.dry:
+        elif message.dry or apart is not None:
             pass
         elif message.reply:
             pieces.append(
@@ -270,7 +278,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def table(state: State) -> Table:
-    """One row for each subscription, and one for the message."""
+    """One row for each subscription, one for the message, and one for each destination of a mapping."""
     shown = shown_of(state)
     plan = plan_of(state, shown)
     known = bool(shown.message or shown.burst)
@@ -310,4 +318,9 @@ def table(state: State) -> Table:
         subject = shown.subject or (shown.message.published_as if shown.message else "")
         rows.append(["all", subject, "", reached, total, note if known else ""])
         keys.append(shown.key)
+    for rule in rules_of(state, shown.message):
+        for branch in rule.branches:
+            way = f"{rule.source} ⇒ {branch.to or 'lost'}"
+            rows.append(["(mapping)", way, "", "", amount(branch.seen), rule.share(branch)])
+            keys.append(rule.key)
     return Table(["subscription", "subject", "queue", "matched", "received", "why"], rows, keys)

@@ -1,0 +1,190 @@
+"""The mappings under the routing tree: a switch with a branch for each weight, or tokens that move."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from natslab.drawing import glyphs
+from natslab.drawing.layout import straight
+from natslab.drawing.pen import Pen, rect
+from natslab.drawing.scene import WIDTH, Mark
+from natslab.drawing.shapes import placed, points_path, px
+from natslab.drawing.text import plain
+from natslab.tape.subject import tokens
+from natslab.text import amount, count_of
+from natslab.views.routing.mapping import changed
+from natslab.views.routing.plan import WIDE
+from natslab.views.routing.rules import Branch, Rule, configured
+from natslab.views.routing.state import State
+
+PITCH = 40.0  # from branch to branch
+BRANCHES = 6  # that are drawn of one mapping
+TOKEN = 56.0  # the least room for one
+
+
+class Columns(NamedTuple):
+    """Where things begin, from left to right."""
+
+    box: float
+    weight: float
+    pill: float
+    out: float
+    bar: float
+    bar_end: float
+    right: float
+
+
+FULL = Columns(WIDE.box, 226, 302, 520, 542, 742, 876)
+SLIM = Columns(24, 68, 130, 300, 314, 400, 456)
+
+
+def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark], float]:
+    """The marks of these mappings below `top`, and where they end."""
+    if not rules:
+        return [], top
+    at = FULL if state.width == WIDTH else SLIM
+    top += 16
+    heads = Pen("rules")
+    if at is FULL:
+        heads.label("title", 24, top + 22, "Mappings", "t12 w5")
+        heads.label("count", at.right, top + 22, "messages", "t11 ink3 end")
+    heads.label("rules", at.box + 13.5, top + 22, "as the server has them configured", "t11 ink3")
+    heads.label("seen", at.bar, top + 22, "seen in traces", "t11 ink3")
+    y = top + 34
+    for rule in rules:
+        pen = Pen(rule.key)
+        if at is SLIM:
+            y += 22
+            pen.label("source", at.box + 12, -8, rule.source, "t12 mono w6", room=at.out - at.box - 24)
+        entry, height = _tokens(pen, rule, at) or _switch(pen, rule, at)
+        pen.add(glyphs.port(f"{pen.key}/in", at.box, entry))
+        if at is FULL:
+            pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
+            pen.label("total", 24, entry + 14, f"{amount(rule.total)} traced", "t11 ink3")
+        ways = "; ".join(f"{plain(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES])
+        heads.add(pen.group(f"The mapping of {plain(rule.source)}. {ways}.", y=y))
+        y += height + 12
+    if more := len(configured(state)) - len(rules):
+        heads.label("more", at.box + 12, y + 6, f"and {count_of(more, 'more mapping')}", "t11 ink3")
+        y += 20
+    floor = rect("rules/box", at.box, top, at.out - at.box, y - top, "edge hair base-floor", 12)
+    return [floor, *heads.marks], y
+
+
+def _look(branch: Branch) -> tuple[str, float]:
+    """Colour and width of a branch's way."""
+    return ("flight" if branch.to else "dead", 3) if branch.seen else ("line", 1)
+
+
+def _short(destination: str) -> str:
+    """With `$1`, the server's other spelling of `{{wildcard(1)}}`."""
+    return re.sub(r"\{\{\s*wildcard\s*\((\d+)\)\s*\}\}", r"$\1", destination)
+
+
+def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
+    """A branch for each destination; gives back where messages come in, and the height."""
+    branches = rule.branches
+    if len(branches) > BRANCHES:
+        branches = [*branches[: BRANCHES - 1], branches[-1]]  # the last may be what is lost
+    height = PITCH * len(branches)
+    entry, fork, wide = height / 2, (at.box + at.weight) / 2, at.out - at.pill - 16
+    # Their ways begin as one: what was taken lies on top.
+    for i, branch in sorted(enumerate(branches), key=lambda one: (one[1].seen > 0, bool(one[1].to))):
+        y, (colour, width) = PITCH * (i + 0.5), _look(branch)
+        points = [(at.box, entry), (fork, entry), (fork, y), (at.out if branch.to else at.pill, y)]
+        pen.path(f"{i}/way", points_path(straight(points)), f"way edge {colour}", width)
+        frame = "edge line base-ground" if branch.to else "fill floor"  # nobody configured the rest
+        pen.rect(f"{i}/frame", at.weight, y - 12.5, 50, 25, frame, 6)
+        weight = (f"{branch.weight} %", "t12 w6 middle") if branch.to else ("the rest", "t11 ink2 middle")
+        pen.label(f"{i}/weight", at.weight + 25, y + 4, [weight])
+        if branch.to:
+            pen.rect(f"{i}/pill", at.pill, y - 13, wide, 26, f"edge {colour} base-ground", 7, width=1.5)
+            to = _short(branch.to)
+            pen.label(f"{i}/to", at.pill + 10, y + 4, changed(to, rule.source, wide - 20, "t12 mono", "w6"))
+        else:
+            pen.add(*glyphs.message(f"{pen.key}/{i}/lost", "terminated", at.pill + 12, y, 8))
+            words = [("lost", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
+            pen.label(f"{i}/to", at.pill + 28, y + 4, words)
+        _bar(pen, str(i), rule, branch, at, y)
+    if rule.weighted:
+        pen.circle("switch", fork, entry, 7, "edge ink2 base-ground", 1.5)
+        pen.path("switch/sign", placed("M2.5 -3L-3 0L2.5 3", fork, entry), "edge ink round none", 1.5)
+    if more := len(rule.branches) - len(branches):
+        pen.label("more", at.pill + 10, height + 10, f"and {more} more", "t11 ink3")
+        height += 14
+    return entry, height
+
+
+def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) -> None:
+    """What a destination got, on the band of what chance allows."""
+    if branch.to:
+        pen.add(glyphs.port(f"{pen.key}/{key}/out", at.out, y, branch.seen > 0))
+    scale = (at.bar_end - at.bar) / max(1, rule.total)
+    if rule.weighted and rule.total:
+        mean, spread = rule.expected(branch)
+        low, high = max(0, mean - spread), min(rule.total, mean + spread)
+        pen.rect(f"{key}/band", at.bar + scale * low, y - 15.5, scale * (high - low), 31, "panel2 fill", 4)
+        pen.path(f"{key}/mean", placed("M0 -15.5V15.5", at.bar + scale * mean, y), "edge ink3")
+        if at is FULL:
+            words = f"{mean:.0f} ± {spread:.0f}"
+            pen.label(f"{key}/expected", at.right - 56, y + 4, words, "t11 ink3 num end")
+    if branch.seen:
+        pen.rect(f"{key}/bar", at.bar, y - 8, max(2, scale * branch.seen), 16, f"fill {_look(branch)[0]}", 3)
+    size = "t16" if rule.total < 10_000 else "t11"
+    pen.label(f"{key}/seen", at.right, y + 5, amount(branch.seen), f"{size} w6 num end")
+
+
+def _origins(source: list[str], token: str) -> list[int]:
+    """The tokens of the source from which one of the destination is made."""
+    stars = [i for i, one in enumerate(source) if one == "*"]
+    numbers = [int(n) for n in re.findall(r"\d+", token)]
+    if token == ">":
+        return [len(source) - 1]
+    if not re.fullmatch(r"\$\d+|\{\{.*\}\}", token) or "random" in token.lower():
+        return []
+    if "partition" not in token.lower():
+        return [stars[n - 1] for n in numbers[:1] if 0 < n <= len(stars)]
+    return sorted({stars[n - 1] for n in numbers[1:] if 0 < n <= len(stars)} or range(len(source)))
+
+
+def _filled(pattern: list[str], subject: str) -> list[str]:
+    """What a subject has for each token of a pattern; the pattern's own where that cannot be told."""
+    parts = subject.split(".", len(pattern) - 1 if pattern[-1] == ">" else -1)
+    if subject and len(parts) == len(pattern) and not re.search("(?i){ *(split|slice)", ".".join(pattern)):
+        return parts
+    return ["…" if token.startswith("{{") else token for token in pattern]
+
+
+def _tokens(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
+    """As `_switch`, of one destination that is made of the source's wildcards; None of any other."""
+    branch = rule.branches[0]
+    source, to = tokens(rule.source), tokens(branch.to)
+    moves = [(a, b) for b, token in enumerate(to) for a in _origins(source, token)]
+    pitch = min(112, (at.out - at.box - 20) / max(len(source), len(to)))
+    if rule.weighted or not moves or pitch < TOKEN:
+        return None
+    first, high, low = at.box + 10 + pitch / 2, 20, 98
+    colour, width = _look(branch)
+    ends = f"M{px(at.box)} {high}H{px(first)}M{px(first + pitch * (len(to) - 1))} {low}H{px(at.out)}"
+    pen.path("way", ends, f"way edge {colour}", width)
+    for a, b in moves:
+        x0, x1 = px(first + pitch * a), px(first + pitch * b)
+        d = f"M{x0} {high + 13}C{x0} {high + 36} {x1} {low - 36} {x1} {low - 13}"
+        pen.path(f"move/{a}/{b}/halo", d, "edge floor none", 6)
+        pen.path(f"move/{a}/{b}", d, f"way edge {colour}", min(width, 2))
+    before, after = (rule.last.subject, rule.last.to) if rule.last else ("", "")
+    for y, words in (high, _filled(source, before)), (low, _filled(to, after)):
+        for i, word in enumerate(words):
+            x, wide = first + pitch * i, pitch - 14
+            look = f"edge {colour} base-ground"
+            pen.rect(f"{y}/{i}/pill", x - wide / 2, y - 13, wide, 26, look, 7, width=1.5)
+            pen.label(f"{y}/{i}/word", x, y + 4, word, "t12 mono middle", room=wide - 6)
+            if i:
+                pen.circle(f"{y}/{i}/dot", x - pitch / 2, y + 3, 1.3, "fill ink3")
+    for i, token in enumerate(to):
+        if token.startswith(("{{", "$", ">")):
+            x, name = first + pitch * i, (token if pitch > 76 else _short(token)).strip("{ }")
+            pen.label(f"by/{i}", x, low + 28, name, "t11 ink3 middle", room=pitch - 4)
+    _bar(pen, "0", rule, branch, at, low)
+    return high, low + 32
