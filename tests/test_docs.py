@@ -148,4 +148,5 @@ def test_every_view_has_its_picture() -> None:
 def test_a_picture_is_what_the_lines_above_it_show(tmp_path: Path) -> None:
     quick = [(path, cells) for path, cells in manual.pictures() if "sleep(14)" not in "".join(cells)]
     for path, svg in manual.stills(quick, tmp_path).items():
-        assert f'data-view="{path.stem}"' in svg and f'data-view="{path.stem}"' in text_of(path)
+        view = path.stem.partition("-")[0]  # a further picture of a view is VIEW-WHAT.svg
+        assert f'data-view="{view}"' in svg and f'data-view="{view}"' in text_of(path)

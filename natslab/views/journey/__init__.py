@@ -1,0 +1,15 @@
+"""Message tracing: one message's way from server to server, and the place where it was lost.
+
+For assertions in a notebook, `case_of(state)` has what the picture shows:
+
+    case.columns        the servers, each with `.server`
+    case.receivers      who got it
+    case.loss           None, or `.server` and `.suspect`: mapping, account, interest or permission
+"""
+
+from natslab.views.journey.diagnosis import case_of
+from natslab.views.journey.picture import SOURCES, TITLE, draw
+from natslab.views.journey.state import State, fold, start
+from natslab.views.journey.words import describe, table
+
+__all__ = ["SOURCES", "TITLE", "State", "case_of", "describe", "draw", "fold", "start", "table"]

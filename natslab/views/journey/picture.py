@@ -1,0 +1,142 @@
+"""The journey picture: above the way, below the evidence, in the same columns."""
+
+from __future__ import annotations
+
+from natslab.drawing import glyphs
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import WIDTH, Action, Legend, Scene
+from natslab.drawing.shapes import placed, px
+from natslab.drawing.text import plain, short_name, text_width, wrapped
+from natslab.text import command
+from natslab.views._contract import blank
+from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
+from natslab.views.journey.diagnosis import case_of
+from natslab.views.journey.state import State
+from natslab.views.journey.way import Plan, draw_way, plan_of
+from natslab.views.journey.words import finding_of, words_of
+
+TITLE = "Journey"
+SOURCES = "seen by the servers' message trace"
+
+DOT = 24  # from one recent message to the next
+
+
+def draw(state: State) -> Scene:
+    """The picture of the selected message, or of the newest."""
+    case = case_of(state)
+    sources = SOURCES if case is None or case.traced else "told by the lab's clients"
+    scene = blank(state, "journey", TITLE, sources, *words_of(state, case))
+    scene.width = state.width
+    if case is None:
+        return scene
+    pen, plan = Pen(), plan_of(case, state.width)
+    y = _recent(pen, state, case, plan, 110)  # at the top, so that it stays under the pointer
+    y = draw_way(pen, state, case, plan, y + 12)
+    y = _suspects(pen, case, plan, y)
+    if case.loss is not None:
+        y = _card(pen, case.loss, plan, y)
+    scene.height = y + 10
+    scene.marks, scene.legend = pen.marks, _legend(case)
+    scene.controls = [Action(command("nats trace", case.subject), "Send a dry run")]
+    return scene
+
+
+def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
+    wide = plan.width == WIDTH
+    pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
+    if wide:
+        pen.label("suspects/head", 24, y + 21, "suspect", "t11 ink3")
+    for server, x in plan.x.items():
+        pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", room=plan.pitch - 20)
+    y += 48
+    for suspect, (question, source) in SUSPECTS.items():
+        pen.label(f"suspect/{suspect}", 24, y - 2, question, "t13 w6")
+        if wide:
+            pen.label(f"suspect/{suspect}/source", 24, y + 13, source, "t11 ink3")
+        else:
+            y += 22
+        before, free = None, 0.0
+        for column in plan.columns:
+            found = finding_of(case, column, suspect)
+            cell = Pen(f"finding/{column.server}/{suspect}")
+            _sign(cell, found)
+            if found == before and found.verdict == "cleared":  # said once, and a thread from there
+                cell.path("thread", f"M{px(min(-12, free - plan.pitch))} 0.5H-12", "edge line")
+                free = 12
+            else:
+                before, free = found, _words(cell, found, plan.pitch - 38) + 8
+            title = plain(f"{column.server}, {question} {found.words} {found.evidence}".strip())
+            pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": found.verdict}))
+        y += 42
+    return y - 14
+
+
+def _sign(pen: Pen, found: Finding) -> None:
+    if found.verdict == "guilty":
+        pen.circle("ring", 0, 0, 12.5, "edge ink base-ground", 2)
+        pen.add(*glyphs.message(f"{pen.key}/sign", "terminated", 0, 0, 7))
+    elif found.verdict == "cleared":
+        pen.path("tick", "M-4.5 0L-1.5 3.5L4.5 -3.5", "edge ink2 round none", 1.75)
+    else:
+        pen.path("dash", "M-4 0H4", "edge ink3 round", 1.5)
+
+
+def _words(pen: Pen, found: Finding, room: float) -> float:
+    """Gives back where they end."""
+    look = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[found.verdict]
+    pen.label("words", 20, -2 if found.evidence else 4, found.words, look, room=room)
+    if found.evidence:
+        pen.label("evidence", 20, 13, found.evidence, "t11 mono ink2", room=room)
+    return 20 + min(room, text_width(found.words, look))
+
+
+def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
+    """The evidence against the culprit, and what to do."""
+    room, server = plan.right - 24 - 36, short_name(loss.server)
+    evidence = wrapped([(plain(loss.evidence), "t12 mono" if loss.quoted else "t13")], room, 3)
+    lines = [line for line in (*evidence, *wrapped([(loss.advice, "t12 ink2")], room, 2)) if line]
+    card, height = Pen("loss"), 42 + 21 * len(lines)
+    card.rect("box", 24, 0, plan.right - 24, height, "edge line base-raised", 10)
+    card.path("tip", placed("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
+    head = f"What {server} says" if loss.quoted else f"What happened on {server}"
+    card.label("head", 42, 26, head, "t14 w6")
+    for i, line in enumerate(lines):
+        card.label(f"line{i}", 42, 48 + 21 * i, line)
+    pen.add(card.group(plain(loss.evidence), y=top + 8))
+    return top + height + 14
+
+
+def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
+    """The newest traced messages: a click shows one."""
+    if all(message.id == case.id for message in state.messages):
+        return y
+    y, left = y + 18, 214 if plan.width == WIDTH else 150
+    pen.label("recent", 24, y + 4, "recent messages", "t11 ink3")
+    for i, message in enumerate(state.messages[-((plan.right - left) // DOT) :]):
+        dot = Pen(f"msg/{message.id}")
+        ring = message.id == case.id and state.selection != dot.key  # the stage rings what is selected
+        dot.circle("area", 0, 0, 9.5, "edge ink base-ground" if ring else "fill ground", 1.5)
+        if message.deliveries or message.captured:
+            fate = "reached somebody"
+            dot.circle("dot", 0, 0, 5, "fill flight")
+        elif message.verdict:
+            fate = "reached nobody"
+            dot.add(*glyphs.message(f"{dot.key}/sign", "terminated", 0, 0, 5.5))
+        else:
+            fate = "its end is not known"
+            dot.add(*glyphs.message(f"{dot.key}/sign", "unseen", 0, 0, 7))
+        title = f"{message.published_as}, {'a dry run ' if message.dry else ''}from {message.publisher}"
+        pen.add(dot.group(f"{plain(title)}: {fate}.", x=left + DOT * i, y=y, classes="card"))
+    return y + 12
+
+
+def _legend(case: Case) -> list[Legend]:
+    fates = [one.fate for column in case.columns for one in column.listeners]
+    would, stored = "would be " if case.dry else "", fates.count("stored")
+    entries = [
+        Legend("flight fill", "circle", f"{would}delivered", case.copies - stored),
+        Legend("stored fill", "square", f"{would}stored", stored),
+        Legend("dead fill", "cross", f"{would}lost", len(case.losses)),
+        Legend("ink3 edge base-ground", "ring", "not reached", fates.count("passed")),
+    ]
+    return [entry for entry in entries if entry.count]

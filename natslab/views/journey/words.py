@@ -1,0 +1,79 @@
+"""The journey view in words: the sentence, the note under it, and the table."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import note_of, plain, short_name, shorten
+from natslab.tape.subject import example
+from natslab.text import command, in_words, listed
+from natslab.views._contract import Table, unheard
+from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
+from natslab.views.journey.diagnosis import case_of
+from natslab.views.journey.state import State
+
+
+def describe(state: State) -> tuple[str, str]:
+    """Whether the message arrived, or where it was lost."""
+    return words_of(state, case_of(state))
+
+
+def words_of(state: State, case: Case | None) -> tuple[str, str]:
+    """The sentence and the note."""
+    if case is None:
+        if not state.servers:
+            return "There is no server yet.", "Start one: %natslab up"
+        line = command("%nats trace", plain(example(state.of[0])) if state.of else "orders.new")
+        return unheard(state) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
+    subject, loss = short_name(case.subject, 32), case.loss
+    names = [short_name(name) for name in case.receivers]
+    who = listed([*names[:2], "others"] if names[3:] else names)
+    reached = f"{'would reach' if case.dry else 'reached'} {who}"
+    notes = ["A dry run: a new message, delivered to nobody."] if case.dry else []
+    if loss is not None:
+        what = f"A copy of {subject}" if names else subject
+        where = f" on {short_name(loss.server)}" if case.traced else ""
+        sentence = f"{what} {'would be lost now' if case.dry else 'was lost'}{where}: {loss.why}."
+        notes += [f"It {reached}."] if names else []
+    elif case.gap:
+        sentence = f"Where {subject} ended is not known: {case.gap}."
+        notes += [f"It {reached}."] if names else []
+    else:
+        over = f", over {in_words(len(case.columns))} servers" if case.columns[1:] else ""
+        sentence = f"{subject} {reached}{over}."
+        notes += ["No server reports a loss."] if case.traced else []
+    if case.told and not case.dry:
+        notes.append(f"The publisher {case.told}.")
+    if not case.traced:
+        notes.append("What a stream takes, or another user sends, has no trace.")
+    return shorten(sentence, 850, "t16 w5"), note_of(notes)
+
+
+def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
+    """What is known of a suspect on a server, or why nothing is."""
+    if column.status == "missed":
+        return Finding("unknown", "never had it")
+    if column.status == "silent" or not case.traced:
+        return column.findings.get(suspect, Finding("unknown", "no trace"))
+    return column.findings.get(suspect, Finding("unknown", "not known" if case.gap else "it ended before"))
+
+
+def table(state: State) -> Table:
+    """A row for the message, and of each server one for each suspect and each listener."""
+    out = Table(["server", "what", "verdict", "evidence"], [], [])
+    case = case_of(state)
+    if case is None:
+        return out
+
+    def row(*cells: str) -> None:
+        out.rows.append(list(cells))
+        out.keys.append(f"srv/{cells[0]}")
+
+    row(case.columns[0].server, case.publisher, "dry run" if case.dry else "published", case.subject)
+    for column in case.columns:
+        for suspect, (question, _) in SUSPECTS.items():
+            verdict, words, evidence = finding_of(case, column, suspect)
+            row(column.server, question, verdict, f"{words} {evidence}".strip())
+        for one in sorted(column.listeners):
+            row(column.server, one.name, "not reached" if one.fate == "passed" else one.fate, one.words)
+    for loss in case.losses:
+        row(loss.server, "why", "lost", loss.evidence)
+    return out
