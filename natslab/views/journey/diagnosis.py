@@ -34,7 +34,7 @@ def case_of(state: State) -> Case | None:
 
 def _untraced(known: Untraced) -> Case:
     pub, ack = known.pub, known.ack
-    column = Column(pub.place)
+    column = Column(pub.place or "server")
     case = Case(pub.id, pub.client, pub.subject, pub.dry, [column], traced=False)
     if known.refusal:
         _refused(case, column, pub.client, known.refusal)
@@ -76,10 +76,13 @@ def _traced(state: State, message: Message) -> Case:
 
 
 def _in_order(case: Case, column: Column) -> list[Column]:
-    """A server and all behind it, depth first; they report in any order."""
-    behind = [c for c in case.columns if c.parent and c.parent == column.server]
-    behind.sort(key=lambda c: (c.via != "route", natural(c.server)))
-    return [column, *(one for child in behind for one in _in_order(case, child))]
+    """A server, the others of its cluster, then all behind them; they report in any order."""
+    parents = {c.parent for c in case.columns}
+    rest = [c for c in case.columns if c.parent]
+    rest.sort(key=lambda c: (c.server in parents, natural(c.server)))  # who leads on stands next to that
+    cluster = [column, *(c for c in rest if c.parent == column.server and c.via == "route")]
+    behind = [c for one in reversed(cluster) for c in rest if c.parent == one.server and c not in cluster]
+    return [*cluster, *(one for child in behind for one in _in_order(case, child))]
 
 
 def _read(case: Case, column: Column, hops: list[Hop]) -> None:

@@ -50,7 +50,7 @@ def plan_of(case: Case, width: int) -> Plan:
 def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> float:
     """Draw it; gives back where it ends."""
     wide, first = plan.width == WIDTH, plan.x[plan.columns[0].server]
-    joined = [c for c in plan.columns if c.parent in plan.x]
+    joined = [c for c in plan.columns if c.parent and c.parent in plan.x]
     over = [c for c in joined if plan.x[c.server] - plan.x[c.parent] > plan.pitch]
     top += 0 if wide else 40
     y = top + 44 + LANE * len(over)
