@@ -13,6 +13,7 @@ from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.survey.sample import COUNT, SECONDS
+from natslab.sources.survey.servers import Servers
 from natslab.sources.survey.source import Survey
 from natslab.tape.event import Mark
 from natslab.tape.overview import Overview
@@ -38,6 +39,7 @@ class Attached(Recording):
         self.jobs: dict[int, Any] = {}
         self.recording: Block | None = None  # by %natslab record
         self._changed = False  # by a line, since the last look
+        survey.polled.add(Servers(tape).heard)
 
     def __repr__(self) -> str:
         return f"{self.name}: {'detached' if self.tape.over else 'attached'}"
