@@ -34,6 +34,7 @@ from typing import NamedTuple
 
 CHUNK = 1 << 20  # bytes read at once
 KEPT = 256  # bytes of a payload that are told
+META = 4096  # of an object's meta record, which names its chunks after a description of any length
 VERSIONS = ("2.15.",)  # of nats-server, whose files were measured
 
 _HEAD = struct.Struct("<IQqH")
@@ -59,7 +60,7 @@ class Message(NamedTuple):
     """A stored message as far as pictures need it."""
 
     subject: str
-    payload: bytes  # at most 256 bytes
+    payload: bytes  # at most KEPT bytes, or META
     headers: list[tuple[str, str]]  # those that a stream heeds
 
 
@@ -78,7 +79,8 @@ def opened(raw: Raw) -> Message:
         (block,) = struct.unpack_from("<I", chunk, at)
         headers = _headers(chunk[at + 4 : at + 4 + block])
         at += 4 + block
-    return Message(subject, chunk[at : at + min(raw.size, KEPT)], headers)
+    most = META if subject.startswith("$O.") and subject.split(".")[2:3] == ["M"] else KEPT
+    return Message(subject, chunk[at : at + min(raw.size, most)], headers)
 
 
 def _headers(block: bytes) -> list[tuple[str, str]]:

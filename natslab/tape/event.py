@@ -173,7 +173,7 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     seq: int = 0
     count: int = 1
     size: int = 0  # bytes of payload, of all `count` together
-    payload: bytes = b""  # at most the first 256 bytes
+    payload: bytes = b""  # at most the first 256 bytes; of an object's meta record in a file, 4096
     headers: list[tuple[str, str]] = []
     duplicate: bool = False
     code: int = 0  # the server's error code when it refused

@@ -19,7 +19,7 @@ from tests.kit import lives
 
 AIM = 50  # ms
 STEPS = 150
-JETSTREAM = {"acks", "stream", "kv", "mirrors"}
+JETSTREAM = {"acks", "stream", "kv", "mirrors", "objects", "deadletters"}
 
 
 def _filled(name: str, events: int) -> Tape:

@@ -11,6 +11,7 @@ import type { BucketRow, Snapshot } from '../wire';
 function Bucket({ row }: { row: BucketRow }) {
   const { trans, acts, command, docks } = useKit();
   const kv = row.kind === 'kv';
+  const shows = kv ? 'kv' : 'objects';
   const list = lines.list(row.kind, row);
   return (
     <Row
@@ -30,12 +31,12 @@ function Bucket({ row }: { row: BucketRow }) {
       }
       actions={
         <>
-          {kv && docks && (
+          {docks && (
             <IconButton
               sign="dock"
               label={trans.__('Show the view of bucket %1 beside the notebook', row.name)}
-              line={view('kv', [row.name], 'right')}
-              onClick={() => command('natslab:dock', { view: 'kv', of: [row.name], side: 'right' })}
+              line={view(shows, [row.name], 'right')}
+              onClick={() => command('natslab:dock', { view: shows, of: [row.name], side: 'right' })}
             />
           )}
           <IconButton

@@ -1,0 +1,105 @@
+"""Events of streams and consumers become dead letters, and the messages that may be their copies."""
+
+from __future__ import annotations
+
+import zlib
+
+from natslab.drawing.text import text_of
+from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
+from natslab.views._contract import fold_common
+from natslab.views.deadletters.state import UNSURE, Letter, Message, State, key_of
+
+LETTERS, MESSAGES, ATTEMPTS = 200, 2_000, 20  # the newest that are kept
+
+
+def fold(state: State, event: Event) -> None:
+    """Take one event into account."""
+    fold_common(state, event)
+    if isinstance(event, Store) and event.seq and event.count == 1:
+        _stored(state, event)
+    elif isinstance(event, Deliver):
+        message = _message(state, event.stream, event.seq)
+        message.subject = message.subject or event.subject
+    elif isinstance(event, Ack) and event.verb != "wpi" and not event.removed:
+        _answered(state, event)
+    elif isinstance(event, Drop) and event.stream:
+        _dropped(state, event)
+    elif isinstance(event, Snap) and event.what == "stream":
+        _reported(state, event)
+    if len(state.messages) > 2 * MESSAGES:
+        _forget(state)
+
+
+def _forget(state: State) -> None:
+    """Let go of the older half of the messages, but for those on a trail."""
+    needed = set()
+    for trail in state.trails():
+        needed |= {id(trail.original), id(trail.copy), id(trail.redrive)}
+        if not trail.followed:
+            trail.original.digest = ""  # without its twins it would seem to be unique
+    numbered = enumerate(state.messages.items())
+    state.messages = {key: m for i, (key, m) in numbered if i > MESSAGES or id(m) in needed}
+
+
+def _message(state: State, stream: str, seq: int) -> Message:
+    return state.messages.setdefault(key_of(stream, seq), Message(stream, seq))
+
+
+def _stored(state: State, event: Store) -> None:
+    if event.duplicate:
+        message = state.messages[f"duplicate/{event.n}"] = Message(event.stream, event.seq, duplicate=True)
+    else:
+        message = _message(state, event.stream, event.seq)
+    message.t, message.subject = min(message.t or event.t, event.t), event.subject or message.subject
+    if event.payload:
+        message.text = text_of(event.payload, event.size)
+        if all(name != "Nats-Stream-Source" for name, _ in event.headers):  # a source copies the living, too
+            message.digest = f"{event.size}:{zlib.crc32(event.payload):x}"
+
+
+def _answered(state: State, event: Ack) -> None:
+    if state.of[:1] not in ((), (event.stream,)) or event.consumer not in (state.of[1:] or [event.consumer]):
+        return
+    message = _message(state, event.stream, event.seq)
+    if message.acked(event.consumer):
+        return  # what is said after an ack changes nothing
+    if event.verb != "exhausted":
+        answers = message.answers.setdefault(event.consumer, {})
+        if answers.get(event.attempt) != "term":
+            answers[event.attempt] = event.verb
+        answers.pop(event.attempt - ATTEMPTS, None)
+    if event.verb in ("term", "exhausted"):
+        term = event.verb == "term"
+        letter = Letter(event.stream, event.consumer, event.seq, event.t, event.attempt, term, event.reason)
+        state.letters.setdefault(key_of(event.stream, event.seq, event.consumer), letter)
+        if len(state.letters) > LETTERS:
+            stream = state.letters.pop(next(iter(state.letters))).stream
+            state.earlier[stream] = state.earlier.get(stream, 0) + 1
+
+
+def _dropped(state: State, event: Drop) -> None:
+    last = event.last or event.seq
+    if event.seq and last - event.seq < MESSAGES:
+        keys = (key_of(event.stream, seq) for seq in range(event.seq, last + 1))
+        touched = [state.messages[key] for key in keys if key in state.messages]
+    else:
+        touched = [m for m in state.messages.values() if m.stream == event.stream]
+    # Acks take nothing away that was given up.
+    spared = state.letters.values() if not event.seq and event.why == "acked" else ()
+    stay = {one.seq for one in spared if one.stream == event.stream and not one.terminated}
+    for message in touched:
+        if event.seq <= message.seq <= last and message.gone in ("", UNSURE):
+            message.gone = event.why or "removed"
+        elif not event.seq and not message.gone and message.seq not in stay:
+            message.gone = UNSURE
+
+
+def _reported(state: State, event: Snap) -> None:
+    name = event.data["name"]
+    state.mirrors = [mirror for mirror in state.mirrors if mirror != name]
+    if event.data.get("gone"):  # a new stream of this name counts from 1 again
+        state.messages = {key: m for key, m in state.messages.items() if m.stream != name}
+        state.letters = {key: letter for key, letter in state.letters.items() if letter.stream != name}
+        state.earlier.pop(name, None)
+    elif event.data["config"].get("mirror"):
+        state.mirrors.append(name)

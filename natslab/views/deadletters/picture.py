@@ -1,0 +1,126 @@
+"""The dead letters picture: a row for each, from its attempts over its stream and a copy to its redrive."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+from natslab.drawing import glyphs
+from natslab.drawing.pen import Pen, label
+from natslab.drawing.scene import WIDTH, Group, Legend, Scene
+from natslab.drawing.text import fit, short_name, text_width
+from natslab.text import amount
+from natslab.views._contract import blank
+from natslab.views._rows import GONE, KEPT, LEFT, SLOT, caption, slot
+from natslab.views.deadletters.state import Message, State, Trail, shown
+from natslab.views.deadletters.words import STATUS, cause, describe, outcome, presence
+
+TITLE = "Dead letters"
+SOURCES = "seen in acks, advisories and streams"
+SIGNS = 6  # the last so many attempts are drawn
+DEAD, DONE = "dead edge base-ground", "done edge base-ground"
+LEGEND = {
+    "nak": Legend("retry fill", "triangle", "nak"),
+    "expired": Legend("retry fill inferred", "triangle", "no ack in time"),
+    "unseen": Legend("edge ink3 none dots", "ring", "not seen"),
+    "acked": Legend("done fill", "tick", "acked late"),
+    "exhausted": Legend("dead fill", "square", "given up"),
+    "terminated": Legend("dead fill", "cross", "terminated"),
+    DEAD: Legend(DEAD, "square", "lies here"),
+    KEPT: Legend(KEPT, "square", "stored"),
+    DONE: Legend(DONE, "square", "done"),
+    GONE: Legend(GONE, "square", "gone"),
+}
+
+
+def draw(state: State) -> Scene:
+    """One section for each consumer."""
+    scene = blank(state, "deadletters", TITLE, SOURCES, *describe(state))
+    scene.width, y = state.width, 122
+    rows = shown(state.trails())
+    if not rows:
+        return scene
+    for (stream, consumer), trails in groupby(rows, lambda t: (t.letter.stream, t.letter.consumer)):
+        scene.marks.append(_head(stream, consumer, state.width, y))
+        y += 46
+        for trail in trails:
+            scene.marks.append(_row(trail, state.width, y))
+            y += 54 if state.width == WIDTH else 94
+        y += 12
+    more = f"{amount(state.total - len(rows))} more not shown. " * (state.total > len(rows))
+    scene.marks.append(label("letters", LEFT, y + 4, f"{more}≈ inferred from an equal payload", "t11 ink3"))
+    scene.height = y + 18
+    used = {sign for trail in rows for sign in _attempts(trail)}
+    used |= {_frame(t, m) for t in rows for m in (t.original, t.copy, t.redrive) if m}
+    scene.legend = [entry for sign, entry in LEGEND.items() if sign in used]
+    return scene
+
+
+def _places(width: int) -> tuple[int, int, int]:
+    """Where the original, the copy and the redrive stand."""
+    return (410, 578, 756) if width == WIDTH else (LEFT, 180, 346)
+
+
+def _head(stream: str, consumer: str, width: int, y: float) -> Group:
+    pen = Pen(f"consumer/{stream}/{consumer}")
+    runs = [(fit(stream, 200, "t14 w6"), "t14 w6"), (f"\u2002{fit(consumer, 200, 't13')}", "t13 ink2")]
+    pen.label("name", LEFT, 14, runs)
+    heads = dict(zip(_places(width), ("in its stream", "≈ copy", "≈ redrive"), strict=True))
+    if width == WIDTH:
+        heads |= {LEFT: "message", 204: "attempts"}
+    for x, head in heads.items():
+        pen.label(head, x, 38, head, "t11 ink3")
+    return pen.group(f"The dead letters of {short_name(consumer, 60)}.", y=y)
+
+
+def _attempts(trail: Trail) -> list[str]:
+    """How the last attempts ended, and then the end of all."""
+    letter = trail.letter
+    answers = trail.original.answers.get(letter.consumer, {})
+    numbers = range(1, letter.attempts + (not letter.terminated))[-SIGNS:]
+    signs = [answers[n] if answers.get(n) in ("nak", "expired") else "unseen" for n in numbers]
+    signs.append("terminated" if letter.terminated else "exhausted")
+    return [*signs, "acked"] if trail.original.acked(letter.consumer) else signs
+
+
+def _frame(trail: Trail, message: Message) -> str:
+    if message is trail.redrive and message.acked(trail.letter.consumer):
+        return DONE
+    if message.gone or message.duplicate:
+        return GONE
+    return DEAD if message is {"stored": trail.original, "parked": trail.copy}.get(trail.status) else KEPT
+
+
+def _row(trail: Trail, width: int, top: float) -> Group:
+    pen, original = Pen(trail.key), trail.original
+    pen.path("rule", f"M{LEFT} 0.5H{width - LEFT}", "edge hair")
+    text = f"“{fit(original.text, 150, 't12')}”" if original.text else ""
+    caption(pen, "what", LEFT, 27, (original.subject or f"message {original.seq}", text), 170, "t13 mono")
+    for i, sign in enumerate(_attempts(trail)):
+        pen.add(*glyphs.message(f"{trail.key}/attempt/{i}", sign, 212 + 23 * i, 19, 7.5))
+    pen.label("why", 204, 43, cause(trail), "t12 ink2", room=198 if width == WIDTH else 250)
+    _stations(pen, trail, _places(width), 27 if width == WIDTH else 70)
+    return pen.group(
+        f"Message {original.seq}, {short_name(cause(trail), 200)}; {STATUS[trail.status][0]}.", y=top
+    )
+
+
+def _stations(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) -> None:
+    """The original, its copy and its redrive, with an arrow from each to the next."""
+    copy, parked, end = trail.copy, trail.status == "parked", 0.0
+    stations = [
+        ("original", trail.original, presence(trail.original)),
+        ("copy", copy, (copy.stream, "parked" if parked else presence(copy)[0]) if copy else ("", "")),
+        ("redrive", trail.redrive, outcome(trail)),
+    ]
+    for x, (name, message, words) in zip(places, stations, strict=True):
+        if message is None:
+            continue
+        if end:
+            pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", "edge ink3", 1.25, arrow=True)
+        frame = _frame(trail, message)
+        slot(pen, name, x, y, message.seq, frame)
+        caption(pen, f"{name}/is", x + SLOT + 8, y, words, 92, "t13 ink2" if frame == GONE else "t13 w6")
+        end = x + SLOT + 14 + min(92, max(text_width(words[0], "t13 w6"), text_width(words[1], "t12")))
+    if not trail.followed:
+        why = "others have this payload" if trail.original.digest else "no payload to know it by"
+        pen.label("unfollowed", places[1], y + 4, f"not followed: {why}", "t12 ink3")

@@ -1,0 +1,16 @@
+"""Object store: which chunks each object has, which it lacks, and which belong to none.
+
+A store is a stream: an object is its chunks on one subject, and after them a meta record (ADR-20).
+
+For lessons:
+
+    state.buckets["FILES"].objects["map"]     Meta(seq=4, size=300000, chunks=3, ...)
+    state.buckets["FILES"].rows()             [Row(name="map", status="whole", kept=3, missing=0, ...), ...]
+"""
+
+from natslab.views.objects.fold import fold
+from natslab.views.objects.picture import SOURCES, TITLE, draw
+from natslab.views.objects.state import State, start
+from natslab.views.objects.words import describe, table
+
+__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -1,0 +1,143 @@
+"""Events of the streams OBJ_* become objects and chunks."""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+from typing import Annotated
+
+import msgspec
+
+from natslab.tape.event import Drop, Event, Snap, Store
+from natslab.views._contract import fold_common
+from natslab.views.objects.state import Bucket, Chunk, Meta, State, Upload
+
+KNOWN, OBJECTS = 10_000, 1_000  # messages and objects of a store that are known singly
+
+_Count = Annotated[int, msgspec.Meta(ge=0, le=1 << 62)]
+
+
+class _Link(msgspec.Struct):
+    bucket: str = ""
+    name: str = ""
+
+
+class _Options(msgspec.Struct):
+    link: _Link | None = None
+
+
+class _Record(msgspec.Struct):
+    """A meta record as clients write it."""
+
+    nuid: str = ""
+    size: _Count = 0
+    chunks: _Count | None = None
+    deleted: bool = False
+    options: _Options | None = None
+
+
+def fold(state: State, event: Event) -> None:
+    """Take one event into account."""
+    fold_common(state, event)
+    if isinstance(event, Store):
+        if (
+            event.seq
+            and event.count == 1
+            and not event.duplicate
+            and (bucket := _bucket(state, event.stream))
+        ):
+            state.last = bucket.name
+            _stored(bucket, event)
+    elif isinstance(event, Drop):
+        if event.seq and (bucket := _bucket(state, event.stream)):
+            seqs = [s for s in bucket.stored if event.seq <= s <= event.last] if event.last else [event.seq]
+            _dropped(bucket, seqs, event.why or "removed")
+    elif isinstance(event, Snap) and event.what == "stream":
+        _reported(state, event)
+
+
+def _bucket(state: State, stream: str) -> Bucket | None:
+    name = stream.removeprefix("OBJ_")
+    if name == stream or (state.of and name not in state.of and stream not in state.of):
+        return None
+    return state.buckets.setdefault(name, Bucket(name))
+
+
+def _reported(state: State, event: Snap) -> None:
+    bucket = _bucket(state, event.data["name"])
+    if bucket is None:
+        return
+    if event.data.get("gone"):
+        del state.buckets[bucket.name]
+        return
+    config, counts = event.data["config"], event.data["state"]
+    bucket.messages, bucket.last, bucket.bytes = counts["messages"], counts["last_seq"], counts["bytes"]
+    bucket.max_bytes, bucket.sealed = max(0, config.get("max_bytes", 0)), bool(config.get("sealed"))
+    bucket.place = event.place
+
+
+def _stored(bucket: Bucket, event: Store) -> None:
+    """A message may be told twice: by its publisher, and by the stream's file."""
+    match event.subject.split(".", 3):
+        case ["$O", _, "C", nuid] if len(bucket.stored) < KNOWN:
+            chunks = bucket.uploads.setdefault(nuid, Upload()).chunks
+            if event.seq not in chunks:
+                chunks[event.seq], bucket.stored[event.seq] = Chunk(event.seq, event.size), nuid
+        case ["$O", _, "M", name]:
+            with contextlib.suppress(ValueError):
+                name = base64.urlsafe_b64decode(name + "==").decode()
+            if name in bucket.objects or len(bucket.objects) < OBJECTS:
+                _described(bucket, name, _meta(event))
+
+
+def _meta(event: Store) -> Meta:
+    """Of a record that the tape has only the beginning of, the fields that are whole."""
+    text, cut = event.payload, len(event.payload) < event.size
+    while text:
+        try:
+            record = msgspec.json.decode(text + b"}" if text != event.payload else text, type=_Record)
+        except (ValueError, RecursionError):
+            text = text.rpartition(b",")[0] if cut else b""
+            continue
+        link = record.options.link if record.options else None
+        chunks = (record.chunks or None) if cut else record.chunks  # empty or deleted: that is said last
+        to = f"{link.bucket}/{link.name}" if link else ""
+        return Meta(event.seq, record.nuid, record.size, chunks, record.deleted, to)
+    return Meta(event.seq)
+
+
+def _described(bucket: Bucket, name: str, meta: Meta) -> None:
+    old = bucket.objects.get(name)
+    if old and (old.seq > meta.seq or (old.seq == meta.seq and meta.chunks is None)):
+        return
+    bucket.objects[name], bucket.stored[meta.seq] = meta, name
+    if meta.nuid in bucket.uploads:
+        bucket.uploads[meta.nuid].name = name
+    if old:
+        older, old.before = old.before, None
+        if not meta.deleted and not old.deleted:
+            meta.before = older if old.seq == meta.seq or old.nuid == meta.nuid else old
+        _forget(bucket, {old.nuid, (older or old).nuid})
+
+
+def _dropped(bucket: Bucket, seqs: list[int], why: str) -> None:
+    nuids = set()
+    for seq in seqs:
+        of = bucket.stored.pop(seq, "")
+        if of in bucket.uploads and seq in bucket.uploads[of].chunks:
+            bucket.uploads[of].chunks[seq].gone = why
+            nuids.add(of)
+        elif of in bucket.objects and bucket.objects[of].seq == seq:
+            meta = bucket.objects.pop(of)
+            nuids |= {meta.nuid, (meta.before or meta).nuid}
+    _forget(bucket, nuids)
+
+
+def _forget(bucket: Bucket, nuids: set[str]) -> None:
+    """Let go of those uploads of which nothing is stored, and which no row shows."""
+    for nuid in nuids & bucket.uploads.keys():
+        upload = bucket.uploads[nuid]
+        meta = bucket.objects.get(upload.name)
+        shown = meta and nuid in (meta.nuid, (meta.before or meta).nuid)
+        if not shown and all(chunk.gone for chunk in reversed(upload.chunks.values())):
+            del bucket.uploads[nuid]

@@ -1,0 +1,168 @@
+"""The objects picture: a row for each object, with its chunks, its meta record, and what that makes it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from itertools import groupby
+
+from natslab.drawing.glyphs import legend_sign
+from natslab.drawing.pen import Pen, label
+from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
+from natslab.drawing.text import fit, short_name
+from natslab.text import command, count_of
+from natslab.views._contract import blank
+from natslab.views._rows import GONE, KEPT, LEFT, SLOT, caption, slot
+from natslab.views.objects.state import Chunk, Row, Section, State
+from natslab.views.objects.words import contents, describe, usage, verdict, weight
+
+TITLE = "Objects"
+SOURCES = "seen in the store's stream"
+SLOTS, STEP = 10, 35  # chunks that are drawn singly, and the room of each
+CELLS = 35  # of a bar; where they cannot be one for each chunk, equal ones are joined
+CHUNKS, META, VERDICT = 210, 376, 680  # where they begin; the meta record, from the chunks on
+MISSING, ORPHAN, UNSEEN = "dead edge base-ground dash", "retry edge base-ground", "ink3 edge none dots"
+WORDS = {KEPT: "chunk", GONE: "gone", MISSING: "missing", ORPHAN: "orphaned", UNSEEN: "not seen"}
+BARS = {KEPT: "stored edge base-panel2", MISSING: "dead fill"}
+SIGNS = {
+    "whole": ("tick", "done fill"),
+    "damaged": ("cross", "dead fill"),
+    "orphaned": ("triangle", "retry fill"),
+}
+
+
+def draw(state: State) -> Scene:
+    """One section for each store."""
+    scene = blank(state, "objects", TITLE, SOURCES, *describe(state))
+    scene.width, y = state.width, 122
+    counts: Counter[str] = Counter()
+    for section in sorted(state.sections(), key=lambda s: (not s.shown, s.bucket.name)):
+        scene.marks.append(_head(section, state.width, y))
+        y += 60 if section.shown else 32
+        for row in section.shown:
+            scene.marks.append(_row(section.bucket.name, row, state.width, y))
+            y += 50 if state.width == WIDTH else 86
+            for frame, count in _runs(row):
+                counts[frame] += count
+        if section.shown and (more := len(section.rows) - len(section.shown)):
+            words = f"and {count_of(more, 'more row')}: {command('%js object ls', section.bucket.name)}"
+            key = f"store/{section.bucket.name}/more"
+            scene.marks.append(label(key, LEFT, y + 14, words, "t12 ink3", room=state.width - 2 * LEFT))
+            y += 22
+        y += 14
+    scene.height = max(scene.height, y)
+    scene.legend = [
+        Legend(frame, "square", word, counts[frame]) for frame, word in WORDS.items() if counts[frame]
+    ]
+    return scene
+
+
+def _head(section: Section, width: int, y: float) -> Group:
+    """Name and contents of a store, a gauge if it has a limit, and the heads of the columns."""
+    bucket, right = section.bucket, width - LEFT
+    pen = Pen(f"store/{bucket.name}")
+    caption(pen, "name", LEFT, 16, (bucket.name, contents(section)), right - 230, "t14 w6")
+    pen.label("bytes", right, 13, usage(section), "t12 ink2 num end")
+    if bucket.max_bytes:
+        long = WIDTH - LEFT - VERDICT
+        used = long * min(1, bucket.bytes / bucket.max_bytes)
+        lost = min(
+            used, long * sum(r.bytes for r in section.rows if r.status == "orphaned") / bucket.max_bytes
+        )
+        pen.rect("room", right - long, 21, long, 6, "line fill", 2)
+        pen.rect("used", right - long, 21, used - lost, 6, "ink fill", 2)
+        pen.rect("orphaned", right - long + used - lost, 21, lost, 6, "retry fill", 2)
+    if section.shown:
+        x = CHUNKS if width == WIDTH else LEFT
+        pen.label("chunks", x, 52, "chunks, by their number in the stream", "t11 ink3")
+        pen.label("meta", x + META + SLOT / 2, 52, "meta record", "t11 ink3 middle")
+    return pen.group(f"{short_name(bucket.name, 60)}: {contents(section)}, {usage(section)}.", y=y)
+
+
+def _row(store: str, row: Row, width: int, top: float) -> Group:
+    pen = Pen(row.key)
+    x, y, says = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
+    past = row.status in ("replaced", "deleted")
+    pen.path("rule", f"M{x if row.status == 'replaced' else LEFT} 0.5H{width - LEFT}", "edge hair")
+    name = "the version before" if row.status == "replaced" else row.name if row.meta else "no object"
+    style = "t13 ink3" if past or not row.meta else "t13 mono w6"
+    style += " strike" if row.status == "deleted" else ""
+    caption(pen, "name", LEFT, 25, (fit(name, 174, style, 8), weight(row)), 176, style)
+    end = _chunks(pen, row, x, y)
+    if row.meta:
+        if end > x and row.status != "deleted":
+            pen.path(
+                "names",
+                f"M{x + META} {y}H{end + 2}",
+                "edge line dash" if past else "edge ink3",
+                arrow=not past,
+            )
+        slot(
+            pen,
+            "meta",
+            x + META,
+            y,
+            row.meta.seq,
+            GONE if row.status == "replaced" else "ink edge base-ground",
+        )
+    else:
+        pen.label(
+            "none", x + META + SLOT / 2, y + 4, "none" if row.status == "orphaned" else "?", "t12 ink3 middle"
+        )
+    if row.status in SIGNS:
+        glyph, classes = SIGNS[row.status]
+        pen.add(*legend_sign(glyph, f"{row.key}/sign", says + 6, 18, classes))
+    caption(pen, "verdict", says + 20, 25, (row.status, verdict(row)), 192, "t13 ink2" if past else "t13 w6")
+    actions = []
+    if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would take the chunks of others
+        flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
+        actions.append(
+            Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge these chunks")
+        )
+    title = f"{short_name(name, 80)}: {row.status}, {verdict(row)}."
+    return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
+
+
+def _frame(row: Row, chunk: Chunk) -> str:
+    if chunk.gone:
+        return MISSING if row.status == "damaged" else GONE
+    return ORPHAN if row.status == "orphaned" else KEPT
+
+
+def _runs(row: Row) -> list[tuple[str, int]]:
+    """Neighbours that look alike, with their number; last those that only the meta record tells of."""
+    runs = [(frame, len(list(same))) for frame, same in groupby(_frame(row, c) for c in row.chunks)]
+    wanted = (row.meta.chunks or 0) if row.meta else 0
+    if wanted > len(row.chunks):
+        frame = GONE if row.status == "replaced" else MISSING if row.kept + row.missing == wanted else UNSEEN
+        runs.append((frame, wanted - len(row.chunks)))
+    return runs
+
+
+def _chunks(pen: Pen, row: Row, x: float, y: float) -> float:
+    """A frame for each chunk, filled by its size; of many a bar. Gives back where they end."""
+    runs = _runs(row)
+    total = sum(count for _, count in runs)
+    if total <= SLOTS:
+        largest = max([1, *(chunk.size for chunk in row.chunks)])
+        for i, chunk in enumerate(row.chunks):
+            level = 0 if chunk.gone else chunk.size / largest
+            slot(pen, f"chunk/{i}", x + i * STEP, y, chunk.seq, _frame(row, chunk), level)
+        for i in range(len(row.chunks), total):
+            slot(pen, f"chunk/{i}", x + i * STEP, y, 0, runs[-1][0])
+        return x + total * STEP
+    cells, done = [""] * min(total, CELLS), 0
+    for frame, count in runs:
+        for i in range(done * len(cells) // total, (done + count - 1) * len(cells) // total + 1):
+            if cells[i] != MISSING:  # one among thousands has to show
+                cells[i] = frame
+        done += count
+    step = SLOTS * STEP / len(cells)
+    for (frame, _), same in groupby(range(len(cells)), lambda i: (cells[i], total <= CELLS and i)):
+        i, *rest = same
+        pen.rect(
+            f"bar/{i}", x + i * step, y - 14, (1 + len(rest)) * step - 3, 17, BARS.get(frame, frame), 2.5
+        )
+    if len(row.chunks) == total:
+        pen.label("first", x, y + 17, str(row.chunks[0].seq), "t11 ink3 num")
+        pen.label("last", x + SLOTS * STEP - 3, y + 17, str(row.chunks[-1].seq), "t11 ink3 num end")
+    return x + SLOTS * STEP

@@ -1,0 +1,117 @@
+"""The objects view in words: its sentence and its table."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import short_name, shorten
+from natslab.text import amount, command, count_of, size
+from natslab.views._contract import Table, silent, unheard
+from natslab.views.objects.state import Row, Section, State, urgency
+
+
+def describe(state: State) -> tuple[str, str]:
+    """The worst that there is to say, or else the newest."""
+    if not state.buckets:
+        if said := unheard(state):
+            return said, ""
+        line = command("%js object add", short_name(state.of[0], 40) if state.of else "FILES")
+        return f"There is no {'such ' if state.of else ''}object store.", f"Make one: {line}"
+    section = state.sections()[0]
+    bucket = section.bucket
+    sentence, note = _news(section)
+    if bucket.unseen:
+        note = "Not all that came and went was seen one by one: the server counts other messages than these."
+    return shorten(sentence, 850, "t16 w5"), silent(state, [bucket.place], [f"OBJ_{bucket.name}"]) or note
+
+
+def _news(section: Section) -> tuple[str, str]:
+    store = short_name(section.bucket.name)
+    if not section.rows and not section.bucket.messages:
+        return f"{store} is empty.", f"Put a file: {command('%js object put', section.bucket.name, 'FILE')}"
+    row = min(section.rows, key=urgency, default=None)
+    if row is None or row.status == "not known":
+        return (
+            f"{store} has {count_of(section.bucket.messages, 'message')}.",
+            "A meta record was not read whole.",
+        )
+    name, chunks = f"“{short_name(row.name, 24)}”", count_of(row.kept, "chunk")
+    match row.status:
+        case "damaged":
+            return (
+                f"{name} is damaged: {verdict(row)}.",
+                "It is still listed, for the server compares nothing. A get fails; a new put mends it.",
+            )
+        case "orphaned":
+            why = f"They are left of {name}" if row.name else "It is still going on, or was given up"
+            return (
+                f"A put to {store} has {chunks}, {size(row.bytes)}, and no meta record.",
+                f"{why}. No list shows such chunks, but they take room.",
+            )
+        case "deleted":
+            return f"{name} was deleted.", "Its chunks are purged. A meta record stays, and says so."
+        case "link":
+            return f"{name} is a link {verdict(row)}.", "A link is a meta record without chunks of its own."
+    if row.meta and row.meta.before:
+        return (
+            f"{name} was replaced: it is now {size(row.bytes)} in {chunks}.",
+            "The client stores the new version, then purges the old chunks. There is no way back.",
+        )
+    return (
+        f"{name} is whole: {size(row.bytes)} in {chunks}, and a meta record.",
+        "The meta record comes last, and says which chunks make the object.",
+    )
+
+
+def verdict(row: Row) -> str:
+    """What there is to add to a row's status."""
+    if row.meta is None:
+        return (
+            f"{count_of(row.kept, 'chunk')}, {'in no list' if row.status == 'orphaned' else 'owner not seen'}"
+        )
+    wanted = count_of(row.meta.chunks or 0, "chunk")
+    match row.status:
+        case "damaged":
+            return f"{amount(row.missing)} of {wanted} missing"
+        case "whole":
+            return f"{amount(row.kept)} of {wanted}"
+        case "link":
+            return f"to {short_name(row.meta.link, 40)}"
+        case "replaced":
+            return f"{wanted} gone"
+        case "deleted":
+            return "the record says so"
+    return "record not read whole" if row.meta.chunks is None else f"{amount(row.kept)} of {wanted} seen"
+
+
+def weight(row: Row) -> str:
+    """The size that the meta record names; without one, that of the chunks."""
+    if row.meta is None or row.status == "whole":
+        return size(row.bytes)
+    return size(row.meta.size) if row.meta.size else ""
+
+
+def contents(section: Section) -> str:
+    """What a store holds."""
+    bucket = section.bucket
+    objects = count_of(sum(not meta.deleted for meta in bucket.objects.values()), "object")
+    seen, sealed = " seen" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
+    return f"{objects}{seen}, {count_of(bucket.messages, 'message')}{sealed}"
+
+
+def usage(section: Section) -> str:
+    """How much room it takes, by the server's count."""
+    bucket = section.bucket
+    return size(bucket.bytes) + (f" of {size(bucket.max_bytes)}" if bucket.max_bytes else "")
+
+
+def table(state: State) -> Table:
+    """A row for each store, and for each row of the picture."""
+    out = Table(["store", "object", "size", "state", "chunks", "meta record", "nuid"], [], [])
+    for section in state.sections():
+        store = section.bucket.name
+        out.rows.append([store, "", usage(section), contents(section), "", "", ""])
+        out.keys.append(f"store/{store}")
+        for row in section.shown:
+            seq = str(row.meta.seq) if row.meta else "-"
+            out.rows.append([store, row.name, weight(row), row.status, verdict(row), seq, row.nuid])
+            out.keys.append(row.key)
+    return out

@@ -1,0 +1,94 @@
+"""The objects view says of each object what a real server has of it."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from pathlib import Path
+
+import nats
+import pytest
+from nats.js.api import ObjectMeta, ObjectMetaOptions
+
+from natslab.tape.event import Store
+from natslab.views import objects
+from tests.views.pictures import check
+from tests.views.test_statements import Desk, desk, shared
+
+__all__ = ["desk", "shared"]
+
+
+@pytest.fixture
+def put(tmp_path: Path) -> str:
+    """The line that puts three chunks."""
+    (tmp_path / "map").write_bytes(bytes(300_000))
+    return f"js object put FILES {tmp_path / 'map'} --name map -f"
+
+
+@pytest.mark.parametrize("storage", ["file", "memory"])
+def test_the_life_of_an_object(desk: Desk, put: str, storage: str) -> None:
+    desk.do(f"js object add FILES --storage {storage}")
+    desk.until("FILES is empty.", "objects")
+    desk.do(put)
+    desk.until("“map” is whole: 293 KiB in 3 chunks", "objects", "FILES")
+    assert "no such object store" in desk.says("objects", "OTHER")
+    desk.do("js stream rmm OBJ_FILES 2 -f")
+    desk.until("“map” is damaged: 1 of 3 chunks missing.", "objects")
+    desk.do(put)
+    assert "3 chunks gone" in desk.until("“map” was replaced", "objects")
+    desk.do("js object del FILES map -f")
+    desk.until("“map” was deleted.\nIts chunks", "objects")
+    bucket = desk.lab.view("objects").state.buckets["FILES"]
+    assert list(bucket.stored) == [m.seq for m in desk.do("js stream view OBJ_FILES")]
+    assert len(bucket.uploads) == 1, "the first version is forgotten"
+
+
+def test_a_click_purges_the_orphans_and_nothing_else(desk: Desk, put: str) -> None:
+    desk.do("js object add FILES --max-bucket-size 1MB", f"{put} --description {'long' * 200}")
+    desk.do("nats pub '$O.FILES.C.half' abc --count 2 -J")
+    desk.until("FILES has 2 chunks, 6 B, and no meta record.", "objects")
+    (action,) = [a for mark in objects.draw(desk.lab.view("objects").state).marks for a in mark.actions]
+    desk.do(action.line)
+    desk.until("“map” is whole", "objects")
+    assert desk.do("js stream info OBJ_FILES").state.messages == 4
+
+
+def test_chunks_of_a_record_that_was_not_read_are_no_orphans(desk: Desk, put: str) -> None:
+    desk.do("js object add FILES --storage memory", f"{put} --description {'long' * 200}")
+    assert "orphaned" not in desk.until("record not read whole", "objects")
+
+
+def test_a_busy_store_of_another_program(desk: Desk) -> None:
+    async def fill() -> None:
+        async with await nats.connect(desk.lab.server("n1").url) as client:
+            files = await client.jetstream().object_store("FILES")
+            await files.put(
+                "big", bytes(1200), ObjectMeta("big", options=ObjectMetaOptions(max_chunk_size=1))
+            )
+            for version in range(2):
+                await asyncio.gather(
+                    *(files.put(f"{'a/' * 30}{n}.png", bytes(version + 1)) for n in range(15))
+                )
+
+    desk.do("js object add FILES")
+    asyncio.run(fill())
+    desk.do("js stream rmm OBJ_FILES 700 -f")
+    words = desk.until("“big” is damaged: 1 of 1200 chunks missing.\nIt is still listed", "objects")
+    assert "16 objects, 1230 messages" in words and "orphaned" not in words
+
+
+@pytest.mark.parametrize(
+    ("record", "status"),
+    [
+        ({"nuid": "a", "chunks": 0}, "whole"),
+        ({"nuid": "a", "chunks": 10**15}, "not known"),
+        ({"options": {"link": {"bucket": "B", "name": "<b>"}}}, "link"),
+        ({"chunks": "many"}, "not known"),
+        ([], "not known"),
+    ],
+)
+def test_anybody_may_write_a_meta_record(record: object, status: str) -> None:
+    state, data = objects.start(()), json.dumps(record).encode()
+    objects.fold(state, Store(stream="OBJ_F", subject="$O.F.M.<ü>", seq=1, size=len(data), payload=data))
+    assert [row.status for row in state.buckets["F"].rows()] == [status]
+    check(objects, state)
