@@ -18,7 +18,7 @@ number is written to. A block is records one after the other, all numbers little
   message that was taken out. Written for every deletion, purge of a part, ack of a work queue, TTL and
   rollup; not for what goes by a limit (max_msgs, max_bytes, max_age, max_msgs_per_subject) nor for a whole
   purge or when a stream runs empty: then the files are removed, and the next block begins with a
-  tombstone of the last sequence.
+  tombstone of the last sequence. Nor for the messages of a block that a purge empties: its file is removed.
 * A record is in the file when its PubAck arrives (0.1 ms, nobody waits).
 * A compressed block begins with "cmp"; the newest one never is. An encrypted stream has `meta.key`.
 """
@@ -35,6 +35,7 @@ from typing import NamedTuple
 CHUNK = 1 << 20  # bytes read at once
 KEPT = 256  # bytes of a payload that are told
 META = 4096  # of an object's meta record, which names its chunks after a description of any length
+SPANS = 200  # blocks of which it is remembered what they had
 VERSIONS = ("2.15.",)  # of nats-server, whose files were measured
 
 _HEAD = struct.Struct("<IQqH")
@@ -111,6 +112,7 @@ class Blocks:
         self._number = 0  # of the block that is read
         self._inode = 0
         self._offset = 0
+        self._spans: dict[int, range] = {}  # block -> the sequences that were read in it
         self._meta = (0, 0)
         self._created = ""
 
@@ -161,7 +163,9 @@ class Blocks:
             # Looked for before the block is read: when there is a next one, nothing is added to this.
             following = self._following()
             if self._number:
+                before = len(out)
                 most -= self._block(most, out)
+                self._note([raw.seq for raw in out[before:] if raw.kind == MESSAGE])
             if most > 0:
                 if not following:
                     self._anew = False
@@ -169,6 +173,18 @@ class Blocks:
                 self._number, self._offset, self._inode = following, 0, 0
         self.more = True
         return out
+
+    def removed(self) -> list[range]:
+        """The sequences of the blocks that were read and whose files are gone."""
+        there = set(self._numbers())
+        return [span for number, span in self._spans.items() if there and number not in there]
+
+    def _note(self, seqs: list[int]) -> None:
+        if seqs:
+            span = self._spans.get(self._number)
+            self._spans[self._number] = range(span.start if span else seqs[0], seqs[-1] + 1)
+        if len(self._spans) > SPANS:
+            del self._spans[next(iter(self._spans))]
 
     def _path(self, number: int) -> Path:
         return self._msgs / f"{number}.blk"

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -186,10 +186,13 @@ class StreamLedger:
             out.append(Gone(seq, seq, 1, why, how))
         return merged(sorted(out))
 
-    def reconcile(self, state: dict[str, Any], patience: float = 0.0) -> list[Gone]:
+    def reconcile(
+        self, state: dict[str, Any], patience: float = 0.0, removed: Callable[[], list[range]] = list
+    ) -> list[Gone]:
         """What went according to the server's counters, for everything up to their last_seq.
 
         What nothing explains is told after `patience` seconds: the cause may be on its way.
+        `removed` gives sequences that are in no file any more.
         """
         last, first = int(state["last_seq"]), int(state["first_seq"])
         self.first = self.first or first
@@ -217,6 +220,7 @@ class StreamLedger:
         excess = min(excess, before) if time.time() - self._puzzled >= patience else 0
         if excess > 0:
             found = self._explained(excess, observed=True)
+            found += self._within(removed(), excess - len(found))
             self._puzzling -= len(found)
             excess, out = excess - len(found), out + found
         out = merged(sorted(out))
@@ -238,6 +242,16 @@ class StreamLedger:
             if evident is not None and (evident[1] == "observed" or not observed):
                 self._take(seq, evident[0])
                 out.append(Gone(seq, seq, 1, *evident))
+        return out
+
+    def _within(self, spans: list[range], most: int) -> list[Gone]:
+        """At most so many known messages among these sequences."""
+        out = []
+        seqs = [seq for seq in self.known if seq not in self._erased and any(seq in span for span in spans)]
+        for seq in seqs[:most]:
+            why, how = self._reason(seq, limits=True)
+            self._take(seq, why)
+            out.append(Gone(seq, seq, 1, why, how))
         return out
 
     def settles(self, messages: int, last: int) -> bool:

@@ -318,7 +318,7 @@ class Streams:
         one.last, one.held = last, int(state["messages"])
         self._drop(name, one, book.settle(PATIENCE))
         if book.last or not int(state["messages"]):
-            self._drop(name, one, book.reconcile(state, PATIENCE))
+            self._drop(name, one, book.reconcile(state, PATIENCE, one.blocks.removed if one.blocks else list))
 
     def _missing(self, name: str, one: _Stream, state: dict[str, Any]) -> None:
         """Of a stream that is known from events: tell what nobody told, up to the report before this."""

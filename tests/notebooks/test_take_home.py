@@ -67,6 +67,7 @@ def test_a_message_that_kills_its_worker_takes_no_others_with_it(shop: Lab) -> N
     assert sorted(made) == [1, 2, 3, 4]
 
 
+@pytest.mark.soak
 def test_each_letter_comes_back_once_through_failures_and_a_crash(shop: Lab) -> None:
     dice, count = random.Random(1), 300
 

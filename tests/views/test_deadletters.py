@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.tape.event import Ack, Drop, Store
+from natslab.tape.event import Ack, Drop, Snap, Store
 from natslab.views import deadletters
 from natslab.views.deadletters.fold import MESSAGES
 from tests.views.pictures import check
@@ -78,3 +78,5 @@ def test_many_are_counted_and_few_kept() -> None:
         deadletters.fold(state, Drop(stream=stream, why=why, count=300))
         assert deadletters.describe(state)[0] == f"400 dead letters; of the newest 200: 200 {now}."
         check(deadletters, state)
+    deadletters.fold(state, Snap(what="pending", data={"stream": stream, "consumer": "c", "singly": False}))
+    assert "there may be more" in deadletters.describe(state)[1]

@@ -26,6 +26,10 @@ def fold(state: State, event: Event) -> None:
         _dropped(state, event)
     elif isinstance(event, Snap) and event.what == "stream":
         _reported(state, event)
+    elif isinstance(event, Snap) and event.what == "pending" and not event.data.get("singly", True):
+        stream = event.data["stream"]
+        if state.shows(stream, event.data["consumer"]) and stream not in state.fast:
+            state.fast.append(stream)
     if len(state.messages) > 2 * MESSAGES:
         _forget(state)
 
@@ -58,7 +62,7 @@ def _stored(state: State, event: Store) -> None:
 
 
 def _answered(state: State, event: Ack) -> None:
-    if state.of[:1] not in ((), (event.stream,)) or event.consumer not in (state.of[1:] or [event.consumer]):
+    if not state.shows(event.stream, event.consumer):
         return
     message = _message(state, event.stream, event.seq)
     if message.acked(event.consumer):
@@ -101,5 +105,6 @@ def _reported(state: State, event: Snap) -> None:
         state.messages = {key: m for key, m in state.messages.items() if m.stream != name}
         state.letters = {key: letter for key, letter in state.letters.items() if letter.stream != name}
         state.earlier.pop(name, None)
+        state.fast = [stream for stream in state.fast if stream != name]
     elif event.data["config"].get("mirror"):
         state.mirrors.append(name)

@@ -68,6 +68,11 @@ class State(ViewState, kw_only=True):
     messages: dict[str, Message] = {}  # the newest of all streams, and those on a trail
     earlier: dict[str, int] = {}  # stream -> dead letters that are only counted
     mirrors: list[str] = []
+    fast: list[str] = []  # streams with a consumer whose answers were not all seen
+
+    def shows(self, stream: str, consumer: str) -> bool:
+        """Whether the view is of that consumer."""
+        return self.of[:1] in ((), (stream,)) and consumer in (self.of[1:] or [consumer])
 
     @property
     def total(self) -> int:

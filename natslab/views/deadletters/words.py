@@ -22,6 +22,7 @@ STATUS: dict[Status, tuple[str, str]] = {
     "dead again": ("dead again", "A redrive helps only when the fault is mended."),
     "done": ("done after all", "No dead letter waits for anybody."),
 }
+FAST = "A consumer was too fast for each answer to be seen: there may be more."
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -32,7 +33,9 @@ def describe(state: State) -> tuple[str, str]:
             return said, ""
         return (
             "No message was seen to be given up or terminated.",
-            "A consumer gives one up after --max-deliver attempts; a worker ends one with term.",
+            FAST
+            if state.fast
+            else "A consumer gives one up after --max-deliver attempts; a worker ends one with term.",
         )
     sentence = f"{summary(state, trails)}."
     if state.total == 1:
@@ -44,6 +47,7 @@ def describe(state: State) -> tuple[str, str]:
     note = next(said[1] for status, said in STATUS.items() if any(t.status == status for t in trails))
     if any(trail.redrive and trail.redrive.duplicate for trail in shown(trails)):
         note = "A redrive was not stored: the stream knew its Nats-Msg-Id. It needs an id of its own."
+    note = FAST if state.fast else note
     return shorten(sentence, 850, "t16 w5"), silent(state, names=[t.letter.stream for t in trails]) or note
 
 
