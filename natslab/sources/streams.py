@@ -424,7 +424,8 @@ class Streams:
         if ".PURGE." in event.data["subject"]:
             purged = int(event.data.get("purged") or 0)
             at = event.t + self._tape.started
-            one.book.purged(Purge(at, str(request.get("filter") or ""), seq, purged, asked is None))
+            vague = asked != "" and not isinstance(asked, dict)  # only an empty request is for everything
+            one.book.purged(Purge(at, str(request.get("filter") or ""), seq, purged, vague))
         else:
             one.book.deleted(seq)
             if one.blocks is None and seq:

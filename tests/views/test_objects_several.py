@@ -23,4 +23,4 @@ def test_a_purge_of_whole_blocks_whose_request_is_not_seen(wait_for: Callable[..
         desk = Desk(lab, wait_for)
         desk.do("js object add FILES")
         asyncio.run(replace(desk))
-        desk.until("153 chunks gone", "objects")
+        assert "2 objects" in desk.until("153 chunks gone", "objects")
