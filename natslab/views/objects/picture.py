@@ -115,9 +115,7 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
     actions = []
     if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would take the chunks of others
         flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
-        actions.append(
-            Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge these chunks")
-        )
+        actions.append(Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge the orphans"))
     title = f"{short_name(name, 80)}: {row.status}, {verdict(row)}."
     return pen.group(title, y=top, actions=actions, classes="menu" if actions else "")
 
