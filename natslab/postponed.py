@@ -10,7 +10,8 @@ from importlib.util import LazyLoader
 from types import ModuleType
 
 #: Its JetStream takes as long as the rest of it, and natslab's verbs have their own. Loaded at its first use.
-POSTPONED = {"nats.js"}
+#: Where aiohttp is installed, for WebSocket, that takes longer still.
+POSTPONED = {"nats.js", "aiohttp", "multidict"}
 _METADATA = "importlib.metadata"  # with all of email; nats-py wants to know only its own version
 
 

@@ -365,13 +365,21 @@ class Context:
             try:
                 if proxy := said.get("socks_proxy"):
                     url, settings["tls_hostname"] = await _through(str(proxy), url, limit)
+                spare = [u for u in urls if u != url] if options.get("allow_reconnect") and not proxy else []
                 async with asyncio.timeout(limit):
-                    return await _connect(url, name, settings, limit)
+                    return await _connect([url, *spare], name, settings, limit)
             except NatslabError:
                 raise
             except Exception as e:
                 where = _USERINFO.sub(r"\1\2", url)
-                if isinstance(e, ValueError) or "connect url" in str(e):
+                if isinstance(e, ImportError):
+                    raise ClientError(
+                        f"{where} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp"
+                    ) from None
+                if "authorization violation" in str(e).lower():
+                    login_files.check_expiry(str(settings.get("user_credentials", "")))
+                # A certificate that is refused is a ValueError too.
+                if (isinstance(e, ValueError) and not isinstance(e, ssl.SSLError)) or "connect url" in str(e):
                     raise ClientError(
                         f"{where!r} is not an address.", "Write it as nats://HOST:PORT"
                     ) from None
@@ -436,7 +444,8 @@ class _GiveUp(Exception):
     """Ends nats-py's own round of retries at the first error."""
 
 
-async def _connect(url: str, name: str, settings: dict[str, Any], limit: float) -> Client:
+async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: float) -> Client:
+    """To the first; the others are for failover, where servers do not advertise each other."""
     client = Plain()
     problems: list[Exception] = []
     connecting = True
@@ -448,10 +457,13 @@ async def _connect(url: str, name: str, settings: dict[str, Any], limit: float) 
         if connecting:
             problems.append(e)
             raise _GiveUp
+        if "authorization violation" in str(e).lower():  # each further try is an error in the server's log
+            client.options["max_reconnect_attempts"] = 1
 
     try:
         await client.connect(
-            servers=[url],
+            servers=urls,
+            dont_randomize=True,
             name=name,
             connect_timeout=max(1, int(limit)),
             error_cb=heard,

@@ -20,6 +20,7 @@ from natslab.files import decoded, rewriting
 from natslab.text import available
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
+OF_LAB = "natslab_folder"  # the field that tells a lab's own context from a person's
 EMBEDDED = "data:;base64,"
 
 #: The file's field for each flag; its empty value is "", for a switch False.
@@ -77,9 +78,15 @@ def load(name: str) -> dict[str, Any]:
 
 def save(name: str, facts: dict[str, Any]) -> Path:
     """Write the context, readable only by its owner. Raises CommandError."""
-    empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
-    _write(path_of(name), json.dumps({**_MORE, **empty, **facts}, ensure_ascii=False))
+    # What a person has changed is theirs, and outlives a lab.
+    _write(path_of(name), text_of({field: value for field, value in facts.items() if field != OF_LAB}))
     return path_of(name)
+
+
+def text_of(facts: dict[str, Any]) -> str:
+    """The file of a context, with all fields that the CLI writes."""
+    empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
+    return json.dumps({**_MORE, **empty, **facts}, ensure_ascii=False)
 
 
 def remove(name: str) -> None:

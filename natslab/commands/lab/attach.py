@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -80,7 +81,7 @@ def attach_(context: Context, /, target: str | None, **said: Any) -> Text:
     Without an address: NATS_URL, NATS_CONTEXT or the selected context. Lines that change something need -f.
     """
     there = attach(target, **said)
-    logins = [one.account for one in there.survey.observers if one.account]
+    logins = [account for account, _ in there.survey.overview.logins if account]
     as_whom = f" as {one_line(listed(logins))}" if logins else ""
     return Text(
         f"Attached to {there.name}{as_whom}. What needs attention: %natslab view overview",
@@ -204,14 +205,17 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
 
 
 async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
-    client = await line.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
-    undo.push_async_callback(client.close)
-    observer = Observer(client)
     try:
+        client = await line.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
+        undo.push_async_callback(client.close)
+        observer = Observer(client)
         async with asyncio.timeout(max(line.timeout, 5.0)):
             await observer.start()
     except Exception as e:
-        raise client_errors.sentence(e, doing="attach", where=line.where, timeout=line.timeout) from None
+        said = client_errors.sentence(e, doing="attach", where=line.where, timeout=line.timeout)
+        if re.search(r"the lab|%natslab (status|log)", said.hint):  # advice for lines that could use a lab
+            raise ClientError(said.what, "Check the address and the login.") from None
+        raise said from None
     return observer
 
 

@@ -14,6 +14,7 @@ from natslab.commands.cli.flags import COUNT, FILE, NUMBER, flag, switch, togeth
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.commands.cli.server_names import place
+from natslab.commands.lab import own_context
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.servers.config.topology import AUTH
@@ -170,6 +171,7 @@ def _called(name: str | None, before: Lab | None) -> str:
 def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
     if lab is not before:
         lab.mark("run", context.text)
+        lab.do(own_context.write(lab))
     again = "already " if lab is before else ""
     result = Text(f"The lab is {again}up: {listed(lab.servers)}.", **_facts(lab))
     if lab is not before:

@@ -61,6 +61,13 @@ class Plain(NatsClient):
                     await sub.unsubscribe()
             del self._raw[inbox.encode()]
 
+    async def _process_pong(self) -> None:
+        # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the
+        # exception ends its reading for ever (measured); so such a waiter gets one that can be set.
+        if self._pongs and self._pongs[0].done():
+            self._pongs[0] = asyncio.get_running_loop().create_future()
+        await super()._process_pong()
+
     # Not a coroutine: one frame less for each message.
     def _process_msg(
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
@@ -179,13 +186,6 @@ class Connection(Plain):
         if not self.no:
             self._admit()
         self._tell_state("open")
-
-    async def _process_pong(self) -> None:
-        # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the
-        # exception ends its reading for ever (measured); so such a waiter gets one that can be set.
-        if self._pongs and self._pongs[0].done():
-            self._pongs[0] = asyncio.get_running_loop().create_future()
-        await super()._process_pong()
 
     def _process_op_err(self, e: Exception) -> Coroutine[Any, Any, None]:
         self._why = words(e)

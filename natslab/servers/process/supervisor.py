@@ -77,6 +77,10 @@ class Supervisor:
         self._folders.add(path)
         return path
 
+    async def make_file(self, path: Path, text: str, folder: Path) -> bool:
+        """Make a private file elsewhere that goes with `folder`; false if it is there. Raises ServerError."""
+        return bool((await self._ask("file", path=str(path), text=text, folder=str(folder)))["made"])
+
     async def remove_folder(self, path: Path) -> None:
         """Remove a folder that `make_folder` made. Raises ServerError."""
         await self._ask("remove", path=str(path))

@@ -32,6 +32,7 @@ class Supervisor:
         self.parent = parent
         self.pids: set[int] = set()
         self.folders: dict[str, int] = {}  # each with its lock
+        self.files: dict[str, dict[str, bytes]] = {}  # by the folder that they go with
         self.locks: dict[str, int] = {}
 
     # requests
@@ -49,9 +50,31 @@ class Supervisor:
             self.folders[path] = locked(path)
             return {"path": path}
 
+    def file(self, path: str, text: str, folder: str) -> "dict[str, object]":
+        """Make a new private file that is removed with `folder`, unless somebody has changed it."""
+        os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
+        content = text.encode(errors="replace")
+        try:
+            with open(path, "xb") as out:
+                out.write(content)
+        except FileExistsError:
+            return {"made": False}
+        self.files.setdefault(folder, {})[path] = content
+        return {"made": True}
+
+    def _remove_files(self, folder: str) -> None:
+        for path, content in self.files.pop(folder, {}).items():
+            try:
+                with open(path, "rb") as file:
+                    if file.read() == content:
+                        os.unlink(path)
+            except OSError:
+                continue
+
     def remove(self, path: str) -> "dict[str, object]":
         """Remove a folder that `folder` made."""
         if path in self.folders:
+            self._remove_files(path)
             remove_tree(path)
             os.close(self.folders.pop(path))
         return {}
@@ -152,6 +175,7 @@ class Supervisor:
             os.waitpid(pid, 0)
         self.pids.clear()
         for path in self.folders:
+            self._remove_files(path)
             try:  # noqa: SIM105, contextlib costs 2 ms
                 remove_tree(path)
             except OSError:

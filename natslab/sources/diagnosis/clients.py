@@ -25,7 +25,7 @@ def _programs(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
 def _about(now: Round, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
     name, account = entry.get("name"), entry.get("account")
     kind = ("client" if name else "clients without a name") + (
-        f" in {account}" if account != now.account else ""
+        f" in {now.name_of(account)}" if account != now.account else ""
     )
     line = f"%nats {'server' if now.varz else 'account'} report connections"
     line += " --state closed" if entry.get("stop") else ""

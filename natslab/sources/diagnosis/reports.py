@@ -115,6 +115,11 @@ class Round:
     seen: set[str] = field(default_factory=set)  # streams, consumers, connections: of what there are reports
     gaps: list[str] = field(default_factory=list)
     complete: bool = True
+    names: dict[str, str] = field(default_factory=dict)  # of accounts that go by a public key
+
+    def name_of(self, account: str) -> str:
+        """What a person calls that account."""
+        return self.names.get(account) or account
 
 
 def unix(stamp: object) -> float:

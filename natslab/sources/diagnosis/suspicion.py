@@ -23,7 +23,7 @@ def about(now: Round, key: Key, entry: Entry, rule: str, sentence: str, evidence
     if domain:
         kind += f", domain {key.domain}"
     if key.account != now.account:
-        kind += f" in {key.account}"
+        kind += f" in {now.name_of(key.account)}"
         flags = "--consumer --config" if key.consumer else "--streams --config"
         line = command("%nats server request jetstream --account", key.account, flags=flags)
     elif key.consumer:

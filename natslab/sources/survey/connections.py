@@ -91,7 +91,9 @@ async def connections(observer: Observer, now: Round, last: Round) -> None:
     if 0 < len(answers) < servers_named(observer) and not observer.system:
         # After a reload only one server answers an account (2.10 to 2.15).
         now.gaps.append(f"Only {listed(sorted(map(server_of, answers)))} told of connections.")
-    for entry in filter(_theirs, entries(observer, answers)):
+    every = list(entries(observer, answers))
+    now.names |= {entry.get("account"): entry.get("name_tag") for entry in every if entry.get("name_tag")}
+    for entry in filter(_theirs, every):
         key = (entry.server, entry.get("cid"))
         entry.follows(last.connections.get(key))
         now.connections[key] = entry

@@ -33,6 +33,7 @@ async def from_jsz(system: Observer, now: Round, last: Round, *, config: bool) -
         if data.get("meta_cluster"):
             now.meta.append(Entry(server, at, {"cluster": data["meta_cluster"], "domain": domain}))
         for account in data.get("account_details") or []:
+            now.names[account["id"]] = account.get("name", "")
             for stream in account.get("stream_detail") or []:
                 key = Key(account["id"], domain, stream["name"])
                 for one in stream.pop("consumer_detail", None) or []:

@@ -96,8 +96,17 @@ class Survey:
                 await self.poll(whole=not self.round.seen, older=pause / 2)
             except Exception as e:  # an old verdict must not stand as that of now
                 self._tell(Round(complete=False, gaps=[f"A report was not understood: {e!r}."]))
-            await asyncio.sleep(pause)
+            await self._rest(pause)
             pause = self.every
+
+    async def _rest(self, seconds: float) -> None:
+        """Wait so long, or until a connection is lost or back."""
+        end, connected = time.monotonic() + seconds, [one.client.is_connected for one in self.observers]
+        while (left := end - time.monotonic()) > 0:
+            await asyncio.sleep(min(left, 2.0))
+            if connected != [one.client.is_connected for one in self.observers]:
+                self._polled = float("-inf")
+                return
 
     async def poll(self, *, whole: bool = True, older: float = 0.0) -> Overview:
         """One round now, if the last is `older` than so many seconds; not `whole`, as cheap as can be."""
@@ -173,7 +182,10 @@ class Survey:
             complete=now.complete,
         )
         if self._tape.foreign:
-            made.logins, made.cost = [(one.account, _sees(one)) for one in self.observers], self.cost
+            made.logins, made.cost = (
+                [(now.name_of(one.account), _sees(one)) for one in self.observers],
+                self.cost,
+            )
         if made != self.overview and not self._tape.over:
             data = msgspec.to_builtins(made)
             self._tape.append(Snap(t=self._tape.now(), source="survey", what="overview", data=data))
@@ -191,7 +203,7 @@ async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
         await asyncio.wait_for(observer.start(system=True), PATIENCE)
     except (TimeoutError, nats.errors.Error):
         raise ServerError("No server of this lab answers.", "See: %natslab status") from None
-    survey = Survey(tape, observer, None, every=LAB, home=LEARNER)
+    survey = Survey(tape, observer, None, every=LAB, home=fleet.names.key(LEARNER))
     await survey.start()
     return survey
 

@@ -1,0 +1,134 @@
+"""Every way to log in, and what each says when it is wrong."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+
+import nacl.signing
+import nkeys
+import pytest
+import trustme
+
+import natslab
+from natslab import ClientError, Lab
+from natslab.commands.cli import stored_context
+from natslab.servers.process.ports import free_port
+from tests.kit.foreign import PASSWORD, Foreign, go, until
+
+
+@pytest.fixture(autouse=True)
+def own_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+
+
+def sees(url, **flags):
+    with natslab.attach(url, **flags) as there:
+        go("stream ls")
+        seen = there.look()
+        assert seen.complete and "streams" in seen.counts
+        assert PASSWORD not in repr(there.events) + repr(go("natslab status"))
+        return [account for account, _ in seen.logins]
+
+
+def test_a_token(tmp_path):
+    shop = Foreign(tmp_path)
+    conf = tmp_path / "e1.conf"
+    conf.write_text(conf.read_text().partition("system_account")[0] + f"authorization {{token: {PASSWORD}}}")
+    with shop:
+        assert sees(shop.url(""), token=PASSWORD) == ["$G"]
+
+
+def test_an_nkey(tmp_path):
+    seed = nkeys.encode_seed(nacl.signing.SigningKey.generate().encode(), nkeys.PREFIX_BYTE_USER)
+    (tmp_path / "me.nk").write_bytes(seed)
+    with Foreign(tmp_path, users=f"{{nkey: {nkeys.from_seed(seed).public_key.decode()}}}") as shop:
+        assert sees(shop.url(""), nkey="me.nk") == ["SHOP"]
+
+
+@pytest.mark.parametrize("name", ["127.0.0.1", "another.example"])
+def test_mutual_tls(tmp_path, name):
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path("ca.pem")
+    authority.issue_cert(name).private_key_and_cert_chain_pem.write_to_path("both.pem")
+    flags = {"tlsca": "ca.pem", "tlscert": "both.pem", "system_user": "watcher", "system_password": PASSWORD}
+    conf = "tls {cert_file: both.pem, key_file: both.pem, ca_file: ca.pem, verify: true}"
+    with Foreign(tmp_path, conf=conf) as shop:
+        if name == "127.0.0.1":
+            assert sees(shop.url("viewer"), **flags) == ["SYS", "SHOP"]
+        else:
+            with pytest.raises(ClientError, match=r"certificate is not valid for '127\.0\.0\.1"):
+                sees(shop.url("viewer"), **flags)
+
+
+def test_a_websocket(tmp_path):
+    port = free_port()
+    with Foreign(tmp_path, conf=f'websocket {{listen: "127.0.0.1:{port}", no_tls: true}}'):
+        url = f"ws://viewer:{PASSWORD}@127.0.0.1:{port}"
+        assert sees(url) == ["SHOP"]
+        subprocess.run([sys.executable, "-m", "natslab", "nats", "-s", url, "rtt"], check=True)
+
+
+def test_credentials_until_they_expire():
+    def refusal():
+        try:
+            natslab.attach(lab.url, creds="brief.creds").detach()
+        except ClientError as e:
+            return e.what
+
+    with Lab.up(auth="jwt") as lab:
+        go("auth user add joe A --credential joe.creds")
+        go("auth user credential brief.creds joe A --expire 1s")
+        system = lab.fleet.login("sys")["user_credentials"]
+        assert sees(lab.url, creds="joe.creds", system_creds=system) == ["SYS", "A"]
+        until(lambda: "expired" in (refusal() or ""))
+
+
+def test_a_domain():
+    with Lab.leafnodes() as lab:
+        go("--js-domain edge1 stream add FAR --subjects far --max-msgs 1 --discard new --defaults")
+        go("pub far x -J --on edge1")
+        with natslab.attach(lab.url, js_domain="edge1") as there:
+            (found,) = there.look().findings
+            assert go(found.line).state.messages == 1
+
+
+def test_a_login_that_is_withdrawn_is_not_tried_for_ever(shop):
+    there = shop.attach(system=None)
+    shop.kill("e1")
+    conf = shop.folder / "e1.conf"
+    conf.write_text(conf.read_text().replace(PASSWORD, "another"))
+    shop.start("e1")
+    until(lambda: "ended this login" in str(there.look().gaps))
+
+
+def test_a_lame_duck_hands_over(tmp_path):
+    with Foreign(tmp_path, 2, conf="lame_duck_grace_period: 1ms", jetstream=False) as shop:
+        there = natslab.attach(",".join(shop.url("watcher", name) for name in shop.ports))
+        until(lambda: len(there.look().servers) == 2)
+        shop.processes["e1"].send_signal(signal.SIGUSR2)
+        seen = until(lambda: (seen := there.look()).complete and not seen.servers[0].up and seen)
+        assert [node.up for node in seen.servers] == [False, True] and not seen.findings
+
+
+def test_the_context_of_a_lab_goes_with_it():
+    go("context add natslab --server nats://127.0.0.1:1")  # the person's own
+    stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.OF_LAB: "gone"}))
+    go("natslab up")
+    try:
+        go("stream add S --subjects s --defaults")
+        assert go("stream info S --context natslab-2").config.name == "S"
+        assert stored_context.path_of("natslab-2").stat().st_mode & 0o777 == 0o600
+    finally:
+        go("natslab down")
+    assert stored_context.names() == ["natslab"]
+
+
+def test_and_with_a_kernel_that_is_killed():
+    program = "from natslab.commands import parse; parse('natslab up').run(); input()"
+    with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as kernel:
+        until(stored_context.names)
+        os.kill(kernel.pid, signal.SIGKILL)
+    until(lambda: not stored_context.names())
