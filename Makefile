@@ -67,6 +67,7 @@ docs: $(STAMP)  ## docs/commands.md from the declarations of the verbs
 	$(BIN)/python -m natslab.commands.reference
 
 references: $(STAMP)  ## store what the views draw in their tests, after a change that is meant
+	rm -f tests/data/references.tsv
 	$(PYTEST) -q -n $(WORKERS) --dist loadfile --references $(VIEW_TESTS)
 
 pictures: $(STAMP)  ## run the lessons and store their outputs; take the pictures of the docs

@@ -24,15 +24,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--draw", metavar="DIR", help="write every picture that the tests of views draw there")
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    if config.getoption("--references") and not hasattr(config, "workerinput"):
-        references.STORED.unlink(missing_ok=True)
-
-
 def pytest_unconfigure(config: pytest.Config) -> None:
     if config.getoption("--references") and not hasattr(config, "workerinput"):
         lines = references.STORED.read_text(encoding="utf-8").splitlines(keepends=True)
-        references.STORED.write_text("".join(sorted(lines)), encoding="utf-8")
+        newest = {line.partition("\t")[0]: line for line in lines}  # of tests that did not run, the old one
+        references.STORED.write_text("".join(sorted(newest.values())), encoding="utf-8")
 
 
 @pytest.fixture(scope="session", autouse=True)
