@@ -160,6 +160,8 @@ class Advisories:
         at = str(asker.get("server") or data.get("server", ""))
         label = self._hub.name_of(at, int(asker["id"]), str(asker.get("name", "")))
         body: str | None = str(data.get("request") or "")
+        if body and body.startswith("NATS/1.0"):  # in a cluster, with the headers that name host and user
+            body = body.partition("\r\n\r\n")[2]
         if not body and len(self._fleet.servers) > 1:
             known = self._hub.request_of(subject, label)
             body = known.decode(errors="replace") if known is not None else None
