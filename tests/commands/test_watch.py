@@ -89,3 +89,12 @@ def test_top(go: Bench, lab: Lab, tmp_path: Path) -> None:
 )
 def test_what_cannot_be(go: Bench, line: str, what: str) -> None:
     assert what in refusal(line).what
+
+
+def test_traffic_is_counted_by_kind(go: Bench, wait_for: Waiting) -> None:
+    go("reply help ok")
+    seen = go("traffic")
+    go("pub news x --count 5")
+    go("request help me")
+    wait_for(lambda: seen.json() == {"messages": 5, "requests": 1, "replies": 1})
+    assert seen.stop().ended and seen.heard.ended

@@ -26,7 +26,6 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
         ("backup",): "All streams of an account: %nats account backup FOLDER",
         ("restore",): "All streams of an account: %nats account restore FOLDER",
         ("plugins",): "A program of your own is a line of Python, or of a terminal.",
-        ("traffic",): "Messages counted by subject: %nats sub 'orders.>' --report-subjects",
     },
     "bench": {("oldjs",): "With today's clients: %nats bench js --help"},
     "server": {

@@ -24,13 +24,16 @@ class Rate(Watching):
         self._each: deque[int] = deque(maxlen=_SECONDS)
 
     async def _bars(self) -> Rows:
+        if self.heard.ended:
+            loop().spawn(self.finish("its subscription ended"))
+        return self._rows()
+
+    def _rows(self) -> Rows:
         count = self.heard.count
         self._each.append(count - self._before)
         self._before = count
         most = max(self._each)
         rows = [[f"{n:,}", bar(n, most)] for n in self._each]
-        if self.heard.ended:
-            loop().spawn(self.finish("its subscription ended"))
         facts = {"count": count, "seconds": list(self._each)}
         return Rows(f"{self.heard.what}: {counted(count, 'message')}", ["A second", ""], rows, facts)
 

@@ -1,0 +1,86 @@
+"""`nats traffic`: what kinds of messages pass, and how many a second."""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+
+import click
+
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.registry import NATS
+from natslab.commands.cli.report import bar
+from natslab.commands.cli.results import Message, Rows, one_line
+from natslab.commands.jobs.job import Handle
+from natslab.commands.jobs.rate import Rate
+from natslab.servers.clients.subject import check_subject
+from natslab.text import size
+
+#: By how a subject begins; the first that fits.
+_KINDS = {
+    "$NRG.": "RAFT",
+    "$JSC.": "JetStream cluster",
+    "$JS.ACK.": "JetStream acks",
+    "$JS.EVENT.": "JetStream events",
+    "$JS.": "JetStream API",
+    "$SYS.": "system",
+    "_INBOX": "replies",
+}
+
+
+class _Counted(Handle):
+    """A subscription that keeps only sums."""
+
+    def __init__(self, context: Context, subjects: str) -> None:
+        super().__init__(context, "traffic", f"traffic on {one_line(subjects)}")
+        self.kinds: Counter[str] = Counter()
+        self.sizes: Counter[str] = Counter()
+
+    async def _got(self, message: Message) -> None:
+        other = "requests" if message.reply else "messages"
+        kind = next((name for start, name in _KINDS.items() if message.subject.startswith(start)), other)
+        self.count += 1
+        self.kinds[kind] += 1
+        self.sizes[kind] += len(message.data)
+
+
+class Traffic(Rate):
+    """A row for each kind."""
+
+    heard: _Counted
+
+    def __init__(self, context: Context, heard: _Counted) -> None:
+        super().__init__(context, heard)
+        self._earlier = time.monotonic(), Counter[str]()
+
+    def _rows(self) -> Rows:
+        (since, before), kinds = self._earlier, self.heard.kinds
+        self._earlier = time.monotonic(), kinds.copy()
+        rates = {kind: (n - before[kind]) / max(1.0, time.monotonic() - since) for kind, n in kinds.items()}
+        rows = [
+            [
+                kind,
+                f"{kinds[kind]:,}",
+                size(self.heard.sizes[kind]),
+                f"{rate:,.0f}",
+                bar(rate, max(rates.values())),
+            ]
+            for kind, rate in sorted(rates.items())
+        ]
+        columns = ["Kind", "Messages", "Payload", "A second", ""]
+        return Rows(self.heard.what, columns, rows, dict(kinds), f"No {self.heard.what} yet.")
+
+
+@NATS.verb("traffic", example="%nats traffic 'orders.>'")
+@click.argument("subjects", default=">")
+async def traffic(context: Context, subjects: str) -> Traffic:
+    """Count messages by kind, live: requests, replies, JetStream; in the system account RAFT too.
+
+    It subscribes: meanwhile a request to nobody on these subjects times out instead of being refused.
+    """
+    check_subject(subjects, wildcards=True)
+    heard = _Counted(context, subjects)
+    await heard.begin([subjects], "")
+    shown = Traffic(context, heard)
+    await shown.go()
+    return shown
