@@ -12,9 +12,12 @@ from natslab.errors import ClientError
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.sources.diagnosis.reports import Sample
+from natslab.sources.survey.clients import Clients
 from natslab.sources.survey.sample import COUNT, SECONDS
 from natslab.sources.survey.servers import Servers
+from natslab.sources.survey.services import Services
 from natslab.sources.survey.source import Survey
+from natslab.sources.survey.traces import Traces
 from natslab.tape.event import Mark
 from natslab.tape.overview import Overview
 from natslab.tape.tape import Tape
@@ -39,7 +42,11 @@ class Attached(Recording):
         self.jobs: dict[int, Any] = {}
         self.recording: Block | None = None  # by %natslab record
         self._changed = False  # by a line, since the last look
+        clients = Clients(tape)
+        self.traces = Traces(tape, clients)
         survey.polled.add(Servers(tape).heard)
+        survey.polled.add(clients.heard)
+        survey.polled.add(Services(tape).heard)
 
     def __repr__(self) -> str:
         return f"{self.name}: {'detached' if self.tape.over else 'attached'}"
@@ -59,6 +66,7 @@ class Attached(Recording):
         run(self._close())
 
     async def _close(self) -> None:
+        await self.traces.stop()
         await self.survey.stop()
         await asyncio.gather(*(one.client.close() for one in self.survey.observers), return_exceptions=True)
         self.tape.close()

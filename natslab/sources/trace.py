@@ -9,8 +9,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from datetime import datetime
-from typing import Literal
 
 import msgspec
 from nats.aio.msg import Msg
@@ -19,84 +17,14 @@ from natslab.servers.clients.headers import TRACE_PREFIX
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.sources.cluster_subscription import ClusterSubscription
-from natslab.tape.event import End, Hop
+from natslab.sources.trace_report import Journey, Names, Report
 from natslab.tape.tape import Tape
 
 DELAY = 0.01  # seconds that reports are collected before they are read
 PATIENCE = 1.0  # seconds after which a part of a trace is missing; it takes 0.2 ms in a healthy lab
 BELATED = 60.0  # seconds in which a part that was missing may still come: a wire was held, a server frozen
 
-_VIA = {0: "client", 1: "route", 2: "gateway", 3: "system", 4: "leafnode", 5: "jetstream", 6: "account"}
-_LINKS = ("route", "gateway", "leafnode")
-_STEPS: dict[str, Literal["in", "map", "export", "import", "store", "egress"]] = {
-    "in": "in",
-    "sm": "map",
-    "se": "export",
-    "si": "import",
-    "js": "store",
-    "eg": "egress",
-}
-
-
-class _Step(msgspec.Struct, rename={"came_from": "from"}):
-    type: str
-    ts: datetime
-    kind: int = 0
-    cid: int = 0
-    name: str = ""
-    acc: str = ""
-    subj: str = ""
-    sub: str = ""
-    queue: str = ""
-    to: str = ""
-    came_from: str = ""
-    stream: str = ""
-    subject: str = ""
-    error: str = ""
-    nointerest: bool = False
-    hop: str = ""
-
-
-class _Server(msgspec.Struct):
-    name: str
-
-
-class _Request(msgspec.Struct):
-    header: dict[str, list[str]] = {}
-
-
-class _Report(msgspec.Struct):
-    server: _Server
-    request: _Request
-    events: list[_Step]
-    hops: int = 0
-
-    @property
-    def hop(self) -> str:
-        """Which part of the message's way this is; empty where it was published."""
-        return next(iter(self.request.header.get("Nats-Trace-Hop", ())), "")
-
-
-_decoder = msgspec.json.Decoder(_Report)
-
-
-class _Journey:
-    """What is known of one message's way so far."""
-
-    def __init__(self) -> None:
-        self.began = time.monotonic()
-        self.waiting: dict[str, _Report] = {}  # parts whose cause was not seen yet, by hop
-        self.expected = {""}  # hops announced, the root included, and not seen
-        self.told: set[str] = set()  # hops seen
-        self.torn = False  # a part is missing: what comes is told as it comes
-        self.promised = 1  # how many reports there must be
-        self.seen = 0
-        self.client = ""
-        self.first = self.last = 0.0
-        self.reached = 0
-        self.stored = False
-        self.refused = False
-        self.border = False  # crossed into another account, whose server may not tell more
+_decoder = msgspec.json.Decoder(Report)
 
 
 class Traces:
@@ -112,7 +40,7 @@ class Traces:
         self._tape = tape
         self._ears = ClusterSubscription(fleet, fleet.watcher)
         self._heard: list[Msg] = []
-        self._journeys: dict[str, _Journey] = {}
+        self._journeys: dict[str, Journey] = {}
         self._ended = asyncio.Event()
 
     async def start(self) -> None:
@@ -157,97 +85,28 @@ class Traces:
             except msgspec.DecodeError:
                 continue  # anybody may publish here; a server's report has this form
             message = "c/" + msg.subject.removeprefix(TRACE_PREFIX).replace(".", "/")
-            journey = self._journeys.setdefault(message, _Journey())
+            journey = self._journeys.setdefault(message, Journey())
             journey.waiting[said.hop] = said
             self._advance(message, journey)
         self._give_up()
 
-    def _advance(self, message: str, journey: _Journey) -> None:
+    def _advance(self, message: str, journey: Journey) -> None:
+        names = Names(self._hub.name_of, self._fleet.names.name)
         progress = True
         while progress:
             progress = False
             for hop in sorted(journey.waiting):
                 if hop in journey.expected or journey.torn:
-                    journey.expected.discard(hop)
-                    self._append(message, journey, journey.waiting.pop(hop))
+                    for step in journey.read(message, journey.waiting.pop(hop), self._tape.started, names):
+                        self._tape.append(step)
                     progress = True
-        if not journey.expected and journey.seen >= journey.promised:
+        if journey.complete:
             del self._journeys[message]
             self._end(message, journey)
 
-    def _append(self, message: str, journey: _Journey, said: _Report) -> None:
-        journey.seen += 1
-        journey.told.add(said.hop)
-        journey.promised += said.hops
-        place, subject = said.server.name, ""
-        for step in said.events:
-            kind = _STEPS.get(step.type)
-            if kind is None:
-                continue
-            via = _VIA.get(step.kind, str(step.kind))
-            at = step.ts.timestamp()
-            journey.first, journey.last = journey.first or at, max(journey.last, at)
-            name = ""
-            if kind in ("in", "egress"):
-                name = self._hub.name_of(place, step.cid, step.name) if via == "client" else step.name
-            if kind == "in":
-                subject = step.subj
-                if not said.hop:
-                    journey.client = name
-                journey.refused |= bool(step.error)
-            elif kind == "egress":
-                if step.hop and step.hop not in journey.told:
-                    journey.expected.add(step.hop)
-                if via not in _LINKS and not step.error:
-                    journey.reached += 1
-            elif kind == "store":
-                journey.stored |= not step.error and not step.nointerest
-            elif kind in ("export", "import"):
-                journey.border = True
-            self._tape.append(
-                Hop(
-                    t=at - self._tape.started,
-                    source="trace",
-                    place=place,
-                    id=message,
-                    step=kind,
-                    via=via,
-                    cid=step.cid,
-                    client=name,
-                    account=self._fleet.names.name(step.acc),
-                    subject=step.subject or step.came_from or subject,
-                    sub=step.sub,
-                    queue=step.queue,
-                    to=step.to,
-                    stream=step.stream,
-                    error=step.error or ("no interest" if step.nointerest else ""),
-                    hop=step.hop or (said.hop if kind == "in" else ""),
-                )
-            )
-            if kind == "map":
-                subject = step.to
-
-    def _end(self, message: str, journey: _Journey) -> None:
-        outcome: Literal["delivered", "nobody", "refused"] | None = "nobody"
-        if journey.refused:
-            outcome = "refused"
-        elif journey.reached or journey.stored:
-            outcome = "delivered"
-        elif journey.border:
-            outcome = None  # what happened in the other account was not told
-        if outcome is not None:
-            self._tape.append(
-                End(
-                    t=journey.last - self._tape.started,
-                    source="trace",
-                    of="trace",
-                    id=message,
-                    client=journey.client,
-                    outcome=outcome,
-                    count=journey.reached,
-                    took=max(0.0, journey.last - journey.first),
-                )
-            )
+    def _end(self, message: str, journey: Journey) -> None:
+        if (end := journey.end(message, self._tape.started)) is not None:
+            self._tape.append(end)
         self._hub.awaited.pop(message, None)
         self._ended.set()
 

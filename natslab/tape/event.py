@@ -20,6 +20,11 @@ import msgspec
 #: What the server gives as the reason when it ends the wait for a message that is gone.
 _REMOVED = ("Unacknowledged message was deleted", "Message deleted by stream limits")
 
+#: In place of a sid in the Snap "traffic": what a connection sent, and what came to all its inboxes.
+SENT, INBOXES = 0, -1
+#: `Conn.why` of a connection that is older than the first report that has it.
+FOUND = "was there"
+
 How: TypeAlias = Literal["observed", "inferred"]
 
 
@@ -269,6 +274,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     routez gatewayz leafz: what the server says of its links: `links`, each with `to` (a server's name),
     `type`, in_msgs, out_msgs, in_bytes, out_bytes, rtt (seconds); leafz also `account` and `subjects`.
     wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
+    traffic: of an attached NATS, whose connz lists only connections that fell behind. `grown`: cid, sid,
+    messages, cid, ... within `seconds` (0: since each began); `left_out`: subscriptions not followed.
     overview: the verdict on a whole NATS; see overview.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,
     each with its _limit; received and dropped so far; `name` identifies it, gone=True is its last reading.

@@ -44,6 +44,8 @@ from natslab.errors import CommandError
 from natslab.tape.event import Event, Leader, Server, Snap
 from natslab.text import command
 
+REPORTED = "seen in the servers' reports"  # the sources of a view of an attached NATS
+
 
 class ViewState(msgspec.Struct, kw_only=True):
     """What every view knows; `fold_common` keeps it."""

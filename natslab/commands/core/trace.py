@@ -66,6 +66,8 @@ async def follow(
     finally:
         if not listener.is_closed:
             await sub.unsubscribe()
+    if context.attached is not None:
+        context.attached.traces.tell(json.dumps(event).encode() for event in events)
     traced = Traced(subject, hops(context.accounts.named(events)), deliver)
     if not _complete(events):
         traced.notes.append("a server on the way did not report in time.")

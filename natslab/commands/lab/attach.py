@@ -75,6 +75,7 @@ WHERE = together(
 @WHERE
 @flag("--name", help="what the pictures call it")
 @flag("--every", type=DURATION, default="30s", show_default=True, help="ask for reports so often")
+@flag("--traces", metavar="SUBJECT", help="sample the traces that the account's msg_trace sends there")
 def attach_(context: Context, /, target: str | None, **said: Any) -> Text:
     """Watch a NATS that is already there; lines and views go there from now on.
 
@@ -91,7 +92,12 @@ def attach_(context: Context, /, target: str | None, **said: Any) -> Text:
 
 
 def attach(
-    target: str | None = None, *, name: str | None = None, every: float = EVERY, **flags: Any
+    target: str | None = None,
+    *,
+    name: str | None = None,
+    every: float = EVERY,
+    traces: str | None = None,
+    **flags: Any,
 ) -> Attached:
     """Watch a NATS that is already there, in place of one that was attached before; lines go there now.
 
@@ -100,11 +106,17 @@ def attach(
     target: a URL, or a context of the nats command line; without it NATS_URL, NATS_CONTEXT, the selected one.
     name: what the pictures call it.
     every: seconds between two rounds of reports.
+    traces: the destination of the account's msg_trace, of which a sample is drawn.
     flags: those of `%natslab attach`: user, password, token, creds, nkey, tlsca, js_domain, system, ...
 
     Raises CommandError for what names no NATS, ClientError when it cannot be reached or refuses.
     """
     there = connect(target, name, every, flags)
+    if traces is not None:
+        with contextlib.ExitStack() as undo:
+            undo.push(there)
+            run(there.traces.listen(there.survey.account, traces))
+            undo.pop_all()
     if labs.attached is not None:
         labs.attached.detach()
     labs.attach(there)

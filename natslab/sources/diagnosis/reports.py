@@ -105,6 +105,7 @@ class Round:
     consumers: dict[Key, Entry] = field(default_factory=dict)
     missing: dict[Key, str] = field(default_factory=dict)  # streams without a leader's word -> last leader
     connections: dict[tuple[str, int], Entry] = field(default_factory=dict)  # by server and cid
+    listed: dict[str, float] = field(default_factory=dict)  # servers that told of these -> when
     closed: dict[tuple[str, int, str], Entry] = field(default_factory=dict)  # in the last ten minutes
     #: Of members of queue groups, some seconds apart: time, messages to it, messages from it.
     members: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)

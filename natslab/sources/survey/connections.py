@@ -84,6 +84,7 @@ def _theirs(entry: Entry) -> bool:
 async def connections(observer: Observer, now: Round, last: Round) -> None:
     """The open ones with their subscriptions."""
     answers = await connz(observer, now, {"subscriptions_detail": True, "limit": MOST})
+    now.listed = {server_of(a): unix(a["data"].get("now")) for a in answers}
     if answers:
         now.seen.add("connections")
     if cut := [server_of(a) for a in answers if a["data"].get("total", 0) > MOST]:

@@ -1,24 +1,29 @@
-"""The servers of an attached NATS as events, from each round of reports."""
+"""The servers of an attached NATS and their routes as events, from each round of reports."""
 
 from __future__ import annotations
 
+import itertools
 from typing import Literal
 
 from natslab.sources.diagnosis.reports import Json, Round
 from natslab.sources.diagnosis.servers import absent
-from natslab.tape.event import Server
+from natslab.tape.event import Link, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.text import natural
+
+_VARZ = ("max_pending", "slow_consumers", "stalled_clients", "stale_connections", "remotes", "leafnodes")
 
 _State = Literal["up", "down", "removed"]
 
 
 class Servers:
-    """Puts a Server on the tape when one answers for the first time, falls silent or is forgotten."""
+    """Puts Server, Link and the Snap "varz" on the tape when they change."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
         self._told: dict[str, tuple[_State, str]] = {}  # name -> state, version
+        self._varz: dict[str, Json] = {}
+        self._routes: set[tuple[str, str]] = set()
 
     def heard(self, now: Round) -> None:
         """Tell what has changed. When nobody answers it may be our connection: that says nothing of them."""
@@ -33,6 +38,16 @@ class Servers:
             elif name not in now.silent:
                 self._tell(name, "removed", {})
                 del self._told[name]
+        varz = {name: {key: said.get(key, 0) for key in _VARZ} for name, said in sorted(now.varz.items())}
+        routes, t = _routes(now), self._tape.now()
+        for name, data in varz.items():
+            if data != self._varz.get(name):
+                self._tape.append(Snap(t=t, source="survey", place=name, what="varz", data=data))
+        for a, b in sorted(routes - self._routes):
+            self._tape.append(Link(t=t, source="survey", how="inferred", a=a, b=b, connected=True))
+        for a, b in sorted(self._routes - routes):
+            self._tape.append(Link(t=t, source="survey", how="inferred", a=a, b=b, state="removed"))
+        self._varz, self._routes = varz, routes
 
     def _tell(self, name: str, state: _State, said: Json) -> None:
         version = said.get("ver", "")
@@ -52,3 +67,16 @@ class Servers:
                     domain=said.get("domain", ""),
                 )
             )
+
+
+def _routes(now: Round) -> set[tuple[str, str]]:
+    """VARZ only counts a server's peers: one that has as many as there are has a route to each."""
+    clusters: dict[str, list[str]] = {}
+    for name in sorted(now.varz.keys() & now.servers.keys(), key=natural):
+        clusters.setdefault(now.servers[name].get("cluster", ""), []).append(name)
+    return {
+        pair
+        for cluster, names in clusters.items()
+        for pair in itertools.combinations(names, 2)
+        if cluster and any(now.varz[name].get("remotes", 0) >= len(names) - 1 for name in pair)
+    }

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from natslab.drawing.text import plain
-from natslab.tape.event import Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
+from natslab.tape.event import FOUND, Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.text import interval
 from natslab.views._contract import fold_common
 from natslab.views.events.advisories import advisory, health
@@ -146,6 +146,8 @@ def _server(state: State, event: Server) -> None:
     verb: str = event.state
     if event.state == "up":
         verb = {"down": "again", "frozen": "goes on", "removed": "again"}.get(before, "up")
+    elif event.state == "removed" and state.foreign:
+        verb = "no longer reported"
     note = event.version if verb == "up" else event.why
     tell(state, event, "server", verb, name, places=[name], note=note, names=[event.cluster])
 
@@ -178,7 +180,7 @@ def _link(state: State, event: Link) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
-    if event.account in ("SYS", "LAB"):
+    if event.account in ("SYS", "LAB") and not state.foreign:
         return
     before = state.clients.get(event.client, ("", ""))[1]
     verb = {"open": "connected", "lost": "lost", "closed": "closed"}[event.state]
@@ -188,7 +190,8 @@ def _conn(state: State, event: Conn) -> None:
         state.clients.pop(event.client, None)
     elif event.client in state.clients or len(state.clients) < CLIENTS:
         state.clients[event.client] = event.place, event.state
-    tell(state, event, "client", verb, event.client, places=[event.place], note=event.why)
+    verb, note = ("found", "") if event.why == FOUND else (verb, event.why)
+    tell(state, event, "client", verb, event.client, places=[event.place], note=note)
 
 
 # --- messages that did not simply pass ----------------------------------------------------------

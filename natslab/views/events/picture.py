@@ -6,7 +6,7 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
 from natslab.text import amount, listed
-from natslab.views._contract import blank
+from natslab.views._contract import REPORTED, blank
 from natslab.views.events.lanes import SLIM, Places, heads, lanes_of, lines, places, several, spots
 from natslab.views.events.signs import sign
 from natslab.views.events.state import KINDS, Entry, State
@@ -22,7 +22,7 @@ SOON = 1.0  # seconds after another line for which only the difference is told
 
 def draw(state: State) -> Scene:
     """The newest lines; lanes show where, the axis shows when."""
-    scene = blank(state, "events", TITLE, SOURCES, *describe(state))
+    scene = blank(state, "events", TITLE, REPORTED if state.foreign else SOURCES, *describe(state))
     scene.width = state.width
     spot = places(state)
     shown = shown_of(state)

@@ -115,7 +115,9 @@ def _wire(entry: Entry) -> list[Run]:
 
 
 def _client(entry: Entry) -> list[Run]:
-    where = listed([short_name(p, 20) for p in entry.places[:4]]) if entry.places else ""
+    where = listed([short_name(p, 20) for p in entry.places]) if entry.places else ""
+    if len(entry.places) > 4:
+        where = count_of(len(entry.places), "server")
     one = len(entry.items) == 1
     if entry.verb == "dropped":
         count = count_of(entry.count, "message")
@@ -124,6 +126,7 @@ def _client(entry: Entry) -> list[Run]:
         return [(who, NAME), (f" threw {count} away: {its} too slow", "")]
     words = {
         "connected": f" connected to {where}" if where else " connected",
+        "found": f" {_were(entry)} already at {where}",
         "moved": f" {_are(entry)} connected again, now to {where}"
         if where
         else f" {_are(entry)} connected again",

@@ -9,6 +9,7 @@ from natslab.views.events.state import KINDS, Entry, State
 from natslab.views.events.text import sentence_of, text_of, weight
 
 ROWS = 18  # entries that are drawn
+SELDOM = "What changed from one report to the next, at the time of the report. Advisories are not heard."
 
 
 def shown_of(state: State) -> list[Entry]:
@@ -27,6 +28,8 @@ def describe(state: State) -> tuple[str, str]:
     if not shown:
         if unheard(state):
             return unheard(state), "What happens appears here when one is up."
+        if state.foreign:
+            return "No such change was reported." if state.of else "No change was reported.", SELDOM
         if state.of:
             return (
                 f"Nothing happened yet that concerns {listed([short_name(o, 30) for o in state.of[:3]])}.",
@@ -37,7 +40,7 @@ def describe(state: State) -> tuple[str, str]:
     said = sentence_of(worth[-1])
     if len(said) > SENTENCE:
         said = f"{said[: SENTENCE - 2].rstrip()}…"
-    return said, _note(state)
+    return said, SELDOM if state.foreign else _note(state)
 
 
 def _note(state: State) -> str:

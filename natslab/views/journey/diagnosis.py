@@ -15,7 +15,7 @@ from natslab.text import listed, natural
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
 from natslab.views.routing.journey import parts_of
-from natslab.views.routing.state import HOPS, LINKS, Message
+from natslab.views.routing.state import LINKS, Message
 from natslab.views.routing.verdicts import Verdict, verdicts_of
 
 ALIKE = 0.85  # how near a subject has to be to pass for a misspelling
@@ -63,13 +63,13 @@ def _traced(state: State, message: Message) -> Case:
         if case.column(way.client) is None:
             case.columns.append(Column(way.client, "silent", way.place, way.via))
         case.gap = f"{short_name(way.client)} has sent no trace"
-    if len(message.hops) >= HOPS:
+    if len(message.hops) >= state.most_hops:
         case.gap = "its trace is too long to keep"
     elif message.id in state.pending:
         case.gap = case.gap or "its trace is not complete yet"
     if not case.gap and not message.error and not message.lost:
         _expected(state, case, message)
-    if case.losses and not case.told and not message.reply:
+    if case.losses and not case.told and not message.reply and not state.foreign:
         case.told = "got no error"
     case.columns = [one for root in case.columns if not root.parent for one in _in_order(case, root)]
     return case
@@ -165,6 +165,8 @@ def _expected(state: State, case: Case, message: Message) -> None:
         server = state.places.get(v.sub.client, "")
         if v.matched and (refusal := state.refusals.get(v.sub.key)):
             _not_subscribed(state, case, v.sub.client, refusal)
+        elif state.foreign:
+            continue  # it may have left since the last report
         elif v.matched and server and server not in visited and v.sub.queue not in served:
             _cut_off(state, case, message, v, server)
     for v in absent:
@@ -248,6 +250,6 @@ def _nobody(state: State, case: Case, message: Message, absent: list[Verdict]) -
         evidence += f" The nearest is {sub.subject}, of {sub.client}."
         advice = "If that one was meant, compare the two letter by letter."
         _stand(state, case, Listener(sub.client, "passed", f"listens to {sub.subject}"))
-    elif late:
+    elif late and not state.foreign:
         _stand(state, case, Listener(late[0].client, "passed", "subscribed later"))
     case.blame(Loss(case.columns[-1].server, "interest", why, evidence, advice), "nobody asks for", subject)

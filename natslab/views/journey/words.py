@@ -19,6 +19,9 @@ def describe(state: State) -> tuple[str, str]:
 def words_of(state: State, case: Case | None) -> tuple[str, str]:
     """The sentence and the note."""
     if case is None:
+        if state.foreign:
+            note = "A dry run: %nats trace SUBJECT. Real messages: %natslab attach … --traces SUBJECT"
+            return "natslab has seen no trace here yet.", note
         if not state.servers:
             return "There is no server yet.", "Start one: %natslab up"
         line = command("%nats trace", plain(example(state.of[0])) if state.of else "orders.new")

@@ -33,7 +33,9 @@ from natslab.views.queue.state import (
 def fold(state: State, event: Event) -> None:
     """Take one event into account."""
     fold_common(state, event)
-    if isinstance(event, Sub):
+    if state.foreign:
+        state.traffic.fold(event)
+    elif isinstance(event, Sub):
         _sub(state, event)
     elif isinstance(event, Conn):
         _conn(state, event)

@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
+from natslab.views.queue.counted import members_of
 from natslab.views.queue.state import State, copies_of
 
 
 def dot(state: State) -> str:
     """Publishers, groups, members and how many messages went where."""
     graph = Graph("queue")
+    for client, meter in members_of(state):
+        group = f"group/{client.account}/{meter.subject}/{meter.queue}"
+        graph.node(group, f"{meter.queue} ({meter.subject})", shape="hexagon")
+        graph.node(f"lane/{client.label}", client.label)
+        graph.edge(group, f"lane/{client.label}", label=meter.total)
     for publisher in state.publishers:
         graph.node(f"pub/{publisher}", publisher, shape="plaintext")
     for g in state.groups.values():

@@ -13,6 +13,7 @@ from natslab.drawing.text import short_name, text_width
 from natslab.tape.subject import matches
 from natslab.text import command, count_of
 from natslab.views._contract import blank
+from natslab.views.queue.counted import chart_of
 from natslab.views.queue.lanes import Lanes
 from natslab.views.queue.plan import PLAIN, SEAT, SEATS, TOP, Places, order
 from natslab.views.queue.state import Brick, Lane, Message, State, lanes_of, meant
@@ -24,6 +25,8 @@ SOURCES = "seen by this lab's clients and the server's trace"
 
 def draw(state: State) -> Scene:
     """Publishers left, plain subscribers above, one hull per group with a lane per member."""
+    if state.foreign:
+        return chart_of(state).scene(state, "queue", TITLE)
     sentence, note = describe(state)
     scene = blank(state, "queue", TITLE, SOURCES, sentence, note)
     scene.width = state.width

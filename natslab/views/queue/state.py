@@ -9,6 +9,7 @@ import msgspec
 
 from natslab.tape.subject import matches, overlaps
 from natslab.views._contract import ViewState
+from natslab.views._traffic.state import Traffic
 
 # Limits of what is remembered singly; counts go on for ever.
 BRICKS, RECENT, LANES, CLIENTS, PLACES = 2_000, 1_000, 200, 50, 2_000
@@ -169,6 +170,7 @@ class Publisher(msgspec.Struct):
 class State(ViewState, kw_only=True):
     """All groups of the lab, or those that `of` names by group or subject."""
 
+    traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     groups: dict[str, Group] = {}
     copies: dict[str, Lane] = {}  # plain subscribers
     publishers: dict[str, Publisher] = {}

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from natslab.drawing.text import NOTE, brief, note_of, short_name
 from natslab.text import amount, count_of, in_words, listed
 from natslab.views._contract import Table, unheard
+from natslab.views.queue.counted import chart_of
 from natslab.views.queue.plan import PLAIN, order
 from natslab.views.queue.state import ENOUGH, UNEVEN, Group, Lane, State, copies_of, homes_of
 
@@ -38,6 +39,8 @@ def spread(lanes: Sequence[Lane]) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """The shares and whether chance explains them; deaths, losses, and a second group in the note."""
+    if state.foreign:
+        return chart_of(state).words
     groups = list(state.groups.values())
     if not groups:
         if unheard(state):
@@ -198,6 +201,8 @@ def _typo(a: str, b: str) -> bool:
 
 def table(state: State) -> Table:
     """One row per group, member and plain subscriber, in the order of the lanes."""
+    if state.foreign:
+        return chart_of(state).table()
     found = Table(
         columns=["group", "member", "messages", "lost", "fair share", "what happened"], rows=[], keys=[]
     )

@@ -12,6 +12,7 @@ from natslab.drawing.text import fit, short_name, text_width
 from natslab.text import command
 from natslab.views._contract import blank
 from natslab.views.requests.arrows import Arrows
+from natslab.views.requests.counted import chart_of
 from natslab.views.requests.lifelines import SLIM, Lifelines
 from natslab.views.requests.plan import SILENCE, Band, band_of, place, shown_of
 from natslab.views.requests.signs import sign_of, stroke
@@ -25,6 +26,8 @@ REASON = 188.0  # pixels for the words at the left
 
 def draw(state: State) -> Scene:
     """Verdicts at the left, lifelines at the right, time downwards."""
+    if state.foreign:
+        return chart_of(state).scene(state, "requests", TITLE)
     scene = blank(state, "requests", TITLE, SOURCES, headline_of(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)
     if state.total:

@@ -9,6 +9,7 @@ import msgspec
 from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Sub
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState, fold_common
+from natslab.views._traffic.state import Traffic
 
 KEPT = 50  # requests that are remembered singly
 REPLIES = 50  # replies of one request that are remembered singly
@@ -100,6 +101,7 @@ class Request(msgspec.Struct, omit_defaults=True):
 class State(ViewState, kw_only=True):
     """The requests of the lab, or those whose subject or requester `of` names."""
 
+    traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     asked: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
     subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
@@ -141,7 +143,9 @@ def start(of: tuple[str, ...] = ()) -> State:
 def fold(state: State, event: Event) -> None:
     """Take one event into account."""
     fold_common(state, event)
-    if isinstance(event, Pub):
+    if state.foreign:
+        state.traffic.fold(event)
+    elif isinstance(event, Pub):
         _pub(state, event)
     elif isinstance(event, Recv):
         _recv(state, event)

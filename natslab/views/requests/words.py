@@ -5,6 +5,7 @@ from __future__ import annotations
 from natslab.drawing.text import SENTENCE, short_name
 from natslab.text import in_words, listed
 from natslab.views._contract import Table, unheard
+from natslab.views.requests.counted import chart_of
 from natslab.views.requests.plan import shown_of
 from natslab.views.requests.state import OUTCOMES, Request, State
 
@@ -33,6 +34,8 @@ def _empty(state: State) -> tuple[str, str]:
 
 def describe(state: State) -> tuple[str, str]:
     """How the requests ended, without times; what is worth knowing about it in the note."""
+    if state.foreign:
+        return chart_of(state).words
     if not state.total:
         return _empty(state)
     parts = [f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items()]
@@ -104,6 +107,8 @@ def _note(state: State) -> str:
 
 def table(state: State) -> Table:
     """All of them in one row, then kinds of older ones, then a row for each that is drawn."""
+    if state.foreign:
+        return chart_of(state).table()
     found = Table(
         columns=["request", "subject", "from", "outcome", "responders", "answers", "ignored"],
         rows=[],

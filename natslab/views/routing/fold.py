@@ -9,7 +9,6 @@ from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.routing.state import (
     GAP,
-    HOPS,
     RECENT,
     Burst,
     Message,
@@ -30,6 +29,8 @@ ENDED = 100  # ended subscriptions that are kept as long as a kept message may h
 def fold(state: State, event: Event) -> None:
     """Take one event into the state."""
     fold_common(state, event)
+    if state.foreign:
+        state.traffic.fold(event)
     if state.pending:
         _overdue(state, event.t)
     if isinstance(event, Recv):
@@ -87,7 +88,7 @@ def _sub(state: State, event: Sub) -> None:
             queue=event.queue,
             limit=event.limit,
             told=seen.told if seen else 0,
-            foreign=event.source == "monitor",
+            foreign=state.foreign or event.source == "monitor",
             spans=[(seen.spans[0][0] if seen else event.n, 0)],
             since=event.t,
         ),
@@ -193,7 +194,7 @@ def _hop(state: State, event: Hop) -> None:
         _finish(state, state.pending.pop(message.id))
     if event.step == "in" and not message.published_as:
         message.publisher, message.published_as = event.client, event.subject
-    if len(message.hops) < HOPS:
+    if len(message.hops) < state.most_hops:
         message.hops.append(event)
     if event.step == "store" and not event.error and not message.dry:
         stream = state.streams.setdefault(event.stream, Stream(servers=[event.place]))
@@ -202,7 +203,7 @@ def _hop(state: State, event: Hop) -> None:
     if is_delivery(event):
         message.deliveries += 1
         alike = state.asked.get(f"{event.client} {event.sub} {event.queue}", [])
-        if not alike and len(state.subs) < 1000:
+        if not alike and (state.foreign or len(state.subs) < 1000):
             # A client that is not the lab's own: only the trace knows it.
             guess = Subscription(
                 client=event.client,
@@ -365,7 +366,9 @@ def _snap(state: State, event: Snap) -> None:
             _rules(state, str(detail.get("account_name", "")), every | own)
     elif event.what == "jsz":
         _streams(state, event.place, event.data.get("streams") or [])
-    elif event.what == "connz":
+    elif event.what == "traffic":
+        _reported(state, event)
+    elif event.what == "connz" and not state.foreign:
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
             if client in state.places:
@@ -375,6 +378,17 @@ def _snap(state: State, event: Snap) -> None:
                 if conn.get("in_msgs") and (client in state.sent or len(state.sent) < PENDING):
                     state.sent[client] = int(conn["in_msgs"])
                 _told(state, client, conn.get("subscriptions") or [])
+
+
+def _reported(state: State, event: Snap) -> None:
+    """A report of an attached NATS: its counts hold, and whom only a trace had named is gone."""
+    for sub in state.subs.values():
+        client = state.traffic.clients.get(sub.client)
+        if sub.sid < 0:
+            _close(sub, event.n)
+        elif client and client.place == event.place and sub.open and (meter := client.meters.get(sub.sid)):
+            _count(state, sub.client, sub, got=meter.total - sub.got)
+    _forget(state)
 
 
 def _rules(state: State, account: str, rules: Rules) -> None:

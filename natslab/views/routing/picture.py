@@ -15,6 +15,7 @@ from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.subject import tokens
 from natslab.text import command, count_of
 from natslab.views._contract import blank
+from natslab.views.routing.counted import chart_of
 from natslab.views.routing.mapping import CARD_R, card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, half_gap, plan_of, walk
 from natslab.views.routing.rows import Layers, beside, rows_of
@@ -38,6 +39,8 @@ SOURCES = "seen by the server's message trace"
 
 def draw(state: State) -> Scene:
     """The picture of the shown message."""
+    if state.foreign and not state.messages:
+        return chart_of(state).scene(state, "routing", TITLE)
     shown = shown_of(state)
     plan = plan_of(state, shown)
     pubs = _pub_rows(state, shown, plan)
@@ -85,6 +88,8 @@ def draw(state: State) -> Scene:
         if rule.met and rule.weighted and rule.last is not None
         for n in (10, 100)
     ]
+    if state.foreign:
+        chart_of(state).draw(scene, scene.height - 8)
     return scene
 
 
@@ -115,6 +120,8 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
     n = len(_names(state, shown))
     pubs_ = count_of(n, "publisher") if n else "no publisher yet"
     subs = count_of(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
+    if state.foreign:
+        pubs_, subs = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
     marks.label("head/pubs", 24, y, pubs_, "t11 ink3", room=at.box - 24 if at is SLIM else 0)
     marks.label("srv/name", at.box + 13.5, y, _box_words(state, shown), "t11 ink3", room=room)
@@ -311,14 +318,16 @@ def _publishers(
             subject = message.published_as if message is not None and on else who.subject
             title, second = plain(name), fit(subject, plan.at.pub - 33, "t11 mono")
             told = f"{title} published {count_of(who.count, 'message')}, the last to {plain(subject)}."
-            if name not in state.publishers and name in state.sent:
+            if state.foreign:
+                told = f"{title}: its last traced message went to {plain(subject)}."
+            elif name not in state.publishers and name in state.sent:
                 second = "only counted"
                 sent = count_of(state.sent[name], "message")
                 told = f"{title} is no client of this lab: its server counted {sent} from it."
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
             title, second = f"×{len(others)} more", ""
-            sent = count_of(sum(p.count for p in others), "message")
+            sent = count_of(sum(p.count for p in others), "traced message" if state.foreign else "message")
             told = f"{count_of(len(others), 'more publisher')}: {sent}."
         pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, on))
         title = fit(title, plan.at.pub - 33, "t14 w6", 3)

@@ -10,6 +10,7 @@ from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
 from natslab.text import natural
 from natslab.views._contract import ViewState
+from natslab.views._traffic.state import Traffic
 
 RECENT = 50  # traced messages that are kept
 HOPS = 256  # hops kept of one message; all are counted
@@ -198,6 +199,7 @@ class State(ViewState, kw_only=True):
     (inboxes, `$JS.`, `$SYS.`, `$SRV.`) is left out everywhere unless `of` names it.
     """
 
+    traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     subs: dict[str, Subscription] = {}
     asked: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
     received: dict[str, int] = {}
@@ -217,6 +219,11 @@ class State(ViewState, kw_only=True):
     places: dict[str, str] = {}  # client -> the server that it is connected to
     strangers: list[str] = []  # clients that are not the lab's own
     sent: dict[str, int] = {}  # of these -> messages that came from them, as their server counts
+
+    @property
+    def most_hops(self) -> int:
+        """How many are kept of a message. An attached NATS has more subscribers, and far fewer traces."""
+        return 8 * HOPS if self.foreign else HOPS
 
     @property
     def last(self) -> Message | None:

@@ -32,6 +32,8 @@ def strip_of(state: State, shown: Shown, bottom: float, right: float) -> tuple[l
         verdict = ""
     elif message.torn:
         verdict = "is not complete"
+    elif state.foreign:  # subscriptions are those of the last report, so nothing is compared
+        verdict = "" if len(message.hops) < state.most_hops else "is too long to keep"
     elif shown.missed:
         verdict = "agrees with the matcher, where it went"
     elif differs:

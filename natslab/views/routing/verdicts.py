@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
 from natslab.text import amount, count_of
-from natslab.views.routing.state import HOPS, LINKS, RECENT, Burst, Message, State, Subscription
+from natslab.views.routing.state import LINKS, RECENT, Burst, Message, State, Subscription
 
 Run = tuple[str, str]
 
@@ -106,6 +106,10 @@ def shown_of(state: State) -> Shown:
         message, burst = None, state.burst
     hidden = sum(1 for s in state.subs.values() if s.open and state.hides(s.subject))
     subs = [s for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)]
+    if message is not None and state.foreign:  # of thousands, those that ask for it
+        asking = verdicts_of(state, message, _asking(message, subs))
+        kept = len(message.hops) < state.most_hops  # else it is not known who did not get it
+        return Shown(message, None, message.subject, [v for v in asking if v.got or kept], 0)
     if message is not None:
         return Shown(message, None, message.subject, verdicts_of(state, message, subs), hidden)
     subject = burst.subject if burst is not None else ""
@@ -139,6 +143,13 @@ def shown_of(state: State) -> Shown:
                 v.unknown, v.note = True, "not a client of this lab"
                 v.why, v.short, v.fail = [], [], -1
     return Shown(None, burst, subject, verdicts, hidden)
+
+
+def _asking(message: Message, subs: list[Subscription]) -> list[Subscription]:
+    """Those that match one of the subjects that the message had."""
+    had = {message.published_as, *(hop.to for hop in message.hops if hop.to)}
+    patterns = {p for p in {sub.subject for sub in subs} if any(matches(p, subject) for subject in had)}
+    return [sub for sub in subs if sub.subject in patterns]
 
 
 def _got(state: State, burst: Burst, sub: Subscription) -> bool:
@@ -195,12 +206,16 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
             v.note = where if sub.open else ", ".join(w for w in ("left since", where) if w)
         elif routed and not same and matches(sub.subject, subject):
             _elsewhere(v, away)
+        elif not there and state.foreign:
+            v.why = [("reported later", "")]
         elif not there:
             v.why = [("was away" if sub.spans[0][0] < message.n else "joined later", "")]
         elif not same:
             v.why = [("is in another account", "")]
         elif routed and not rule:
             _why_not(v, subject)
+        elif state.foreign and rule and not sub.queue:
+            v.why = [("not in the trace", "")]  # it may have left since the last report
         elif several and rule and not sub.queue and state.places.get(sub.client, "") not in ("", *visited):
             v.missed = state.places[sub.client]
             v.why = [(f"{v.missed} did not get it", "")]
@@ -210,7 +225,7 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
     # Every server that it went on to has told its part.
     onward = {h.hop for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error}
     told = {h.hop for h in message.hops if h.step == "in" and h.hop}
-    whole = onward <= told and len(message.hops) < HOPS and not message.torn
+    whole = onward <= told and len(message.hops) < state.most_hops and not message.torn and not state.foreign
     members: dict[tuple[str, str], list[Verdict]] = {}
     for v in out:
         if v.sub.queue:

@@ -9,6 +9,7 @@ from natslab.drawing.text import fit, plain, short_name, text_width
 from natslab.tape.subject import example, matches
 from natslab.text import amount, command, count_of, in_words, listed, natural
 from natslab.views._contract import Table
+from natslab.views.routing.counted import chart_of
 from natslab.views.routing.plan import plan_of
 from natslab.views.routing.rules import rules_of
 from natslab.views.routing.state import GAP, LINKS, RECENT, Burst, Message, State, by_name
@@ -82,7 +83,10 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
         return [("The server refused ", ""), subject, (".", "")]
     if message.outcome == "lost":
         return [subject, (" was lost in a mapping.", "")]
-    return _reached(shown, subject, "would reach" if message.dry else "reached")
+    verb = "would reach" if message.dry else "reached"
+    if state.foreign and not shown.there:
+        return [subject, (f" {verb} no subscription.", "")]
+    return _reached(shown, subject, verb)
 
 
 def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
@@ -228,6 +232,8 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
                 pieces.append([(f"Nobody was listening, but {copy}.", "")])
         elif message.dry or apart is not None:
             pass
+        elif state.foreign:  # a trace does not say whether it was a request
+            pieces.append([("Its trace names no receiver.", "")])
         elif message.reply:
             pieces.append(
                 [("Nobody was listening, and the server told the requester so at once: no responders.", "")]
@@ -273,12 +279,16 @@ def way_of(state: State, shown: Shown, message: Message) -> str:
 
 def describe(state: State) -> tuple[str, str]:
     """Who got the message, and what happened to it on the way."""
+    if state.foreign and not state.messages:
+        return chart_of(state).words
     shown = shown_of(state)
     return "".join(t for t, _ in sentence_of(state, shown)), "".join(t for t, _ in note_of(state, shown))
 
 
 def table(state: State) -> Table:
     """One row for each subscription, one for the message, and one for each destination of a mapping."""
+    if state.foreign and not state.messages:
+        return chart_of(state).table()
     shown = shown_of(state)
     plan = plan_of(state, shown)
     known = bool(shown.message or shown.burst)
@@ -323,4 +333,8 @@ def table(state: State) -> Table:
             way = f"{rule.source} ⇒ {branch.to or 'lost'}"
             rows.append(["(mapping)", way, "", "", amount(branch.seen), rule.share(branch)])
             keys.append(rule.key)
+    if state.foreign:
+        counted = chart_of(state).table()
+        rows += [[who, what, "", "", total, f"{rate} a second"] for what, who, rate, total in counted.rows]
+        keys += counted.keys
     return Table(["subscription", "subject", "queue", "matched", "received", "why"], rows, keys)

@@ -43,7 +43,13 @@ class Block(NamedTuple):
 
 def draw(state: State) -> Scene:
     """The picture."""
-    scene = blank(state, "services", TITLE, SOURCES, *words.describe(state))
+    scene = blank(
+        state,
+        "services",
+        TITLE,
+        "seen in their statistics" if state.foreign else SOURCES,
+        *words.describe(state),
+    )
     scene.width = state.width
     found = hulls(state)
     if not found:

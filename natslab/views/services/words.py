@@ -39,13 +39,24 @@ def describe(state: State) -> tuple[str, str]:
     found = hulls(state)
     if not found:
         nothing = "No such service was seen." if state.of else "No service was seen."
+        if state.foreign:
+            return (
+                nothing,
+                "Services answer $SRV.STATS in their account. Plain responders: %natslab view routing",
+            )
         return unheard(state) or nothing, "" if unheard(state) else "Start one: %nats service serve demo"
     every = [one for hull in found for one in hull.instances]
     who = f"{short_name(found[0].service)} runs" if len(found) == 1 else f"{len(found)} services run"
     said = f"{who} on {_running(every)}"
     sentence = fitting(f"{said}: {counts(endpoints(every))}.", f"{said}.") if endpoints(every) else f"{said}."
     notes = [note for find in (_twice, _versions, _ends, _errors) for hull in found for note in find(hull)]
-    return sentence, note_of([silent(state), *dict.fromkeys(notes)])
+    return sentence, note_of([silent(state), _unasked(state, every), *dict.fromkeys(notes)])
+
+
+def _unasked(state: State, every: list[Instance]) -> str:
+    if state.foreign and not endpoints(every):
+        return "Their statistics need a login of their account that may ask $SRV.STATS."
+    return ""
 
 
 def _twice(hull: Hull) -> Iterator[str]:

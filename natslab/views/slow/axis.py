@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from itertools import accumulate, pairwise
 
 PAUSE = 3.0  # seconds without a change that are left out
+LONG_PAUSE = 600.0  # the same on an attached NATS, which is read seldom
 SHORTEST = 0.1  # seconds of an axis
 APART = 64  # pixels between two ticks
 _STEPS = [digit * 10.0**power for power in range(-2, 6) for digit in (1, 2, 5)]
@@ -15,15 +16,15 @@ _STEPS = [digit * 10.0**power for power in range(-2, 6) for digit in (1, 2, 5)]
 class Axis:
     """Places between `left` and `right` for the times of all readings."""
 
-    def __init__(self, times: Iterable[float], left: float, right: float) -> None:
+    def __init__(self, times: Iterable[float], left: float, right: float, pause: float = PAUSE) -> None:
         self.left, self.right = left, right
         self._times = sorted(set(times))
         gaps = [b - a for a, b in pairwise(self._times)]
-        busy = max(SHORTEST, sum(gap for gap in gaps if gap <= PAUSE))
-        passed = [0.0, *accumulate(gap if gap <= PAUSE else min(PAUSE, busy / 10) for gap in gaps)]
+        busy = max(SHORTEST, sum(gap for gap in gaps if gap <= pause))
+        passed = [0.0, *accumulate(gap if gap <= pause else min(pause, busy / 10) for gap in gaps)]
         self._scale = (right - left - 16) / max(SHORTEST, passed[-1])  # the last level needs some width
         self._places = [left + self._scale * seconds for seconds in passed]
-        self._paused = [i for i, gap in enumerate(gaps) if gap > PAUSE]
+        self._paused = [i for i, gap in enumerate(gaps) if gap > pause]
 
     def x(self, t: float) -> float:
         """Where a time is that lies in no pause."""

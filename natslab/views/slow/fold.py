@@ -62,12 +62,12 @@ def _lane(state: State, new: Lane, reporter: str = "") -> Lane:
     return new
 
 
-def _read(lane: Lane, new: Sample) -> None:
+def _read(state: State, lane: Lane, new: Sample) -> None:
     if lane.samples:
         last, held = lane.samples[-1], new.t - PACE[lane.where]
         if new.waiting == last.waiting and not (new.dropped or lane.cut):
             return
-        if held - last.t > PACE[lane.where] / 2:
+        if held - last.t > PACE[lane.where] / 2 and not state.foreign:  # that is read too seldom
             if not lane.peak:
                 lane.samples.clear()  # how long it was empty is of no interest
             lane.samples.append(last._replace(t=held, dropped=0, held=True))
@@ -84,7 +84,7 @@ def _library(state: State, event: Snap) -> None:
         state, Lane(key=key, where="library", reader=data["client"], reads=data["subject"], place=event.place)
     )
     more = max(0, data["dropped"] - lane.dropped)
-    _read(lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], more))
+    _read(state, lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], more))
     lane.limit, lane.size_limit = max(0, data["pending_msgs_limit"]), max(0, data["pending_bytes_limit"])
     lane.sent, lane.dropped, lane.ended = data["received"], lane.dropped + more, data["gone"]
 
@@ -115,7 +115,7 @@ def _connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: 
     if slow:
         lane.cut = row["reason"]
         lane.samples = [sample for sample in lane.samples if sample.t < event.t]
-    _read(lane, Sample(event.t, row.get("pending_bytes", 0)))
+    _read(state, lane, Sample(event.t, row.get("pending_bytes", 0)))
     lane.limit, lane.ended = state.max_pending.get(event.place, 0), "reason" in row
     lane.sent, lane.stalls = row.get("out_msgs", 0), row.get("stalls", 0)
 
@@ -136,7 +136,7 @@ def _consumer(state: State, event: Snap) -> None:
     elif data.get("num_pending") or key in state.lanes:
         new = Lane(key=key, where="stream", reader=data["name"], reads=data["stream"], place=event.place)
         lane = _lane(state, new, key)
-        _read(lane, Sample(event.t, data.get("num_pending", 0)))
+        _read(state, lane, Sample(event.t, data.get("num_pending", 0)))
         lane.place, lane.limit = event.place, state.max_msgs.get(lane.reads, 0)
         lane.sent = (data.get("delivered") or {}).get("consumer_seq", 0)
         lane.unacked = data.get("num_ack_pending", 0)

@@ -9,9 +9,9 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.shapes import placed, px
 from natslab.drawing.text import fit, text_width
-from natslab.views._contract import blank
+from natslab.views._contract import REPORTED, blank
 from natslab.views.slow import words
-from natslab.views.slow.axis import Axis
+from natslab.views.slow.axis import LONG_PAUSE, PAUSE, Axis
 from natslab.views.slow.state import Lane, State, shown
 
 TITLE = "Slow consumers"
@@ -24,13 +24,17 @@ FAR = 20  # a limit that is so many times the highest level is not drawn to scal
 
 def draw(state: State) -> Scene:
     """The picture."""
-    scene = blank(state, "slow", TITLE, SOURCES, *words.describe(state))
+    scene = blank(state, "slow", TITLE, REPORTED if state.foreign else SOURCES, *words.describe(state))
     scene.width = state.width
     lanes = shown(state)
     if not lanes:
         return scene
     wide = state.width == WIDTH
-    axis = Axis((s.t for lane in lanes for s in lane.samples), *((184, 640) if wide else (24, 456)))
+    axis = Axis(
+        (s.t for lane in lanes for s in lane.samples),
+        *((184, 640) if wide else (24, 456)),
+        LONG_PAUSE if state.foreign else PAUSE,
+    )
     y = TOP
     for lane in lanes:
         pen = Pen(lane.key)

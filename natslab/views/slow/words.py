@@ -98,6 +98,8 @@ def describe(state: State) -> tuple[str, str]:
     if not lanes:
         nobody = "No such reader" if state.of else "No reader"
         note = "One is shown when messages wait for it: in its library, in the server, or in a stream."
+        if state.foreign:
+            note = "The servers know what waits with them. What waits in a client's library is not seen."
         return unheard(state) or f"{nobody} was seen to fall behind.", note
     fates = list(dict.fromkeys(map(fate, lanes)))
     sentence = fitting(*(f"{', '.join(fates[:n])}." for n in (3, 2, 1)))

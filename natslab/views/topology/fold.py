@@ -108,14 +108,14 @@ def _link(state: State, event: Link) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
-    if event.account in OWN:
+    if event.account in OWN and not state.foreign:
         return
     client = state.clients.get(event.client)
     if event.state == "closed":
         state.clients.pop(event.client, None)
         return
     if client is None:
-        if len(state.clients) >= CLIENTS:
+        if len(state.clients) >= CLIENTS and not state.foreign:  # the survey has its own limit
             return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     client.own = client.own or event.no > 0
@@ -191,6 +191,7 @@ def _snap(state: State, event: Snap) -> None:
     elif event.what == "varz":
         if event.place in state.nodes:
             state.nodes[event.place].says = str((data.get("cluster") or {}).get("name", ""))
+            state.nodes[event.place].leafnodes = _int(data, "leafnodes")
     elif event.what == "accountz":
         _account(state, data)
 

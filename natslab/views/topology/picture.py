@@ -88,6 +88,8 @@ def _heads(all_: Seen) -> list[Mark]:
     one, many = count_of(count, "client"), totals(all_)
     about = f"{one[0].upper()}{one[1:]} of the learner's account."
     about += " The lab's own two connections are not drawn."
+    if all_.state.foreign:
+        about = f"{one} that these logins see; natslab's own are not drawn."
     if not all_.plan.labels:
         return [label("total/", LABELS, all_.plan.bottom + 16, _whole(all_), "t11 ink3", title=about)]
     servers, y = count_of(len(all_.nodes), "server"), all_.plan.boxes[0].axis + 4

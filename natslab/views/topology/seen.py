@@ -19,11 +19,14 @@ class Seen(msgspec.Struct):
     wires: list[Wire]
     groups: list[Group]
     plan: Plan
+    sorted_clients: dict[str, list[Client]] = {}  # by server; there may be thousands
 
     def clients(self, server: str) -> list[Client]:
         """The clients of a server, by name."""
-        found = [c for c in self.state.clients.values() if c.place == server]
-        return sorted(found, key=lambda c: natural(c.label))
+        if server not in self.sorted_clients:
+            found = [c for c in self.state.clients.values() if c.place == server]
+            self.sorted_clients[server] = sorted(found, key=lambda c: natural(c.label))
+        return self.sorted_clients[server]
 
     def leads(self, group: Group) -> str:
         """The server of a cluster that leads the meta group, if one of its does."""

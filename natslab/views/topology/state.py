@@ -26,6 +26,7 @@ class Node(msgspec.Struct, omit_defaults=True):
     domain: str = ""
     says: str = ""  # the cluster that it is in by its own word
     version: str = ""
+    leafnodes: int = 0  # of an attached NATS, whose reports only count them
     since: float = 0.0  # when it came into that state
 
     @property

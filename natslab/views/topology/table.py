@@ -69,6 +69,8 @@ def _facts(all_: Seen, group: Group, node: Node) -> Iterator[str]:
         yield "leads meta"
     if node.says and node.says != node.cluster:
         yield f"says cluster {node.says}"
+    if node.leafnodes:
+        yield count_of(node.leafnodes, "leafnode connection")
     if node.domain:
         yield f"domain {node.domain}"
     names = [c.label for c in all_.clients(node.name)]

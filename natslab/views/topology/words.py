@@ -26,6 +26,8 @@ def words_of(all_: Seen) -> tuple[str, str]:
     state = all_.state
     if not all_.nodes and state.of and state.nodes:
         return f"There is no server or cluster called {short_name(state.of[0], 30)}.", there_are(state)
+    if state.foreign:
+        return _reported(all_)
     if unheard(state):
         return unheard(state), _gone(all_)
     if not all_.nodes:
@@ -40,6 +42,28 @@ def words_of(all_: Seen) -> tuple[str, str]:
         if len(f"{note} {piece}") <= NOTE:
             note = f"{note} {piece}".strip()
     return shorten(sentence, ROOM, "t16"), shorten(note, ROOM, "t13")
+
+
+def _reported(all_: Seen) -> Said:
+    """An attached NATS. Not all of its links are known, so nothing follows from one that is missing."""
+    if not all_.nodes:
+        return "No server has reported.", "What this login may see: %natslab view overview"
+    clusters = [group.name for group in all_.groups if group.cluster]
+    said = count_of(len(all_.nodes), "server")
+    said += f" in {named(clusters, 3)}" if len(clusters) == len(all_.groups) else ""
+    said += (
+        f"; {count_of(all_.count, 'client is', 'clients are')} seen."
+        if all_.count
+        else "; no client is seen."
+    )
+    if down := [node.name for node in all_.nodes if not node.live]:
+        said = f"{named(down)} {'do' if down[1:] else 'does'} not answer. {said}"
+    note = "Links between servers are not known."
+    if all_.wires:
+        note = "Routes follow from each server's count of peers; other links are not known."
+    if hubs := [node.name for node in all_.nodes if node.leafnodes]:
+        note += f" Leafnode connections: at {named(hubs)}."
+    return shorten(said, ROOM, "t16"), shorten(note, ROOM, "t13")
 
 
 def there_are(state: State) -> str:

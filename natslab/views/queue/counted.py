@@ -1,0 +1,57 @@
+"""Queue groups on an attached NATS: each member's share, by the servers' counters."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import plain, short_name
+from natslab.tape.subject import overlaps
+from natslab.text import command, count_of, listed
+from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
+from natslab.views.queue.state import State
+
+GROUPS, ROWS = 3, 18  # up to so many groups are drawn member by member, in about so many rows
+
+
+def members_of(state: State) -> Members:
+    """The subscriptions of the groups that the view is about."""
+    return [
+        (client, meter)
+        for client, meter in state.traffic.subscriptions
+        if meter.queue
+        and (not state.of or any(o == meter.queue or overlaps(o, meter.subject) for o in state.of))
+    ]
+
+
+def chart_of(state: State) -> Chart:
+    """A row for each member of a few groups, or one for each of many.
+
+    Groups are told apart by subject too: every service calls its own "q".
+    """
+    members = members_of(state)
+    groups = sorted(
+        rows_of(members, lambda _, meter: meter.subject, _group), key=lambda g: (g.name, g.detail)
+    )
+    if not groups:
+        about = f" for {short_name(listed(state.of), 40)}" if state.of else ""
+        return Chart(state.traffic, f"No queue group{about} is reported.", "")
+    if len(groups) > GROUPS:
+        title = f"{count_of(len(groups), 'queue group')} with {count_of(len(members), 'member')}"
+        line = command("%natslab view queue", plain(max(groups, key=lambda g: (g.rate, g.total)).name))
+        note = f"Each member's share: {line}"
+        return Chart(state.traffic, f"{title}.", note, [Section(title, groups, ROWS, subjects=True)])
+    sections = [
+        Section(
+            f"{group.name}, {group.detail}",
+            [Row(client.label, f"at {client.place}", [(client, meter)]) for client, meter in group.members],
+            ROWS // len(groups),
+        )
+        for group in groups
+    ]
+    shares = [
+        f"{short_name(g.members[0][1].queue, 14)} has {count_of(len(g.members), 'member')}" for g in groups
+    ]
+    note = "The servers count what they gave each member, not what it has handled."
+    return Chart(state.traffic, f"{listed(shares)}.", note, sections)
+
+
+def _group(members: Members) -> str:
+    return f"{count_of(len(members), 'member')} in queue {members[0][1].queue}"

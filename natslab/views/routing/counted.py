@@ -1,0 +1,42 @@
+"""Routing on an attached NATS: what each subscription gets and each client sends, as counted."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import plain, short_name
+from natslab.tape.event import SENT
+from natslab.tape.subject import example
+from natslab.text import command, count_of, listed
+from natslab.views._traffic.chart import Chart, Members, Section, rows_of, where, who
+from natslab.views.routing.state import State
+
+
+def chart_of(state: State) -> Chart:
+    """Subscriptions by subject, senders by name; fewer of them below a traced message."""
+    traffic = state.traffic
+    subs = [
+        (c, m) for c, m in traffic.subscriptions if not state.hides(m.subject) and state.concerns(m.subject)
+    ]
+    rows = rows_of(subs, lambda _, meter: meter.subject, _subscribers)
+    subjects = count_of(len({row.name for row in rows}), "subject")
+    title = f"{count_of(len(subs), 'subscription')} to {subjects}"
+    sections = [Section(title, rows, 5 if state.messages else 12, subjects=True)]
+    if not state.of:  # no counter says to which subject a client sends
+        sent = [(client, client.meters[SENT]) for client in traffic.clients.values() if SENT in client.meters]
+        senders = rows_of(sent, lambda client, _: client.name, where)
+        heading = f"Sent by {count_of(len(sent), 'client')}, to any subject"
+        sections.append(Section(heading, senders, 3 if state.messages else 6))
+    top = max(rows, key=lambda row: (row.rate, row.total), default=None)
+    if top is None:
+        about = f" to {short_name(listed(state.of), 40)}" if state.of else ""
+        sentence = f"No subscription{about} is reported."
+    elif top.rate or (top.total and not traffic.window):
+        sentence = f"{title}; the busiest is {short_name(top.name, 36)}."
+    else:
+        sentence = f"{title}; none got a message{' between the last two reports' if top.total else ''}."
+    line = command("%nats trace", plain(example(top.name if top else next(iter(state.of), "SUBJECT"))))
+    return Chart(traffic, sentence, f"Single messages are seen only when traced: {line}", sections)
+
+
+def _subscribers(members: Members) -> str:
+    queue = members[0][1].queue
+    return f"{who(members)}, queue {queue}" if queue else who(members)

@@ -1,0 +1,199 @@
+"""The core views of an attached NATS: clients, subscriptions, rates and traces."""
+
+import json
+import re
+import socket
+
+import nats.micro
+import pytest
+
+from natslab import labs
+from natslab.errors import NatslabError
+from natslab.loop import run
+from natslab.sources.survey import clients, traces
+from natslab.tape.event import Conn, Pub, Sub
+from natslab.views._contract import load
+from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until
+from tests.views.pictures import check
+
+VIEWS = ("topology", "events", "routing", "queue", "requests", "journey", "slow", "services")
+SAMPLED = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "Authorization": "Bearer hush"}
+
+
+@pytest.fixture
+def shop(tmp_path, request):
+    conf = 'max_pending: 2MB\nwrite_deadline: "100ms"'
+    made = Foreign(tmp_path, getattr(request, "param", 1), conf, jetstream=False)
+    for path in tmp_path.glob("*.conf"):
+        path.write_text(path.read_text().replace("SHOP {", 'SHOP {msg_trace: {dest: "ops.trace"}\n'))
+    with made:
+        yield made
+
+
+def client(shop, name, *subjects, queue="", on="e1"):
+    made = run(shop.connect(name, on, allow_reconnect=False))
+    for subject in subjects:
+        run(made.subscribe(subject, queue, quiet))
+    send(made, "", 0)
+    return made
+
+
+def send(by, subject, count=1, payload=b"", headers=None):
+    async def all_of_them():
+        for _ in range(count):
+            await by.publish(subject, payload, headers=headers)
+        for _ in range(2):  # the first PING may overtake
+            await by.flush()
+
+    run(all_of_them())
+
+
+def told(there, kind):
+    return [event for event in there.tape.between(0, there.tape.head) if isinstance(event, kind)]
+
+
+def totals(view):
+    return {row[0]: int(row[3]) for row in view.table().rows}
+
+
+def all_hold(there):
+    for name in VIEWS:
+        view = there.view(name)
+        check(load(name), view.state)
+        said = f"{view.text()} {view.scene().sources}"
+        assert not re.search(r"\blab\b|was published|happened|%natslab (up|restart)|%nats (pub|sub)", said)
+
+
+@pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
+def test_counters_of_all_clients(shop, logins):
+    there = shop.attach(*logins)
+    all_hold(there)
+    web, audit = client(shop, "web"), client(shop, "audit", "orders.>")
+    for _ in range(2):
+        client(shop, "billing", "orders.new", queue="billers")
+    send(web, "orders.new", 30)
+    there.look()
+    send(web, "orders.paid", 12)
+    there.look()
+    routing = there.view("routing")
+    assert totals(routing).items() >= {"orders.>": 42, "orders.new": 30, "web": 42}.items()
+    traffic = routing.state.traffic
+    assert {m.subject: round(m.rate * traffic.window) for _, m in traffic.subscriptions} == {
+        "orders.>": 12,
+        "orders.new": 0,
+    }
+    shares = totals(there.view("queue"))
+    assert shares["billing"] + shares["billing#2"] == 30
+    all_hold(there)
+
+    run(audit.close())
+    run(client(shop, "cron").close())
+    until(lambda: there.look() and len(told(there, Conn)) >= 7)
+    assert sorted(e.client for e in told(there, Conn) if e.state == "closed") == ["audit", "cron"]
+    assert "orders.>" not in totals(routing)
+    assert "Violation" not in shop.log()
+
+
+def test_services_and_who_is_answered(shop):
+    async def serve():
+        service = await nats.micro.add_service(await shop.connect("pricer"), name="prices", version="1.0.0")
+        await service.add_endpoint(name="get", handler=lambda request: request.respond(b"1"))
+        for _ in range(3):
+            await shop.clients[-1].request("get")
+        with pytest.raises(nats.errors.NoRespondersError):
+            await (await shop.connect("legacy")).request("got")
+
+    run(serve())
+    there = shop.attach()
+    there.look()
+    assert [[row[1], row[6]] for row in there.view("services").table().rows[:-1]] == [["pricer", "3"]]
+    assert totals(there.view("requests")) == {
+        "Came to the inboxes of 1 client": 3,
+        "pricer": 3,
+        "Sent by 1 client with an empty inbox": 1,
+        "legacy": 1,
+    }
+    assert "2 clients were already at e1" in there.view("events").text()
+    all_hold(there)
+
+
+def test_a_slow_consumer_is_named_once(shop):
+    there, web = shop.attach(), client(shop, "web")
+    with socket.create_connection(("127.0.0.1", shop.ports["e1"])) as deaf:
+        login = json.dumps({"user": "app", "pass": PASSWORD, "name": "deaf"})
+        deaf.sendall(f"CONNECT {login}\r\nSUB ticks word\r\n".encode())
+        until(lambda: there.look() and told(there, Sub))
+        until(lambda: send(web, "ticks", 10, bytes(500_000)) or "Slow Consumer" in shop.log())
+        until(lambda: there.look() and "deaf was cut off" in there.view("slow").describe())
+    head = there.tape.head
+    there.look()
+    assert "slow" not in [getattr(e, "what", "") for e in there.tape.between(head, there.tape.head)]
+    all_hold(there)
+
+
+def test_too_many_subscriptions_are_counted(shop):
+    client(shop, "hoarder", *(f"item.{n}" for n in range(clients.EACH + 7)))
+    there = shop.attach()
+    there.look()
+    assert len(told(there, Sub)) == clients.EACH
+    assert "7 more subscriptions not followed" in there.view("routing").svg()
+    all_hold(there)
+
+
+@pytest.mark.parametrize("shop", [3], indirect=True)
+def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path):
+    web, audit = client(shop, "web"), client(shop, "audit", "orders.>", on="e2")
+    client(shop, "far", "orders.new", on="e3")
+    there = shop.attach("app", traces="ops.trace")
+    routing, topology = there.view("routing"), there.view("topology")
+    until(lambda: there.look() and len(topology.state.wires) == 3)
+    until(lambda: go("nats trace orders.new") and routing.state.reached("orders.new") == ["audit", "far"])
+    assert routing.state.last.dry and not audit.stats["in_msgs"]
+
+    send(web, "orders.paid", 1, b"hush", SAMPLED)
+    until(lambda: routing.state.reached("orders.paid") == ["audit"])
+    assert told(there, Pub)[-1].headers == [("Authorization", ""), ("traceparent", "")]
+    assert not re.search("hush|a{32}", there.tape.save(tmp_path / "tape").read_text())
+    assert "orders.paid reached audit, over two servers" in there.view("journey").describe()
+    all_hold(there)
+
+    shop.kill("e3")  # who has left since the last report is no loss
+    until(
+        lambda: (
+            go("nats trace orders.new --timeout 1s")
+            and routing.state.last.receivers == ["audit"]
+            and routing.state.last.dry
+        )
+    )
+    assert "lost" not in there.view("journey").describe()
+    there.look()
+    assert "e3 does not answer" in topology.describe()
+    assert topology.state.connected == {"e1": ["web"], "e2": ["audit"], "e3": []}
+    assert list(topology.state.wires) == ["e1>e2"]
+    all_hold(there)
+
+
+def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
+    monkeypatch.setattr(traces, "PACE", 0.01)
+    web, there = client(shop, "web"), shop.attach("app", traces="ops.trace")
+    there.look()
+    stats = there.survey.account.client.stats
+    before = stats["in_msgs"]
+    send(web, "ops.trace", 1, b"\xff no report")
+    send(web, "orders.new", 2000, headers=SAMPLED)
+    until(lambda: len(told(there, Pub)) == traces.MESSAGES)
+    assert stats["in_msgs"] - before <= traces.REPORTS + 1  # and the answer of a round
+
+
+@pytest.mark.parametrize(
+    ("user", "subject", "words"),
+    [
+        ("app", ">", "cannot be"),
+        ("viewer", "ops.trace", "may not subscribe"),
+        ("watcher", "x", "system account"),
+    ],
+)
+def test_traces_that_cannot_be_had(shop, user, subject, words):
+    with pytest.raises(NatslabError, match=words):
+        go(f"natslab attach {shop.url(user)} --traces '{subject}'")
+    assert labs.attached is None and "Violation" not in shop.log()
