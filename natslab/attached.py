@@ -13,6 +13,7 @@ from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.survey.clients import Clients
+from natslab.sources.survey.counters import Counters
 from natslab.sources.survey.sample import COUNT, SECONDS
 from natslab.sources.survey.servers import Servers
 from natslab.sources.survey.services import Services
@@ -47,6 +48,7 @@ class Attached(Recording):
         survey.polled.add(Servers(tape).heard)
         survey.polled.add(clients.heard)
         survey.polled.add(Services(tape).heard)
+        survey.polled.add(Counters(tape).heard)
 
     def __repr__(self) -> str:
         return f"{self.name}: {'detached' if self.tape.over else 'attached'}"

@@ -39,6 +39,8 @@ def strip(player: Player, n: int | None = None) -> Strip:
     """The filmstrip of a view after event `n` (default: the newest). Raises CommandError if it has none."""
     view = player.view
     if not hasattr(view, "moments"):
+        if player.tape.foreign:
+            raise CommandError("The reports of an attached NATS make no filmstrip.", "Take a still instead.")
         films = [name for name in views.names() if hasattr(views.load(name), "moments")]
         raise CommandError(f"The {player.name} view has no filmstrip.", f"There is one of {listed(films)}.")
     tape, last = player.tape, player.at(n)

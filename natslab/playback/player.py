@@ -20,6 +20,7 @@ from natslab.tape.event import Event
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from natslab.views._contract import ViewState
+from natslab.views._counters import SHEETS, CounterView
 
 BATCH = 50  # events between two looks at the clock
 READ = 2_000  # events that are taken from the tape at once
@@ -46,7 +47,7 @@ class Player:
         self.tape = tape
         self.name = name
         self.of = of
-        self.view = views.load(name)
+        self.view: Any = CounterView(name) if tape.foreign and name in SHEETS else views.load(name)
         self._lock = threading.RLock()
         self._encoder = msgspec.msgpack.Encoder()
         self._decoder = msgspec.msgpack.Decoder(self.view.State)

@@ -110,6 +110,10 @@ class View:
         source = self.player.dot()
         if source is None:
             graphs = [name for name in views.names() if hasattr(views.load(name), "dot")]
+            if self.name in graphs:
+                raise CommandError(
+                    f"Of an attached NATS the {self.name} view is no graph.", "Use view.table()."
+                )
             hint = f"view.dot() works for {listed(graphs)}."
             raise CommandError(f"The {self.name} view is not a graph.", hint)
         return Graph(source)

@@ -277,6 +277,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     traffic: of an attached NATS, whose connz lists only connections that fell behind. `grown`: cid, sid,
     messages, cid, ... within `seconds` (0: since each began); `left_out`: subscriptions not followed.
     overview: the verdict on a whole NATS; see overview.py.
+    stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,
     each with its _limit; received and dropped so far; `name` identifies it, gone=True is its last reading.
     services: `instances`, the answers of all to $SRV.STATS; with `name` only of the instance of that id. Of a

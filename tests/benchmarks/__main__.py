@@ -27,6 +27,7 @@ NAMES = [
     "jetstream",
     "cluster",
     "raft",
+    "attached",
     "burst",
     "scrub",
     "paint",

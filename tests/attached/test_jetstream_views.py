@@ -1,0 +1,187 @@
+"""The JetStream views of an attached NATS, held against what its servers count."""
+
+import contextlib
+
+import nats
+import pytest
+from nats.js.api import ExternalStream, StreamSource
+
+import natslab
+from natslab.errors import CommandError
+from natslab.loop import run
+from natslab.servers.process.ports import free_port
+from natslab.tape.counters import CONSUMER, STREAM
+from natslab.views._counters import SHEETS
+from tests.kit.foreign import PASSWORD, Foreign, until
+from tests.views.pictures import check
+
+
+def rows(there, name, *of):
+    """The table by names, of a picture that keeps the rules of all views."""
+    view = there.view(name, *of)
+    check(view.player.view, view.state)
+    return {row[0]: " | ".join(row[1:]) for row in view.table().rows}
+
+
+async def read(js, stream, name, fetched, acked, **config):
+    await js.add_consumer(stream, durable_name=name, ack_wait=600, **config)
+    sub = await js.pull_subscribe_bind(name, stream)
+    for msg in (await sub.fetch(fetched))[:acked]:
+        await msg.ack_sync()
+    return sub
+
+
+async def stock(shop):
+    js = (await shop.connect("stock")).jetstream()
+    await js.add_stream(name="ORDERS", subjects=["orders.>"], max_msgs=20, max_age=3600)
+    await js.add_stream(name="FULL", max_msgs=1, discard="new")
+    for subject in ["FULL", *["orders.eu"] * 25]:
+        await js.publish(subject, b"private")
+    await read(js, "ORDERS", "billing", 8, 3)
+    await read(js, "ORDERS", "stuck", 2, 0, max_ack_pending=2)
+    await read(js, "ORDERS", "prompt", 20, 20)
+    await js.add_consumer("FULL", durable_name="picky", max_deliver=2)
+    picky = await js.pull_subscribe_bind("picky", "FULL")
+    with contextlib.suppress(TimeoutError):
+        for patience in (5, 5, 0.2):
+            await (await picky.fetch(1, patience))[0].nak()
+    await js.add_stream(name="COPY", mirror=StreamSource("ORDERS"))
+    await js.add_stream(name="ALL", sources=[StreamSource("NOWHERE")])
+    bucket = await js.create_key_value(bucket="CFG", history=3)
+    for key in "aab":
+        await bucket.put(key, b"private")
+    await (await js.create_object_store("FILES")).put("map", b"private")
+    return js
+
+
+@pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
+def test_views_say_what_the_server_counts(shop, logins, tmp_path):
+    js = run(stock(shop))
+    until(lambda: run(js.stream_info("COPY")).state.last_seq == 25)
+    there = shop.attach(*logins)
+    there.look()
+    assert list(rows(there, "stream"))[1] == "FULL"
+    orders = rows(there, "stream", "ORD*")
+    assert "6 to 25" in orders["ORDERS"] and "100 %" in orders["max_msgs"] and "billing" in orders
+    acks = rows(there, "acks", "ORDERS")
+    assert list(acks)[1:4] == ["stuck", "billing", "prompt"]
+    assert "ack floor 8 · delivered 13" in acks["billing"]
+    assert "12 unprocessed | 5 of 1000 acks pending" in acks["billing"]
+    assert "ack floor 25 · delivered 25 | caught up" in acks["prompt"]
+    assert list(rows(there, "acks", "ORDERS", "billing")) == ["all", "billing"]
+    assert "2 keys · history 3" in rows(there, "kv", "CFG/a")["CFG"]
+    copies = rows(there, "mirrors")
+    assert "caught up | origin at 25" in copies["COPY"] and "copies nothing" in copies["ALL"]
+    assert not rows(there, "raft") and not rows(there, "stream", "TYPO")
+    assert "2 messages" in rows(there, "objects")["FILES"]
+    assert "at least 1 given up" in rows(there, "deadletters")["picky"]
+    saved = natslab.open(there.save(tmp_path / "shop.tape"))
+    assert all(rows(saved, name) == rows(there, name) for name in SHEETS)
+    assert there.export(tmp_path / "shop.html", ["acks"]).exists()
+    for lacking in (there.view("raft").film, there.view("stream").dot):
+        with pytest.raises(CommandError, match="attached"):
+            lacking()
+
+
+def test_only_changes_are_told_and_keeping_up_is_none(shop):
+    js = run(shop.connect("app")).jetstream()
+    for name in ("BUSY", "IDLE", "OLD"):
+        run(js.add_stream(name=name))
+        run(js.publish(name, b""))
+        run(read(js, name, "c", 1, 1))
+    there = shop.attach()
+    there.look()
+    before = there.tape.head
+    run(js.publish("BUSY", b""))
+    run(read(js, "BUSY", "c", 1, 1))
+    run(js.delete_stream("OLD"))
+    there.look()
+    told = [e.data["name"] for e in there.events[before:] if getattr(e, "what", "") in (STREAM, CONSUMER)]
+    assert sorted(told) == ["SHOP.BUSY", "SHOP.OLD", "SHOP.OLD.c"]
+    assert "ack floor 2" in rows(there, "acks", "BUSY")["c"]
+    assert "OLD" not in rows(there, "stream") and "SHOP.OLD" in there.view("stream").at(before).streams
+
+
+def test_equal_names_in_two_accounts_stay_apart(tmp_path):
+    pay = f"]}}\nPAY {{jetstream: true, users: [{{user: pay, password: {PASSWORD}}}"
+    with Foreign(tmp_path, users=pay) as shop:
+        for user, count in (("app", 1), ("pay", 2)):
+            shop.clients.append(run(nats.connect(shop.url(user))))
+            js = shop.clients[-1].jetstream()
+            run(js.add_stream(name="ORDERS"))
+            for _ in range(count):
+                run(js.publish("ORDERS", b""))
+        there = shop.attach()
+        there.look()
+        assert "2 streams keep 3 messages" in there.view("stream", "ORDERS").describe()
+        assert "ORDERS keeps 2 messages" in there.view("stream", "PAY.ORDERS").describe()
+
+
+def test_a_mirror_finds_its_namesake_in_another_domain(tmp_path_factory):
+    def domain(name, leafnodes):
+        folder = tmp_path_factory.mktemp(name)
+        store = f'jetstream {{domain: {name}, store_dir: "{folder}"}}'
+        return Foreign(folder, conf=f"server_name: {name}\n{store}\nleafnodes {{{leafnodes}}}")
+
+    at = f"127.0.0.1:{free_port()}"
+    logins = (("app", "SHOP"), ("admin", "SYS"))
+    remotes = ",".join(f'{{url: "nats://{user}:{PASSWORD}@{at}", account: {of}}}' for user, of in logins)
+    with domain("hub", f'listen: "{at}"') as hub, domain("edge", f"remotes: [{remotes}]") as edge:
+        until(lambda: "JetStream using domains" in edge.log())
+        up, down = (run(one.connect("app")).jetstream() for one in (hub, edge))
+        run(up.add_stream(name="ORDERS"))
+        run(up.publish("ORDERS", b""))
+        run(
+            down.add_stream(
+                name="ORDERS", mirror=StreamSource("ORDERS", external=ExternalStream("$JS.hub.API"))
+            )
+        )
+        there = hub.attach()
+        until(lambda: there.look() and "caught up | origin at 1" in str(rows(there, "mirrors")))
+        assert sorted(there.view("stream").state.streams) == ["SHOP.edge.ORDERS", "SHOP.hub.ORDERS"]
+
+
+def test_many_long_names_stay_legible(shop):
+    js = run(shop.connect("app")).jetstream()
+    name = "<b&[WIDE]" * 12
+    run(js.add_stream(name=name, storage="memory"))
+    for n in range(120):
+        run(js.add_consumer(name, durable_name=f"{name}{n}", max_deliver=3))
+    there = shop.attach()
+    there.look()
+    for view in ("stream", "acks", "deadletters"):
+        assert "20 not listed" in rows(there, view, name)["all"]
+
+
+def test_what_is_unseen_is_not_called_empty(shop):
+    run(stock(shop))
+    there = shop.attach()
+    there.look()
+    shop.kill("e1")
+    until(lambda: not there.look().complete)
+    assert "6 to 25" in rows(there, "stream")["ORDERS"] and "ack floor 8" in rows(there, "acks")["billing"]
+    assert there.view("acks").describe().startswith("Reports are missing")
+    assert there.view("raft").describe().startswith("There is no report")
+
+
+@pytest.mark.soak
+def test_a_server_of_a_cluster_dies(tmp_path):
+    with Foreign(tmp_path, servers=3) as shop:
+        js = run(shop.connect("app")).jetstream(timeout=1)
+
+        def made():
+            with contextlib.suppress(nats.errors.Error):
+                run(js.add_stream(name="LONE", placement=nats.js.api.Placement(tags=["e3"])))
+                return run(js.add_stream(name="SAFE", num_replicas=3))
+
+        leader = until(made).cluster.leader
+        for name in ("LONE", "SAFE"):
+            run(js.publish(name, b""))
+            run(read(js, name, name.lower(), 1, 1))
+        there = shop.attach()
+        until(lambda: there.look() and "Each of 3 groups has a leader" in there.view("raft").describe())
+        assert f"{leader} leads | 3 of 3 current" in rows(there, "raft")["SAFE"]
+        shop.kill("e3")
+        until(lambda: there.look() and "e3 is unheard" in rows(there, "raft")["SAFE"], 60, 1)
+        assert "1 to 1" in rows(there, "stream")["LONE"]
+        assert "no word from a leader" in rows(there, "acks")["lone"]

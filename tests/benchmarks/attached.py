@@ -1,0 +1,153 @@
+"""A large attached NATS: 5 servers, 500 streams, 5 000 consumers, 1 000 connections.
+
+One stream in ten has three replicas, as have its consumers. All is in memory, so that it is made soon.
+natslab runs in a process of its own, with the two read-only users and every view open.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import resource
+import socket
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import msgspec
+import nats
+
+import natslab
+from natslab import loop
+from natslab.sources.survey.source import CONFIG, EVERY
+from natslab.tape.journal import line_of
+from natslab.views._contract import names
+from tests.benchmarks.measure import Row, at_most, child, middle
+from tests.kit.foreign import PASSWORD, Foreign
+
+SERVERS, STREAMS = 5, 500
+ROUNDS = 10  # in which every consumer changes: they fill the tape's memory
+
+
+async def _fill(shop: Foreign, streams: int) -> None:
+    js = (await shop.connect("maker")).jetstream(timeout=2)
+    room = asyncio.Semaphore(16)
+
+    async def make(n: int) -> None:
+        async with room, asyncio.timeout(60):
+            while True:  # until the meta group has a leader that knows its peers
+                with contextlib.suppress(nats.errors.Error):
+                    await js.add_stream(
+                        name=f"S{n}", storage="memory", max_msgs=1000, num_replicas=1 if n % 10 else 3
+                    )
+                    for c in range(10):
+                        await js.add_consumer(f"S{n}", durable_name=f"c{c}")
+                    return
+                await asyncio.sleep(0.2)
+
+    await asyncio.gather(*map(make, range(streams)))
+
+
+@contextlib.contextmanager
+def large(streams: int) -> Iterator[Foreign]:
+    """So many streams, each with ten consumers and two connections."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 4096), hard))
+    with contextlib.ExitStack() as stack:
+        folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="natslab-bench-")))
+        shop = stack.enter_context(Foreign(folder, SERVERS))
+        loop.run(_fill(shop, streams))
+        for n in range(2 * streams):
+            address = ("127.0.0.1", shop.ports[f"e{n % SERVERS + 1}"])
+            login = json.dumps({"user": "app", "pass": PASSWORD, "name": f"app{n}", "verbose": False})
+            line = stack.enter_context(socket.create_connection(address))
+            line.sendall(f"CONNECT {login}\r\nSUB shop.{n} 1\r\n".encode())
+        yield shop
+
+
+def _cpu(pids: list[int]) -> float:
+    """Seconds that these processes have run."""
+    threads = (path for pid in pids for path in Path(f"/proc/{pid}/task").glob("*/schedstat"))
+    return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
+
+
+def _round(there, pids: list[int], whole: bool) -> float:
+    """Seconds of the servers' processor time for one round, less what they take at rest for as long."""
+    began, before = time.monotonic(), _cpu(pids)
+    loop.run(there.survey.poll(whole=whole))
+    time.sleep(-(time.monotonic() - began) % 1)  # heartbeats come every second
+    took, after = time.monotonic() - began, _cpu(pids)
+    time.sleep(took)
+    return (after - before) - (_cpu(pids) - after)
+
+
+def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -> dict:
+    began = time.perf_counter()
+    there = natslab.attach(viewer, system=watcher, every=3600)
+    there.view("overview").svg()
+    first = time.perf_counter() - began
+    while len(there.view("acks").state.consumers) < 10 * streams:
+        assert time.perf_counter() - began < 60, there.survey.overview.gaps
+        time.sleep(0.02)
+    there.view("acks").svg()
+    found = {"first": first, "acks": time.perf_counter() - began, "frame": (0, ""), "draw": (0, "")}
+    js = loop.run(nats.connect(app)).jetstream(timeout=30)
+
+    async def publish() -> None:
+        await asyncio.gather(*(js.publish(f"S{n}", b"x") for n in range(streams)))
+
+    def growth() -> int:
+        head = there.tape.head
+        loop.run(there.survey.poll(whole=False))
+        return sum(len(line_of(event)) for event in there.tape.between(head, there.tape.head))
+
+    found["idle"] = min(growth(), growth())
+    for _ in range(ROUNDS):
+        loop.run(publish())
+        found["busy"] = max(found.get("busy", 0), growth())
+        for name in names():
+            scene = there.view(name).player.scene()
+            found["frame"] = max(found["frame"], (len(msgspec.json.encode(scene)), name))
+    for name in names():
+        start = time.thread_time()
+        there.view(name).player.scene()
+        found["draw"] = max(found["draw"], (time.thread_time() - start, name))
+    found["plain"] = [_round(there, pids, False) for _ in range(5)]
+    found["whole"] = [_round(there, pids, True) for _ in range(3)]
+    found["memory"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    there.detach()
+    return found
+
+
+def run(streams: int = STREAMS) -> list[Row]:
+    if sys.platform != "linux":
+        return [Row("attached", None, "", None, note="processor time is read from Linux's /proc")]
+    with large(streams) as shop:
+        pids = [process.pid for process in shop.processes.values()]
+        urls = map(shop.url, ("viewer", "watcher", "app"))
+        got = child("attached", json.dumps([*urls, streams, pids]), timeout=500)
+    plain, whole = middle(got["plain"]), middle(got["whole"])
+    return [
+        at_most("attach until the first picture", got["first"], 1, "s"),
+        at_most("attach until the picture of all consumers", got["acks"], 1, "s"),
+        at_most("attached: the largest picture", got["frame"][0] / 1000, 64, "KB", note=got["frame"][1]),
+        at_most("attached: the slowest picture", 1000 * got["draw"][0], 100, "ms", note=got["draw"][1]),
+        at_most("attached: peak memory, every view open", got["memory"], 300, "MB"),
+        at_most("attached: tape of a round at rest", got["idle"] / 1000, 20, "KB"),
+        at_most("attached: tape of a round in which all changed", got["busy"] / 1e6, 1.5, "MB"),
+        at_most(
+            "attached: processor time of all servers together",
+            100 * (plain / EVERY + (whole - plain) / CONFIG),
+            0.2,
+            "% of a core",
+            note=f"{1000 * plain:.0f} ms a round, {1000 * whole:.0f} ms with configuration",
+            samples={"plain": got["plain"], "whole": got["whole"]},
+        ),
+    ]
+
+
+if __name__ == "__main__":
+    print(json.dumps(_watch(*json.loads(sys.argv[1]))))
