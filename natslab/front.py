@@ -53,10 +53,9 @@ def otherwise(plain: Front) -> None:
     _plain = plain
 
 
-def act(line: str) -> None:
-    """Run the line behind a button of a live view."""
-    if _front.act is not None:
-        _front.act(line)
+def act(line: str) -> object:
+    """Run the line behind a button of a live view, and return its result."""
+    return None if _front.act is None else _front.act(line)
 
 
 def dock(view: Any, side: str) -> bool:

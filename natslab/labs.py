@@ -33,6 +33,11 @@ def remote() -> Attached | None:
     return _pinned.get(_chosen)
 
 
+def chosen() -> Attached | None:
+    """The same for the lines of cells, whatever is pinned here."""
+    return _chosen
+
+
 def current() -> Lab:
     """The lab of this kernel. Raises LabError when there is none, or lines go to an attached NATS."""
     if (there := remote()) is not None:
@@ -93,12 +98,12 @@ async def on(there: Attached | None, work: Awaitable[T]) -> T:
         return await work
 
 
-def acting_on(there: Attached | None) -> Callable[[str], None]:
+def acting_on(there: Attached | None) -> Callable[[str], object]:
     """What runs the line behind a button: on the NATS that its view shows."""
 
-    def act(line: str) -> None:
+    def act(line: str) -> object:
         with pinned(there):
-            front.act(line)
+            return front.act(line)
 
     return act
 

@@ -7,6 +7,7 @@ import { bring, FOLDER } from './bring';
 import { CATEGORY, COMMANDS } from './ids';
 import { natsIcon } from './panel/icons';
 import { DOWN, UP } from './panel/lines';
+import { has } from './panel/wire';
 import { notebook, python, STARTS } from './starts';
 import { IWorkbench } from './tokens';
 
@@ -75,7 +76,7 @@ export const start: JupyterFrontEndPlugin<void> = {
       execute: args => fresh(STARTS.cluster, args.cwd)
     });
 
-    const live = (up: boolean) => (): boolean => links.active?.phase === 'live' && !!links.active.state?.lab === up;
+    const live = (up: boolean) => (): boolean => links.active?.phase === 'live' && has(links.active.state) === up;
     commands.addCommand(COMMANDS.up, {
       label: trans.__('Start a NATS lab in this notebook'),
       caption: `%${UP}`,

@@ -6,7 +6,7 @@ import { ReactWidget, UseSignal } from '@jupyterlab/apputils';
 import { IStatusBar } from '@jupyterlab/statusbar';
 import { Signal } from '@lumino/signaling';
 import { COMMANDS } from './ids';
-import { alarms, grave, status as words } from './panel/words';
+import { alarms, grave, status as words, watching } from './panel/words';
 import { IWorkbench } from './tokens';
 
 class Item extends ReactWidget {
@@ -34,14 +34,16 @@ class Item extends ReactWidget {
       return null;
     }
     const wrong = alarms(state.alarms, trans).map(({ text }) => text);
+    const { verdict } = state;
+    const warn = verdict ? verdict.troubles.total > 0 || !verdict.complete : grave(state.alarms);
     return (
       <button
         type="button"
-        className={`natslab-status-item${grave(state.alarms) ? ' natslab-warn' : ''}`}
-        title={[...wrong, trans.__('Open the NATS panel')].join('\n')}
+        className={`natslab-status-item${warn ? ' natslab-warn' : ''}`}
+        title={[...(verdict ? [verdict.sentence] : wrong), trans.__('Open the NATS panel')].join('\n')}
         onClick={this.open}
       >
-        {words(state.servers, state.rate, trans)}
+        {verdict ? watching(state.lab.name, verdict, state.servers, trans) : words(state.servers, state.rate, trans)}
         {wrong.length > 0 && ` \u00b7 ${wrong[0]}`}
       </button>
     );

@@ -32,3 +32,9 @@ test('a name stays a name', () => {
   assert.equal(lines.kill('-a b'), "natslab kill -- '-a b'");
   assert.equal(lines.kill('{=1}'), "natslab kill '{=chr(123)}=1}'");
 });
+
+test('the line of the attach form is shown without its passwords', () => {
+  const fields = { target: ' me:p@ss/@host:4222 ', user: '', password: ' a b', system: 'tls://token@host', 'system-password': '-x' };
+  assert.equal(lines.attach(fields), "natslab attach me:p@ss/@host:4222 --password=' a b' --system=tls://token@host --system-password=-x");
+  assert.equal(lines.attach(fields, true), 'natslab attach ****@host:4222 --password=**** --system=tls://****@host --system-password=****');
+});

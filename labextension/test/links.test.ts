@@ -132,7 +132,7 @@ test('a line whose kernel restarts has failed, and no longer runs', async () => 
   const trans = { __: (text: string) => text };
   const acts = new Acts(notebooks.links, trans as never);
   Object.assign(kernel, { requestExecute: () => ({ done: Promise.reject(new Error('Canceled')) }) });
-  assert.equal(await acts.load(panel.real), false);
+  assert.equal((await acts.load(panel.real)).failed, true);
   assert.deepEqual(
     acts.shown.map(({ running, failed, said }) => ({ running, failed, said })),
     [{ running: false, failed: true, said: 'The kernel has gone away.' }]

@@ -2,30 +2,42 @@
 
 from __future__ import annotations
 
-from natslab.drawing.pen import circle, label, path
+from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
+from natslab.drawing.shapes import placed
 from natslab.drawing.text import shorten, text_width, wrapped
 from natslab.text import count_of
 
 BUTTONS = 142  # room for the stage's buttons in a narrow header
+WIDE_BUTTONS = 260  # and in a wide one
+BADGE = 86  # width of the badge of a NATS that is not ours
 
 
 def header(scene: Scene) -> list[Mark]:
     """Name, servers and sources of a scene as marks; the stage adds its buttons at the right."""
     marks: list[Mark] = [label("head/name", 24, 28, scene.title, "t14 w6")]
     x = 24 + text_width(scene.title, "t14 w6") + 14
-    for name, state in scene.servers[:9]:
+    dots = scene.servers[:9]
+    if scene.foreign:
+        marks.append(_badge(x - 2))  # first, where neither a long name nor a button can cover it
+        x += BADGE + 12
+        if x + 13 * len(dots) + text_width(scene.lab, "t12") > scene.width - BUTTONS:
+            dots = []
+    for name, state in dots:
         title = f"Server {name} is {state}."
         marks.append(Group(key=f"head/{name}", marks=[_server(f"head/sign/{name}", state, x)], title=title))
         x += 13
     n = len(scene.servers)
     words = f"{scene.lab} · {count_of(n, 'server')}" if n else f"{scene.lab} · no server"
     room = scene.width - BUTTONS - x
+    if scene.foreign and (not n or text_width(words, "t12") > min(room, 220)):
+        words = shorten(scene.lab, 220, "t12")
     if scene.width != WIDTH:
         words = shorten(words, room, "t12")
     marks.append(label("head/lab", x, 28, words, "t12 ink2"))
     x += text_width(words, "t12") + 18
-    if scene.sources and scene.width != WIDTH:
+    crowded = scene.foreign and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS
+    if scene.sources and (scene.width != WIDTH or crowded):
         # Only an eye, which says it to who points at it.
         if x + 14 <= scene.width - BUTTONS:
             title = f"{scene.sources[:1].upper()}{scene.sources[1:]}."
@@ -33,6 +45,15 @@ def header(scene: Scene) -> list[Mark]:
     elif scene.sources:
         marks += [*_eye(x), label("head/sources", x + 21, 28, scene.sources, "t12 ink3")]
     return marks
+
+
+def _badge(x: float) -> Mark:
+    pen = Pen("head/not ours")
+    pen.rect("pill", x, 13, BADGE, 21, "edge ink none", 10.5, width=1.25)
+    pen.path("shackle", placed("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25)
+    pen.rect("lock", x + 10, 22, 8, 6.5, "fill ink", 1.2)
+    pen.label("words", x + 50, 27.5, "not ours", "t11 w6 middle")
+    return pen.group("This NATS is attached: no click changes it, and a line that does needs -f.")
 
 
 def _server(key: str, state: str, x: float) -> Mark:

@@ -54,6 +54,7 @@ class Action(msgspec.Struct, frozen=True, omit_defaults=True):
     key: str = ""  # one letter that does it while the mark's menu is open
     sign: str = ""  # one character before the label in a menu
     cross: bool = False  # a line that a person draws across the mark does it too
+    reads: bool = False  # it changes nothing: its output is shown, and a NATS that is not ours has it too
 
 
 class _Mark(msgspec.Struct, kw_only=True, omit_defaults=True, tag_field="kind"):
@@ -179,6 +180,7 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     now: float = 0.0
     mode: str = "live"
     lab: str = "lab"
+    foreign: bool = False  # the header says that it is not ours
     servers: list[tuple[str, str]] = []  # (name, state) as at the shown time
     sources: str = ""  # "seen by the server's message trace"
     sentence: list[tuple[str, str]] = []  # runs of the headline; add no type classes but mono
@@ -202,3 +204,19 @@ def walk(marks: Iterable[Mark]) -> Iterator[Mark]:
         yield mark
         if isinstance(mark, Group):
             yield from walk(mark.marks)
+
+
+def read_only(marks: Iterable[Mark]) -> list[Mark]:
+    """The marks without the actions that change something, and without the buttons for those."""
+    kept: list[Mark] = []
+    for mark in marks:
+        actions, classes = [one for one in mark.actions if one.reads], mark.classes.split()
+        if "button" in classes and not actions:
+            continue
+        changed: dict[str, Any] = {"actions": actions}
+        if "menu" in classes and not actions:
+            changed["classes"] = " ".join(c for c in classes if c != "menu")
+        if isinstance(mark, Group):
+            changed["marks"] = read_only(mark.marks)
+        kept.append(msgspec.structs.replace(mark, **changed))
+    return kept

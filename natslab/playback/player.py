@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from natslab.drawing.scene import WIDTH, Scene
+from natslab.drawing.scene import WIDTH, Scene, read_only
 from natslab.tape.cursor import BURST
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
@@ -85,6 +85,9 @@ class Player:
         with self._looked_at(n, now, mode, selection, width) as state:
             scene: Scene = self.view.draw(state)
             scene.view, scene.mode, scene.now = self.name, mode, state.now
+            if self.tape.foreign:
+                scene.marks = read_only(scene.marks)
+                scene.controls = [one for one in scene.controls if one.reads]
             return scene
 
     def describe(self, n: int | None = None) -> tuple[str, str]:

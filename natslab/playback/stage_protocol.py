@@ -28,10 +28,16 @@ SCRUB = 0.05  # the same, while somebody goes through the past
 SLOWEST = 1.0  # the same, to a browser that is behind
 EASE = 2.0  # seconds without complaint after which frames become more frequent again
 TRACK_PERIOD = 0.5  # seconds between two pictures of the scrubber
+OUTPUT = 15_000  # characters of a line's output: a frame holds them in any script
 
 _json = msgspec.json.Encoder()
 
 _drawing = 0  # stages that are open; all of them draw on the one loop
+
+
+def _output(result: object) -> str:
+    text = "" if result is None else repr(result)
+    return text if len(text) <= OUTPUT else f"{text[:OUTPUT]}…\n\nFor the rest, run the line in a cell."
 
 
 class Frames:
@@ -45,7 +51,8 @@ class Frames:
     ----------
     player: the view and its tape.
     send: takes one frame to the stage.
-    act: runs the line of an action that was clicked, off the loop; what it raises is shown.
+    act: runs the line of an action that was clicked, off the loop; what it raises is shown, and what
+        one that only reads returns.
     watched: told +1 when the stage opens and -1 when it closes.
     """
 
@@ -53,7 +60,7 @@ class Frames:
         self,
         player: Player,
         send: Callable[[dict[str, Any]], None],
-        act: Callable[[str], None] | None = None,
+        act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
         self._player = player
@@ -169,17 +176,19 @@ class Frames:
         if key:
             actions = next((m.actions for m in walk(scene.marks) if m.key == key), [])
         if 0 <= i < len(actions):
-            line, act = actions[i].line, self._act
+            line, reads, act = actions[i].line, actions[i].reads, self._act
 
             def run() -> None:
-                error = ""
+                error, more = "", {}
                 try:
-                    act(line)
+                    result = act(line)
+                    if reads:
+                        more["output"] = _output(result)
                 except NatslabError as e:
                     error = str(e)
                 except Exception as e:  # a fault of ours must not leave the button waiting
                     error = f"This could not be done: {type(e).__name__}."
-                loop().post(self._send, {"op": "said", "line": line, "error": error})
+                loop().post(self._send, {"op": "said", "line": line, "error": error, **more})
 
             loop().asyncio.run_in_executor(None, run)
 
@@ -260,7 +269,7 @@ class Frames:
         frame["cursor"] = {
             "mode": cursor.mode, "n": n, "first": tape.first, "head": tape.head, "t": round(cursor.t, 3),
             "now": round(tape.now(), 3), "speed": cursor.speed, "selection": cursor.selection,
-            "shows": cursor.shows, "over": tape.over, "recorded": tape.recorded,
+            "shows": cursor.shows, "over": tape.over, "recorded": tape.recorded, "foreign": tape.foreign,
         }  # fmt: skip
         self._over = bool(frame["cursor"]["over"])
         self._send(frame)

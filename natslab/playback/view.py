@@ -44,7 +44,7 @@ class View:
         of: tuple[str, ...] = (),
         *,
         settle: Callable[[], None] | None = None,
-        act: Callable[[str], None] | None = None,
+        act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
         self.name = name

@@ -39,15 +39,17 @@ class Stage(anywidget.AnyWidget):
     _css = traitlets.Unicode("").tag(sync=True)
     view = traitlets.Unicode("").tag(sync=True)
     of = traitlets.List(traitlets.Unicode()).tag(sync=True)  # what narrows it
+    attached = traitlets.Unicode("").tag(sync=True)  # the name of its NATS; "" for the lab
     measure = traitlets.Bool(False).tag(sync=True)
 
     def __init__(
         self,
         player: Player,
-        act: Callable[[str], None] | None = None,
+        act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
-        super().__init__(view=player.name, of=list(player.of), _css=_stylesheets())
+        attached = player.tape.lab if player.tape.foreign else ""
+        super().__init__(view=player.name, of=list(player.of), attached=attached, _css=_stylesheets())
         # Newer ipykernels answer on the shell that last published on a comm, the main one,
         # which a running cell blocks; the front end opened a subshell for just this.
         if hasattr(self.comm, "_reply_subshell_for"):

@@ -140,6 +140,7 @@ def blank(state: ViewState, view: str, title: str, sources: str, sentence: str =
         now=state.now,
         mode=state.mode,
         lab=state.lab,
+        foreign=state.foreign,
         servers=list(state.servers.items()),
         sources=sources,
         sentence=[(shorten(sentence, 852, "t16"), "")] if sentence else [],

@@ -54,7 +54,7 @@ def test_beside_a_lab(shop):
         there = shop.attach("app")
         ours._act("nats stream add OURS --subjects s --defaults -f")  # a click in a view of the lab
         assert "OURS" not in repr(go("stream ls"))
-        assert (ours.scene().lab, there.view("overview").scene().lab) == ("lab", "shop, not ours")
+        assert (ours.scene().lab, there.view("overview").scene().lab) == ("lab", "shop")
         go("natslab use lab")
         assert "OURS" in repr(go("stream ls"))
         go("natslab use shop")

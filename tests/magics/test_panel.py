@@ -429,7 +429,7 @@ def test_a_page_may_say_on_another_comm_that_a_view_is_closed(hub: PanelSession,
 def test_a_page_that_is_about_to_come_still_gets_the_view(monkeypatch: pytest.MonkeyPatch) -> None:
     kernel = MagicMock()
     targets = CommTargets(kernel, print)
-    view = SimpleNamespace(name="routing", player=SimpleNamespace(of=()))
+    view = SimpleNamespace(name="routing", player=SimpleNamespace(of=(), tape=SimpleNamespace(foreign=False)))
 
     def asked(session: str, comes: bool) -> bool:
         kernel.get_parent.return_value = {"header": {"session": session}}

@@ -12,6 +12,7 @@ import type { Acts } from '../panel/acts';
 import { UP } from '../panel/lines';
 import type { KernelLink } from '../panel/link';
 import type { Links } from '../panel/links';
+import { has } from '../panel/wire';
 import { why, type Sorry } from '../panel/words';
 import { Channel } from './channel';
 import { stageModule } from './module';
@@ -25,6 +26,7 @@ export interface Docking {
   path: string; // of the notebook
   view: string;
   of: string[];
+  attached: string; // the name of its NATS; "" for the lab
   side: Side;
   title: string;
 }
@@ -131,7 +133,7 @@ export class DockedView extends Widget {
   }
 
   private open(kernel: Kernel.IKernelConnection, client: string): void {
-    const { view, of } = this.docking;
+    const { view, of, attached } = this.docking;
     const comm = (this.comm = kernel.createComm(TARGET));
     comm.onMsg = ({ content }) => {
       if (this.comm === comm) {
@@ -145,7 +147,7 @@ export class DockedView extends Widget {
         this.explain();
       }
     };
-    attempt(open(comm, kernel, { view, of, client }));
+    attempt(open(comm, kernel, { view, of, attached, client }));
   }
 
   private hear(message: Message, comm: Kernel.IComm): void {
@@ -227,7 +229,7 @@ export class DockedView extends Widget {
     }
     const { link } = this;
     return (
-      why(link?.phase ?? 'no kernel', !!link?.state?.lab, !!link && links.runs(link), trans) ??
+      why(link?.phase ?? 'no kernel', !!this.docking.attached || has(link?.state), !!link && links.runs(link), trans) ??
       this.refused ?? { what: trans.__('The picture is on its way.'), next: '' }
     );
   }

@@ -38,7 +38,9 @@ export function place(side: Side, notebook: string, others: string[]): Place {
   return { mode: 'tab-after', ref: last };
 }
 
+type Showing = { view: string; of: string[]; attached?: string };
+
 /** Whether two show the same. */
-export function sameView(one: { view: string; of: string[] }, other: { view: string; of: string[] }): boolean {
-  return JSON.stringify([one.view, ...one.of]) === JSON.stringify([other.view, ...other.of]);
+export function sameView(one: Showing, other: Showing): boolean {
+  return one.attached === other.attached && JSON.stringify([one.view, ...one.of]) === JSON.stringify([other.view, ...other.of]);
 }

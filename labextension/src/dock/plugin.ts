@@ -10,6 +10,7 @@ import { attempt } from '../attempt';
 import { CATEGORY, COMMANDS } from '../ids';
 import { natsIcon } from '../panel/icons';
 import { view as viewLine } from '../panel/lines';
+import { has } from '../panel/wire';
 import { IWorkbench } from '../tokens';
 import { DockedView, type Docking } from './docked';
 import { isSide, place, sameView, type Side } from './places';
@@ -39,7 +40,7 @@ export const dock: JupyterFrontEndPlugin<void> = {
 
     const titleOf = ({ title }: Shown, { docking }: DockedView): void => {
       const name = [docking.title, ...docking.of].join(' ');
-      title.label = `${name} \u00b7 ${PathExt.basename(docking.path, '.ipynb')}`;
+      title.label = `${name} \u00b7 ${docking.attached || PathExt.basename(docking.path, '.ipynb')}`;
       title.caption = `${name}\n${docking.path}`;
     };
 
@@ -99,7 +100,7 @@ export const dock: JupyterFrontEndPlugin<void> = {
         const link = panel && links.of(panel);
         if (link?.phase !== 'connecting') {
           links.kernelsChanged.disconnect(decide);
-          if (!link?.state?.lab) {
+          if (!has(link?.state, widget.content.docking.attached)) {
             widget.dispose();
           }
         }
@@ -109,8 +110,8 @@ export const dock: JupyterFrontEndPlugin<void> = {
     };
 
     /** Beside an open notebook. */
-    const beside = (panel: NotebookPanel, view: string, of: string[], side: Side = 'right'): Docking => {
-      const docking = { id: UUID.uuid4(), path: panel.context.path, view, of, side, title: titled(view) };
+    const beside = (panel: NotebookPanel, view: string, of: string[], attached = '', side: Side = 'right'): Docking => {
+      const docking = { id: UUID.uuid4(), path: panel.context.path, view, of, attached, side, title: titled(view) };
       show(docking, panel);
       return docking;
     };
@@ -129,6 +130,7 @@ export const dock: JupyterFrontEndPlugin<void> = {
           properties: {
             view: { type: 'string' },
             of: { type: 'array', items: { type: 'string' } },
+            attached: { type: 'string' },
             side: { type: 'string' },
             path: { type: 'string' },
             id: { type: 'string' },
@@ -143,16 +145,18 @@ export const dock: JupyterFrontEndPlugin<void> = {
           // As it was before a reload.
           const title = typeof args.title === 'string' ? args.title : titled(args.view);
           const id = typeof args.id === 'string' ? args.id : UUID.uuid4();
-          const widget = show({ id, path: args.path, view: args.view, of, side, title }, links.at(args.path));
+          const attached = typeof args.attached === 'string' ? args.attached : '';
+          const widget = show({ id, path: args.path, view: args.view, of, attached, side, title }, links.at(args.path));
           if (widget) {
             attempt(stay(widget));
           }
           return;
         }
         const { panel } = links;
+        const shown = links.active?.state?.lab;
         const view = typeof args.view === 'string' ? args.view : await chosen();
         if (panel && view) {
-          tell(beside(panel, view, of, side));
+          tell(beside(panel, view, of, shown?.foreign ? shown.name : '', side));
         }
       }
     });
@@ -167,15 +171,15 @@ export const dock: JupyterFrontEndPlugin<void> = {
       return offered.find(({ title }) => title === value)?.name ?? null;
     };
 
-    links.docked.connect((_, { panel, view, of, side }) => void beside(panel, view, of, isSide(side) ? side : 'right'));
+    links.docked.connect((_, { panel, view, of, attached, side }) => void beside(panel, view, of, attached, isSide(side) ? side : 'right'));
 
     // A view in a cell has a button where there is somebody who listens; it says so with an event.
     document.body.dataset.natslabDock = '';
     document.addEventListener('natslab:dock', event => {
-      const { view, of } = (event as CustomEvent<{ view: string; of: string[] }>).detail;
+      const { view, of, attached } = (event as CustomEvent<{ view: string; of: string[]; attached?: string }>).detail;
       const panel = links.holding(event.target as Node);
       if (panel) {
-        tell(beside(panel, view, of));
+        tell(beside(panel, view, of, attached));
       }
     });
 

@@ -11,6 +11,9 @@ import { LOAD, magic } from './lines';
 import type { Links } from './links';
 
 export class Acts {
+  /** The name of each NATS that was attached, by when it began. */
+  readonly attached = new Map<number, string>();
+
   private done: Done[] = [];
   private n = 0;
   private _changed = new Signal<this, void>(this);
@@ -19,6 +22,9 @@ export class Acts {
     private links: Links,
     private trans: TranslationBundle
   ) {
+    links.activeChanged.connect(() => {
+      links.active?.state?.places.forEach(({ foreign, started, name }) => foreign && this.attached.set(started, name));
+    });
     links.acted.connect((_, { kernel, act, line, lab, said, error, hint }) => {
       // Two notebooks with one kernel hear of it twice.
       if (!this.done.some(each => each.kernel === kernel && each.act === act)) {
@@ -39,14 +45,17 @@ export class Acts {
     return this._changed;
   }
 
-  /** Run a line in the active notebook's kernel. Resolves to whether that went well. */
-  async run(line: string, link: KernelLink | null = this.links.active): Promise<boolean> {
-    const entry = this.note(magic(line), true, link?.kernel.id, link?.state?.lab?.started);
+  /**
+   * Run a line in the active notebook's kernel. Resolves to what became of it.
+   * `on`: when the NATS began that it is for, wherever lines go; `shown`: the line without its secrets.
+   */
+  async run(line: string, link: KernelLink | null = this.links.active, { on = 0, shown = line } = {}): Promise<Done> {
+    const entry = this.note(magic(shown), true, link?.kernel.id, link?.state?.lab?.started);
     try {
       if (!link) {
         throw new Refusal(this.trans.__('There is no kernel.'));
       }
-      const { said, lab } = await link.ask('run', { line });
+      const { said, lab } = await link.ask('run', { line, on });
       entry.lab = lab || entry.lab; // a line may end a lab, or begin one
       return this.settle(entry, said, '', false);
     } catch (e) {
@@ -56,7 +65,7 @@ export class Acts {
   }
 
   /** Run natslab's first line, which no natslab is there to run yet: as code in the kernel. */
-  async load(panel: Pick<NotebookPanel, 'sessionContext'> | null = this.links.panel): Promise<boolean> {
+  async load(panel: Pick<NotebookPanel, 'sessionContext'> | null = this.links.panel): Promise<Done> {
     const kernel = panel?.sessionContext.session?.kernel;
     const entry = this.note(LOAD, true, kernel?.id);
     if (!kernel) {
@@ -105,9 +114,9 @@ export class Acts {
     return entry;
   }
 
-  private settle(entry: Done, said: string, hint: string, failed: boolean): boolean {
+  private settle(entry: Done, said: string, hint: string, failed: boolean): Done {
     Object.assign(entry, { running: false, said, hint, failed });
     this._changed.emit();
-    return !failed;
+    return entry;
   }
 }

@@ -7,6 +7,7 @@ import type { KernelLink } from './link';
 import type { Lessons } from './lessons';
 import type { Links } from './links';
 import type { Memory } from './page';
+import type { Lab } from './wire';
 
 export interface Kit {
   trans: TranslationBundle;
@@ -38,4 +39,9 @@ export function useLink(): KernelLink {
     throw new Error('No kernel is shown.');
   }
   return link;
+}
+
+/** The lab or attached NATS that is being drawn. */
+export function useShown(): Lab | null {
+  return useKit().links.active?.state?.lab ?? null;
 }

@@ -22,6 +22,25 @@ export function magic(text: string): string {
 export const LOAD = '%load_ext natslab';
 export const UP = 'natslab up';
 export const DOWN = 'natslab down';
+export const DETACH = 'natslab detach';
+
+export function use(name: string): string {
+  return line('natslab use', [name]);
+}
+
+/** From `target` and the values of flags; `masked`: without passwords, those in a URL too. */
+export function attach({ target, ...flags }: Record<string, string>, masked = false): string {
+  const value = (name: string, text: string): string => {
+    if (name.endsWith('password')) {
+      return masked ? '****' : word(text);
+    }
+    const address = masked && (name === 'target' || name === 'system');
+    return word(address ? text.trim().replace(/^(\w+:\/\/)?.*@/, '$1****@') : text.trim());
+  };
+  const said = Object.entries(flags).flatMap(([name, text]) => (text ? [`--${name}=${value(name, text)}`] : []));
+  const where = value('target', target);
+  return ['natslab attach', ...(target.trim().startsWith('-') ? [...said, '--', where] : [where, ...said])].join(' ');
+}
 
 export const server = {
   start: (name: string) => line('natslab restart', [name]),

@@ -4,7 +4,7 @@ import * as React from 'react';
 import { useId, useState, type ReactNode } from 'react';
 import { attempt } from '../attempt';
 import { PATHS, type Sign } from './icons';
-import { useKit } from './kit';
+import { useKit, useShown } from './kit';
 import { magic } from './lines';
 import type { Tone } from './words';
 
@@ -35,13 +35,14 @@ export function IconButton({ sign, label, line, disabled, onClick }: ButtonProps
   );
 }
 
-/** A button that runs a line. */
+/** A button that runs a line, on the NATS that it was drawn for. */
 export function LineButton({ sign, label, line }: { sign: Sign; label: string; line: string }) {
-  const { acts } = useKit();
+  const { acts, links } = useKit();
+  const on = useShown()?.started;
   const [running, setRunning] = useState(false);
   const run = (): void => {
     setRunning(true);
-    attempt(acts.run(line).finally(() => setRunning(false)));
+    attempt(acts.run(line, links.active, { on }).finally(() => setRunning(false)));
   };
   return <IconButton sign={sign} label={label} line={line} disabled={running} onClick={run} />;
 }

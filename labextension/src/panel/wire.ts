@@ -36,6 +36,7 @@ export interface Led {
   current: number; // replicas that are up to date, the leader's among them
   reach: number; // replicas that the leader reaches, its own among them: inferred
   mute: boolean; // its leader says nothing now
+  elsewhere?: boolean; // in an account or domain that lines do not go to
 }
 
 export interface ConsumerRow extends Led {
@@ -104,17 +105,34 @@ export interface Alarm {
   of: string;
 }
 
-export interface Lab {
+/** The lab, or the attached NATS. */
+export interface Target {
   name: string;
-  watched: boolean;
   started: number; // unix seconds
+  foreign?: boolean;
+}
+
+export interface Lab extends Target {
+  watched: boolean;
   mode: string;
+}
+
+export interface Verdict {
+  sentence: string;
+  complete: boolean;
+  all_servers: boolean; // the system account tells of them
+  troubles: Cut<{ name: string; kind: string; sentence: string }>;
+  gaps: string[];
+  seen: string[]; // streams, connections: of what there are reports
 }
 
 export interface Snapshot {
   seq: number;
   version: number;
-  lab: Lab | null;
+  lab: Lab | null; // where lines go
+  places: Target[]; // where they can go
+  verdict?: Verdict; // of an attached NATS
+  every?: number; // seconds between its reports
   fault?: string;
   views_there: { name: string; title: string }[];
   servers: Cut<ServerRow>;
@@ -133,6 +151,7 @@ export interface Snapshot {
 const NONE = { total: 0, rows: [] };
 const EMPTY: Omit<Snapshot, 'seq' | 'version'> = {
   lab: null,
+  places: [],
   views_there: [],
   servers: NONE,
   links: NONE,
@@ -148,7 +167,13 @@ const EMPTY: Omit<Snapshot, 'seq' | 'version'> = {
 
 /** A snapshot as it came; what is missing in it is empty. */
 export function snapshot(data: object): Snapshot {
-  return { seq: 0, version: 0, ...EMPTY, ...data };
+  const state = { seq: 0, version: 0, ...EMPTY, ...data };
+  return state.lab && !state.places.length ? { ...state, places: [state.lab] } : state; // an older kernel names none
+}
+
+/** Whether the kernel has a lab, or with `attached` the NATS of that name, wherever lines go. */
+export function has(state: Snapshot | null | undefined, attached = ''): boolean {
+  return !!state?.places.some(({ name, foreign }) => (foreign ? name : '') === attached);
 }
 
 /** Where in a cell something is asked: line and column, from 0. */
@@ -177,7 +202,7 @@ export interface Help {
 
 /** What each question needs and gets. */
 export interface Questions {
-  run: { needs: { line: string }; gets: { said: string; lab: number } };
+  run: { needs: { line: string; on?: number }; gets: { said: string; lab: number } };
   inspect: { needs: { kind: string; name: string; of: string }; gets: { facts: [string, string][] } };
   still: { needs: { model: string }; gets: { svg: string } };
   complete: { needs: Place; gets: { items: { text: string; says: string }[]; from: number } };
@@ -189,6 +214,7 @@ export interface Dock {
   view: string;
   of: string[];
   side: string;
+  attached?: string;
 }
 
 /** A click in a view, as the line that it stands for, and what became of it. */

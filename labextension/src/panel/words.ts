@@ -2,7 +2,7 @@
 
 import type { TranslationBundle } from '@jupyterlab/translation';
 import type { Phase } from './link';
-import type { Alarm, Cut, Led, ServerRow, Snapshot } from './wire';
+import type { Alarm, Cut, Led, ServerRow, Snapshot, Verdict } from './wire';
 
 type Trans = Pick<TranslationBundle, '__' | '_n'>;
 
@@ -150,6 +150,16 @@ export function status(servers: Cut<ServerRow>, rate: { in: number; out: number 
       ? trans._n('%1 server up', '%1 servers up', up)
       : trans.__('%1 of %2 servers up', up, servers.total);
   return `NATS ${there} \u00b7 ${trans.__('%1 msg/s', count(rate.in))}`;
+}
+
+/** The same of an attached NATS: whose it is, and the verdict. */
+export function watching(name: string, { troubles: { total }, complete }: Verdict, servers: Cut<ServerRow>, trans: Trans): string {
+  const away = servers.rows.filter(server => server.state !== 'up').length;
+  const said =
+    (total && trans._n('%1 thing needs you', '%1 things need you', total)) ||
+    (away && trans._n('%1 server does not answer', '%1 servers do not answer', away)) ||
+    (complete ? trans.__('nothing needs you') : trans.__('no verdict'));
+  return `NATS ${trans.__('%1, not ours', name)} \u00b7 ${said}`;
 }
 
 export interface Sorry {

@@ -65,7 +65,7 @@ export class Banner {
   }
 
   /** `behind` in seconds; 0 when the picture does not show the past. */
-  show(behind: number, { over = false, recorded = false, shows = '', mode, speed = 1 }: Partial<Cursor> = {}): void {
+  show(behind: number, { over = false, recorded = false, foreign = false, shows = '', mode, speed = 1 }: Partial<Cursor> = {}): void {
     this.el.hidden = behind < 0.05;
     if (this.el.hidden) {
       return;
@@ -78,7 +78,8 @@ export class Banner {
     }
     const past = behind < 120 ? `${behind.toFixed(1)} s` : duration(behind);
     say(this.text, `Showing ${past} ${over ? 'before the end' : 'ago'}.`);
-    say(this.rest, recorded ? ' This is a recording.' : over ? ' The lab has ended.' : ' The servers are live.');
+    const ended = foreign ? ' This NATS is detached.' : ' The lab has ended.';
+    say(this.rest, recorded ? ' This is a recording.' : over ? ended : ' The servers are live.');
     say(this.where, over ? 'To the end' : 'Back to live');
   }
 }

@@ -168,7 +168,7 @@ export class Scrubber {
       );
       const here = {
         live: 'The newest state',
-        ended: 'The lab of this view has ended',
+        ended: cursor.foreign ? 'This NATS is detached' : 'The lab of this view has ended',
         recorded: 'The end of a recording'
       }[shown as string];
       const back = end === 'live' ? 'back to live' : 'to the end';

@@ -11,6 +11,7 @@ import { Kernel } from './kernel';
 import { KeyRow, press, type Keys } from './keys';
 import { Legend } from './legend';
 import { menus, opens, presses, type Item } from './marks';
+import { Output } from './output';
 import { Picture } from './picture';
 import { Pointing } from './pointing';
 import { Room, WIDTH } from './room';
@@ -66,6 +67,7 @@ export class Stage {
   private header: Header;
   private banner: Banner;
   private notice: Notice;
+  private output: Output;
   private legend: Legend;
   private controls: Controls;
   private table: Table;
@@ -105,6 +107,7 @@ export class Stage {
     this.legend = new Legend(apart, signal);
     this.banner = new Banner(signal);
     this.notice = new Notice(signal);
+    this.output = new Output(signal);
     this.controls = new Controls(signal);
     this.table = new Table(signal);
     this.scrubber = new Scrubber(message => this.kernel.send(message), signal);
@@ -118,6 +121,7 @@ export class Stage {
       this.keyRow.el,
       this.beside.inspector.el,
       this.beside.menu.el,
+      this.output.el,
       this.bubble.el,
       this.announcer.el
     );
@@ -157,7 +161,9 @@ export class Stage {
     } else if (message?.op === 'table') {
       this.table.show(message);
     } else if (message?.op === 'said') {
-      this.notice.done(message.line, message.error);
+      if (!this.output.done(message.line, message.output ?? '', message.error)) {
+        this.notice.done(message.line, message.error);
+      }
     } else if (message?.op === 'look') {
       this.el.scrollIntoView({ block: 'nearest', behavior: this.wishes.calm ? 'auto' : 'smooth' });
     }
@@ -312,7 +318,9 @@ export class Stage {
       this.announcer.say(hidden ? 'Without what was removed or predicted.' : 'With what was removed or predicted.');
     },
     leave: () => {
-      if (this.beside.inspector.open) {
+      if (this.output.open) {
+        this.output.close();
+      } else if (this.beside.inspector.open) {
         this.beside.close();
       } else if (this.selection) {
         this.kernel.send({ op: 'select', key: '' });
@@ -337,7 +345,8 @@ export class Stage {
   /** Ask whoever is around to show this view beside the notebook. */
   private dock(): void {
     const of = this.model.get('of');
-    const detail = { view: this.head.view, of: Array.isArray(of) ? of : [] };
+    const attached = this.model.get('attached');
+    const detail = { view: this.head.view, of: Array.isArray(of) ? of : [], ...(attached ? { attached } : {}) };
     this.el.dispatchEvent(new CustomEvent('natslab:dock', { bubbles: true, composed: true, detail }));
   }
 
@@ -352,9 +361,18 @@ export class Stage {
   }
 
   private act(key: string, i: number): void {
-    const acts = key ? this.picture.ground.index.get(key)?.mark.actions : this.head.controls;
+    const item = this.picture.ground.index.get(key);
+    const acts = key ? item?.mark.actions : this.head.controls;
     if (this.live && acts?.[i]) {
-      this.notice.wait([acts[i].line]);
+      if (item && acts[i].reads) {
+        if (this.beside.inspector.open) {
+          this.beside.close();
+        }
+        this.output.wait(acts[i].line, item.el);
+        this.bubble.hide();
+      } else {
+        this.notice.wait([acts[i].line]);
+      }
       this.kernel.send({ op: 'act', key, i });
     }
   }
@@ -371,7 +389,11 @@ export class Stage {
 
   /** A mark that was clicked: a button does its line, a moment is gone to, everything else is looked into. */
   private open(item: Item): void {
-    if (presses(item.mark)) {
+    if (this.output.open) {
+      this.output.close();
+    }
+    // A line that reads and cannot run now is still there to be copied.
+    if (presses(item.mark) && (this.live || !item.mark.actions?.[0].reads)) {
       this.act(item.key, 0);
     } else if (item.mark.at) {
       this.kernel.send({ op: 'seek', n: item.mark.at });

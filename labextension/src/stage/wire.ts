@@ -7,6 +7,7 @@ export interface Act {
   key?: string; // a letter that does it while the menu of its mark is open
   sign?: string; // one character before the label in a menu
   cross?: boolean; // a line that is drawn across its mark does it too
+  reads?: boolean; // it changes nothing, and its output is shown
 }
 
 interface Base {
@@ -99,6 +100,7 @@ export interface Cursor {
   selection: string;
   shows?: string; // what slow motion shows, for all who look
   over?: boolean; // the lab is gone: nothing more will happen
+  foreign?: boolean; // it is no lab, but an attached NATS
   recorded?: boolean; // it never was there: this is a saved tape, or a block of one
 }
 
@@ -158,7 +160,7 @@ export type FromKernel =
   | ({ op: 'delta' } & Delta)
   | ({ op: 'track' } & Track)
   | ({ op: 'table' } & TableData)
-  | { op: 'said'; line: string; error: string }
+  | { op: 'said'; line: string; error: string; output?: string }
   /** Somebody was led here from elsewhere on the page. */
   | { op: 'look' };
 

@@ -200,7 +200,7 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
         name = name or one_line(
             flags.get("context") or first.info.get("cluster") or _host(lines[0].where), 60
         )
-        tape = Tape(lab=f"{name}, not ours", foreign=True)
+        tape = Tape(lab=name, foreign=True)
         survey = Survey(
             tape,
             last if last.system else None,

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     import click
 
     from natslab.commands.cli.registry import Group, Verb
+    from natslab.sources.diagnosis.reports import Key, Round
 
 _LINE = re.compile(r"^\s*(?:[\w.,\s()\[\]]+=\s*)?%{1,2}(nats|natslab|js)(?:\s+(.*))?$", re.DOTALL)
 _SCRIPT = re.compile(r"^\s*%%nats\s+script\b")
@@ -215,11 +216,19 @@ def _names(verb: str, what: str, group: str, given: list[str], kept: Kept | None
     `verb`, `group`: where it stands; `given`: the arguments before it.
     """
     from natslab import labs
+    from natslab.commands.cli import stored_context
     from natslab.errors import LabError
     from natslab.views import _contract as views
 
     if what == "name" and verb in ("view", "picture"):
         return [(name, "view") for name in views.names()]
+    if what == "context" or (verb, what, group) in _CONTEXT:
+        return [(name, "context") for name in stored_context.names()]
+    if (verb, group) == ("use", "natslab"):
+        attached = [(labs.attached.name, "attached, not ours")] if labs.attached else []
+        return [("lab", "the lab"), *attached] if labs.lab else attached
+    if (there := labs.remote()) is not None:
+        kept = _Reported(there.survey.round)
     keeps = group in ("stream", "consumer", "kv", "object", "counter") or what in ("stream", "consumer")
     try:
         lab = labs.current()
@@ -259,6 +268,7 @@ def _names(verb: str, what: str, group: str, given: list[str], kept: Kept | None
 #: What an argument or a flag is called that names a server; and one that does so only in its verb.
 _SERVER = {"server", "on", "preferred", "peer", "host", "server_name", "leader"}
 _SERVER_TOO = {("peer-remove", "name", "cluster"), ("reload", "id", "config"), ("", "name", "request")}
+_CONTEXT = {("attach", "target", "natslab"), ("doctor", "target", "natslab"), ("", "system", "natslab")}
 _ACCOUNTS = ("A", "LAB", "SYS")
 
 _STREAM = {"stream", "mirror", "origins", "source"}
@@ -276,6 +286,24 @@ class _InLab:
 
     def consumers(self, stream: str) -> list[str]:
         return _streams(self._lab).get(stream, [])
+
+
+class _Reported:
+    """Of an attached NATS, from its last round of reports: completing asks it nothing."""
+
+    def __init__(self, now: Round) -> None:
+        self._now = now
+
+    def streams(self) -> list[str]:
+        return [key.stream for key in self._own(self._now.streams)]
+
+    def consumers(self, stream: str) -> list[str]:
+        return [key.consumer for key in self._own(self._now.consumers) if key.stream == stream]
+
+    def _own(self, keys: Iterable[Key]) -> list[Key]:
+        """Those that lines reach; without a name that would be Python once it stands in a line."""
+        home = self._now.account, self._now.domain
+        return sorted(k for k in keys if (k.account, k.domain) == home and "{=" not in k.stream + k.consumer)
 
 
 def _kept(kept: Kept, what: str, group: str, given: list[str]) -> Iterable[Found] | None:

@@ -1,6 +1,7 @@
 """A view beside the notebook: a stage of the workbench's own, fed over a comm `natslab.view`.
 
-It outlives its lab: while there is none it says so, and the next one's view takes its place.
+It outlives its lab: while there is none it says so, and the next one's view takes its place. One of an
+attached NATS waits in the same way for the next of that name. Where lines go means nothing to it.
 
     kernel -> browser   stage {esm, css}        the stage of this natslab, sent once
                         sorry {what, hint}      why there is no picture
@@ -16,8 +17,9 @@ from collections.abc import Callable
 from typing import Any
 
 from natslab import labs
+from natslab.attached import Attached
 from natslab.drawing.svg import STATIC
-from natslab.errors import NatslabError
+from natslab.errors import LabError, NatslabError
 from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.panel.comms import data_of, let_go
@@ -29,14 +31,21 @@ class Docked:
     """One place beside a notebook. Lives on natslab's loop; its comm speaks from other threads."""
 
     def __init__(
-        self, comm: Any, view: str, of: tuple[str, ...], client: str, ended: Callable[[Docked], None]
+        self,
+        comm: Any,
+        view: str,
+        of: tuple[str, ...],
+        attached: str,
+        client: str,
+        ended: Callable[[Docked], None],
     ) -> None:
         self.key = (client, view, *of)
         self._comm = comm
         self._view = view
         self._of = of
+        self._attached = attached  # its name; "" for the lab
         self._ended = ended
-        self._lab: Lab | None = None
+        self._lab: Lab | Attached | None = None
         self._frames: Frames | None = None
         self._sent = False
         self._said = ""
@@ -51,7 +60,7 @@ class Docked:
     def follow(self) -> None:
         """Show the view of the lab there is; of one that is gone the last picture stays."""
         try:
-            lab = labs.current()
+            lab = self._shown()
             if lab is self._lab:
                 return
             view = lab.view(self._view, *self._of)
@@ -68,6 +77,14 @@ class Docked:
             self._send({"op": "stage", "esm": esm, "css": stylesheet()})
         self._send({"op": "fresh"})
         self._frames = view.frames(self._send)
+
+    def _shown(self) -> Lab | Attached:
+        if not self._attached:
+            with labs.pinned(None):
+                return labs.current()
+        if (there := labs.attached) is None or there.name != self._attached:
+            raise LabError(f"{self._attached} is not attached.", "Attach it again: %natslab attach")
+        return there
 
     def _leave(self) -> None:
         if self._frames is not None:

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from natslab.commands.cli.results import one_line
+from natslab.magics.panel.attached import AttachedFacts
 from natslab.magics.panel.snapshot import Facts as Known
 
 _VARZ = (
@@ -23,11 +24,11 @@ _UNSET: tuple[object, ...] = (None, "", [], {}, -1, False, 0)
 Facts = list[list[str]]  # a word and its value, each
 
 
-def inspect(known: Known, kind: str, name: str, of: str = "") -> Facts:
+def inspect(known: Known | AttachedFacts, kind: str, name: str, of: str = "") -> Facts:
     """What is known of a server, stream, consumer (`of` a stream) or client (`of` a server); empty when
     it is not there any more.
     """
-    heard = known.lab.monitor.heard
+    heard = known.lab.monitor.heard if isinstance(known, Known) else {}
     if kind == "server" and name in heard:
         return list(_facts(heard[name].varz, _VARZ))
     if kind == "client" and of in heard:
@@ -37,11 +38,11 @@ def inspect(known: Known, kind: str, name: str, of: str = "") -> Facts:
                     str(sub.get("subject", "")) for sub in one.get("subscriptions_list_detail") or []
                 )
                 return [*_facts(one, _CONN), *(["subscribes to", one_line(s, 120)] for s in subjects[:20])]
-    if kind == "stream" and (told := known.told(name)) is not None:
-        return [*_facts(told.said.get("config") or {}), *_facts(told.said.get("state") or {})]
-    if kind == "consumer" and (told := known.told(of, name)) is not None:
-        state = {key: value for key, value in told.said.items() if key not in ("config", "name", "ts")}
-        return [*_facts(told.said.get("config") or {}), *_facts(state)]
+    if kind == "stream" and (info := known.info(name)) is not None:
+        return [*_facts(info.get("config") or {}), *_facts(info.get("state") or {})]
+    if kind == "consumer" and (info := known.info(of, name)) is not None:
+        state = {key: value for key, value in info.items() if key not in ("config", "name", "ts")}
+        return [*_facts(info.get("config") or {}), *_facts(state)]
     return []
 
 

@@ -4,14 +4,14 @@ Target `natslab`, opened by the browser with `{"version", "client"}`. What trave
 
     panel -> kernel   watch {on, hz}           whether this panel is looked at, and how often it wants news
                       undock {client, view, of} a view beside the notebook was closed
-                      run {id, line}           run a line, as if it stood in a cell
+                      run {id, line, on}       run a line, as in a cell; `on`: on the NATS that began then
                       inspect {id, kind, name, of}
                       still {id, model}        what a live view shows now, to be saved with the notebook
                       complete | help {id, cell, line, column}, check {id, cell}     for the editor
     kernel -> panel   state {seq, ...}         a whole snapshot, when something changed
                       acted {act, line, ...}   a click in a view was done, as that line
                       answer {id, ...}         to each of the above that has an id
-                      dock {view, of, side}    a line asked for a view beside the notebook
+                      dock {view, of, side, attached}   a line asked for a view beside the notebook
 
 On `%load_ext natslab` the kernel says a word on the comm `natslab.hello`, which nobody opened: whoever
 waits may come now.
@@ -29,11 +29,13 @@ from typing import Any
 import msgspec
 
 from natslab import labs
+from natslab.attached import Attached
 from natslab.commands.cli.results import one_line
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
 from natslab.magics.editor import lines
 from natslab.magics.panel import snapshot
+from natslab.magics.panel.attached import AttachedFacts
 from natslab.magics.panel.comms import data_of, let_go, stay_off_the_shell
 from natslab.magics.panel.docked import Docked
 from natslab.magics.panel.inspect import inspect
@@ -42,6 +44,7 @@ VERSION = 1
 HERTZ = 2.0  # snapshots a second, at most
 SHARE = 0.1  # of the loop's time that snapshots may take, whatever they cost
 SLOWEST = 0.1
+TICK = 1.0  # seconds: nothing tells that the views or jobs of an attached NATS have changed
 MOST = 30  # panels, and views beside notebooks; of more the oldest are taken for gone
 
 _json = msgspec.json.Encoder(order="deterministic")
@@ -75,6 +78,7 @@ class PanelSession:
         self._dirty = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._facts: snapshot.Facts | None = None
+        self._attached: AttachedFacts | None = None
         self._catalogue: list[dict[str, str]] = []
         self._acts = itertools.count(1)
         self._stops: list[Callable[[], None]] = []
@@ -100,13 +104,16 @@ class PanelSession:
         of = data.get("of")
         words = tuple(str(w)[:200] for w in of[:8]) if isinstance(of, list) else ()
         view, client = str(data.get("view", ""))[:100], str(data.get("client", ""))[:300]
-        docked = Docked(comm, view, words, client or str(comm.comm_id), self._undock)
+        attached = str(data.get("attached", ""))[:100]
+        docked = Docked(comm, view, words, attached, client or str(comm.comm_id), self._undock)
         loop().post(self._dock, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
         """Ask the page that ran the cell to put a view beside the notebook; False when there is none."""
         pages = [panel for panel in tuple(self._panels.values()) if panel.session == session]
         message = {"op": "dock", "view": view.name, "of": list(view.player.of), "side": side}
+        if view.player.tape.foreign:
+            message["attached"] = view.player.tape.lab
         for panel in pages:
             loop().post(self._send, panel, message)
         return bool(pages)
@@ -170,7 +177,7 @@ class PanelSession:
     def _close(self) -> None:
         for stop in (*self._stops, *self._of_lab):
             stop()
-        self._stops, self._of_lab = [], []
+        self._stops, self._of_lab, self._facts = [], [], None
         for panel in list(self._panels.values()):
             with contextlib.suppress(Exception):
                 panel.comm.close()
@@ -183,17 +190,19 @@ class PanelSession:
             self._task = None
 
     def _other_lab(self) -> None:
-        for stop in self._of_lab:
-            stop()
-        self._of_lab, self._facts = [], None
-        with contextlib.suppress(LabError):
-            lab = labs.current()
-            self._facts = found = snapshot.Facts(lab)
-            self._of_lab = [
-                found.end,
-                lab.tape.listen(self._dirty.set),
-                lab.monitor.polled.add(self._dirty.set),
-            ]
+        lab, there = labs.lab, labs.chosen()
+        self._attached = AttachedFacts(there) if there is not None else None
+        if lab is not (self._facts.lab if self._facts else None):
+            for stop in self._of_lab:
+                stop()
+            self._of_lab, self._facts = [], None
+            if lab is not None:
+                self._facts = found = snapshot.Facts(lab)
+                self._of_lab = [
+                    found.end,
+                    lab.tape.listen(self._dirty.set),
+                    lab.monitor.polled.add(self._dirty.set),
+                ]
         for docked in tuple(self._docked.values()):
             docked.follow()
         self._dirty.set()
@@ -205,11 +214,13 @@ class PanelSession:
     # --- snapshots ----------------------------------------------------------------------------
 
     def snapshot(self) -> dict[str, Any]:
-        """What every panel shows now."""
+        """What every panel shows now: the NATS that lines go to, and which there are."""
+        shown = self._attached or self._facts
         return {
             "version": VERSION,
             "views_there": self._catalogue,
-            **(self._facts.snapshot() if self._facts is not None else {"lab": None}),
+            "places": [snapshot.place(one) for one in (labs.lab, labs.attached) if one is not None],
+            **(shown.snapshot() if shown is not None else {"lab": None}),
         }
 
     def _watch(self, panel: Panel, data: Mapping[str, Any]) -> None:
@@ -225,7 +236,9 @@ class PanelSession:
 
     async def _pump(self) -> None:
         while any(panel.watching for panel in self._panels.values()):
-            await self._dirty.wait()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(TICK if self._attached else None):
+                    await self._dirty.wait()
             self._dirty.clear()
             watching = [panel for panel in self._panels.values() if panel.watching]
             began = time.monotonic()
@@ -279,12 +292,13 @@ class PanelSession:
             loop().post(self._dirty.set)
 
     def _do(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        result = self._run(str(data.get("line", ""))[:10_000])
-        return {"said": _said(result), "lab": _began()}
+        with labs.pinned(_meant(data["on"])) if data.get("on") else contextlib.nullcontext():
+            result = self._run(str(data.get("line", ""))[:10_000])
+            return {"said": _said(result), "lab": _began()}
 
     def _look(self, data: Mapping[str, Any]) -> dict[str, Any]:
         kind, name, of = (str(data.get(key, ""))[:300] for key in ("kind", "name", "of"))
-        known = self._facts
+        known = self._attached or self._facts
         return {"facts": inspect(known, kind, name, of) if known is not None else []}
 
     def _still(self, data: Mapping[str, Any]) -> dict[str, Any]:
@@ -322,10 +336,19 @@ def _refused(e: Exception) -> dict[str, str]:
     return {"error": f"This could not be done: {type(e).__name__}.", "hint": ""}
 
 
+def _meant(began: object) -> Attached | None:
+    """The attached NATS that began then, or None for the lab. Raises LabError when it is neither."""
+    if (there := labs.attached) is not None and snapshot.began(there) == began:
+        return there
+    if (lab := labs.lab) is not None and snapshot.began(lab) == began:
+        return None
+    raise LabError("The NATS that this click was for is gone.", "Look at what the panel shows now.")
+
+
 def _began() -> float:
-    """When the lab that there is began; 0 when there is none."""
+    """When the NATS that lines go to began; 0 when there is none."""
     try:
-        return snapshot.began(labs.current())
+        return snapshot.began(labs.target())
     except LabError:
         return 0
 

@@ -7,7 +7,7 @@ say how many there are. Names and subjects are foreign text.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from natslab.commands.cli.results import one_line
 from natslab.lab import Lab
@@ -17,6 +17,9 @@ from natslab.sources.monitor import Heard
 from natslab.tape.event import Leader, Quorum, Snap
 from natslab.tape.tape import RING, Tape
 from natslab.views import _contract as views
+
+if TYPE_CHECKING:
+    from natslab.attached import Attached
 
 SERVERS, STREAMS, CONSUMERS, BUCKETS, CLIENTS, VIEWS, JOBS = 30, 60, 12, 60, 60, 30, 20
 LINKS = 60
@@ -42,9 +45,19 @@ def name(text: object, limit: int = 120) -> str:
     return one_line(str(text), limit)
 
 
-def began(lab: Lab) -> float:
+def began(lab: Lab | Attached) -> float:
     """When the lab began, unix seconds: no two have the same."""
     return round(lab.tape.started, 3)
+
+
+def place(lab: Lab | Attached) -> dict[str, Any]:
+    """What tells a lab and an attached NATS apart."""
+    return {"name": lab.name, "started": began(lab), "foreign": lab.tape.foreign}
+
+
+def is_bucket(stream: str) -> bool:
+    """Whether the stream of that name holds keys or objects."""
+    return stream.startswith(tuple(_BUCKETS))
 
 
 class Facts:
@@ -78,19 +91,14 @@ class Facts:
         servers = [self._server(name, heard.get(name)) for name in lab.fleet.servers]
         streams, buckets = self._kept()
         return {
-            "lab": {
-                "name": lab.name,
-                "watched": lab.watched,
-                "started": began(lab),
-                "mode": lab.tape.cursor.mode,
-            },
+            "lab": {**place(lab), "watched": lab.watched, "mode": lab.tape.cursor.mode},
             "servers": cut(servers, SERVERS, len(servers)),
             "links": self._links(),
             "streams": streams,
             "buckets": buckets,
             "clients": self._clients(heard),
-            "views": self._views(),
-            "jobs": self._jobs(),
+            "views": view_rows(lab),
+            "jobs": job_rows(lab),
             "silent": self._silent(heard),
             "rate": {way: sum(server[way] for server in servers) for way in ("in", "out")},
             "alarms": self._alarms(servers),
@@ -149,24 +157,28 @@ class Facts:
     def _kept(self) -> tuple[Rows, Rows]:
         led = _Led(self.lab)
         names = sorted(key[0] for key in self._told if len(key) == 1)
-        buckets = [key for key in names if key.startswith(tuple(_BUCKETS))]
-        streams = [key for key in names if not key.startswith(tuple(_BUCKETS))]
+        buckets = [key for key in names if is_bucket(key)]
+        streams = [key for key in names if not is_bucket(key)]
         consumers: dict[str, list[Told]] = {}
         for key in sorted(self._told):
             if len(key) == 2:
                 consumers.setdefault(key[0], []).append(self._told[key])
-        return (
-            cut(
-                (_stream(self._told[(key,)], consumers.get(key, []), led) for key in streams),
-                STREAMS,
-                len(streams),
-            ),
-            cut((_bucket(self._told[(key,)], led) for key in buckets), BUCKETS, len(buckets)),
+
+        def stream(key: str) -> dict[str, Any]:
+            told, its = self._told[(key,)], consumers.get(key, [])
+            rows = (consumer_row(one.key[1], one.said, led.of(one)) for one in its)
+            return stream_row(key, told.said, led.of(told), cut(rows, CONSUMERS, len(its)))
+
+        def bucket(key: str) -> dict[str, Any]:
+            return bucket_row(key, self._told[(key,)].said, led.of(self._told[(key,)]))
+
+        return cut(map(stream, streams), STREAMS, len(streams)), cut(
+            map(bucket, buckets), BUCKETS, len(buckets)
         )
 
-    def told(self, *key: str) -> Told | None:
+    def info(self, *key: str) -> Mapping[str, Any] | None:
         """The stream, or the consumer of a stream, by its leader's last word."""
-        return self._told.get(key)
+        return told.said if (told := self._told.get(key)) else None
 
     # --- who is there -------------------------------------------------------------------------
 
@@ -177,37 +189,9 @@ class Facts:
             for one in report.connections:
                 cid, given = int(one.get("cid", 0)), str(one.get("name", ""))
                 own = hub.is_own(server, cid)
-                rows.append(
-                    {
-                        "name": name(hub.name_of(server, cid, given)),
-                        "cid": cid,
-                        "server": server,
-                        "own": own,
-                        "lang": name(one.get("lang", ""), 20),
-                        "subscriptions": int(one.get("subscriptions", 0)),
-                        "in": int(one.get("in_msgs", 0)),
-                        "out": int(one.get("out_msgs", 0)),
-                        "waiting": int(one.get("pending_bytes", 0)),
-                    }
-                )
+                rows.append(client_row(hub.name_of(server, cid, given), server, one, own=own))
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
         return cut(rows, CLIENTS, len(rows))
-
-    def _views(self) -> Rows:
-        rows = [
-            {"name": view.name, "of": [name(word) for word in view.player.of], "title": title(view.name)}
-            for view in self.lab.views
-            if view.stages
-        ]
-        return cut(rows, VIEWS, len(rows))
-
-    def _jobs(self) -> Rows:
-        jobs = dict(self.lab.jobs)
-        rows = (
-            {"id": number, "verb": h.kind, "name": h.name, "what": name(h.what, 80), "count": h.count}
-            for number, h in jobs.items()
-        )
-        return cut(rows, JOBS, len(jobs))
 
     # --- what is wrong ------------------------------------------------------------------------
 
@@ -326,31 +310,32 @@ class _Led:
         }
 
 
-def _stream(told: Told, consumers: list[Told], led: _Led) -> dict[str, Any]:
-    config, state = told.said.get("config") or {}, told.said.get("state") or {}
+def stream_row(called: str, info: Mapping[str, Any], led: dict[str, Any], consumers: Rows) -> dict[str, Any]:
+    """A stream, from its info."""
+    config, state = info.get("config") or {}, info.get("state") or {}
     subjects = [name(s) for s in config.get("subjects") or []]
     return {
-        "name": name(told.key[0]),
-        "plain": name(told.said.get("name", told.key[0])),
+        "name": name(called),
+        "plain": name(info.get("name", called)),
         "subjects": subjects[:4],
         "more": max(0, len(subjects) - 4),
         "storage": config.get("storage", ""),
         "retention": config.get("retention", ""),
         "replicas": config.get("num_replicas", 1),
-        **led.of(told),
+        **led,
         "messages": state.get("messages", 0),
         "bytes": state.get("bytes", 0),
         "origin": "mirror" if config.get("mirror") else "sources" if config.get("sources") else "",
-        "consumers": cut((_consumer(one, led) for one in consumers), CONSUMERS, len(consumers)),
+        "consumers": consumers,
     }
 
 
-def _consumer(told: Told, led: _Led) -> dict[str, Any]:
-    one = told.said
+def consumer_row(called: str, one: Mapping[str, Any], led: dict[str, Any]) -> dict[str, Any]:
+    """A consumer, from its info."""
     return {
-        "name": name(told.key[1]),
+        "name": name(called),
         "push": bool((one.get("config") or {}).get("deliver_subject")),
-        **led.of(told),
+        **led,
         "pending": one.get("num_pending", 0),
         "ack_pending": one.get("num_ack_pending", 0),
         "redelivered": one.get("num_redelivered", 0),
@@ -359,20 +344,56 @@ def _consumer(told: Told, led: _Led) -> dict[str, Any]:
     }
 
 
-def _bucket(told: Told, led: _Led) -> dict[str, Any]:
-    config, state = told.said.get("config") or {}, told.said.get("state") or {}
-    prefix = next(p for p in _BUCKETS if told.key[0].startswith(p))
+def bucket_row(called: str, info: Mapping[str, Any], led: dict[str, Any]) -> dict[str, Any]:
+    """A bucket, from the info of its stream."""
+    config, state = info.get("config") or {}, info.get("state") or {}
+    prefix = next(p for p in _BUCKETS if called.startswith(p))
     return {
-        "name": name(told.key[0].removeprefix(prefix)),
-        "plain": name(str(told.said.get("name", told.key[0])).removeprefix(prefix)),
+        "name": name(called.removeprefix(prefix)),
+        "plain": name(str(info.get("name", called)).removeprefix(prefix)),
         "kind": _BUCKETS[prefix],
         "revisions": state.get("messages", 0),
         "bytes": state.get("bytes", 0),
         "history": config.get("max_msgs_per_subject", 1),
         "storage": config.get("storage", ""),
         "replicas": config.get("num_replicas", 1),
-        **led.of(told),
+        **led,
     }
+
+
+def client_row(called: str, server: str, one: Mapping[str, Any], *, own: bool) -> dict[str, Any]:
+    """A connection, from its entry in CONNZ."""
+    return {
+        "name": name(called),
+        "cid": int(one.get("cid", 0)),
+        "server": server,
+        "own": own,
+        "lang": name(one.get("lang", ""), 20),
+        "subscriptions": int(one.get("subscriptions", 0)),
+        "in": int(one.get("in_msgs", 0)),
+        "out": int(one.get("out_msgs", 0)),
+        "waiting": int(one.get("pending_bytes", 0)),
+    }
+
+
+def view_rows(lab: Lab | Attached) -> Rows:
+    """The views that are open."""
+    rows = [
+        {"name": view.name, "of": [name(word) for word in view.player.of], "title": title(view.name)}
+        for view in lab.views
+        if view.stages
+    ]
+    return cut(rows, VIEWS, len(rows))
+
+
+def job_rows(lab: Lab | Attached) -> Rows:
+    """What runs in the background."""
+    jobs = dict(lab.jobs)
+    rows = (
+        {"id": number, "verb": h.kind, "name": h.name, "what": name(h.what, 80), "count": h.count}
+        for number, h in jobs.items()
+    )
+    return cut(rows, JOBS, len(jobs))
 
 
 def title(view: str) -> str:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import zlib
+
 from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import WIDTH, Action, Scene
+from natslab.drawing.scene import WIDTH, Action, Group, Scene
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import Run, fit, plain, runs_width, text_width, wrapped
 from natslab.tape.overview import Finding, Overview
@@ -50,10 +52,7 @@ def _finding(scene: Scene, n: int, found: Finding, top: float) -> float:
     for i, runs in enumerate(wrapped([(plain(found.sentence), "t13 ink2")], room, 2)):
         y += 18
         pen.label(f"sentence{i}", 56, y, runs)
-    line = fit(found.line, room - 20, "t12 mono")
-    chip = Pen(f"line/{n}")
-    chip.rect("ground", 56, y + 9, text_width(line, "t12 mono") + 20, 24, "fill panel", 6)
-    chip.label("text", 66, y + 25, line, "t12 mono")
+    chip = _chip(n, found.line, y + 9, room)
     y += 44
     if wide:
         evidence.draw(pen, found.evidence, 560, top + 10, right - 560)
@@ -63,8 +62,20 @@ def _finding(scene: Scene, n: int, found: Finding, top: float) -> float:
     pen.path("rule", f"M56 {y:g}H{right}", "edge hair")
     title = plain(f"{found.name}, {found.kind}. {found.sentence} {found.evidence.text()}.")
     scene.marks.append(pen.group(title, state={"rule": found.rule, "level": found.level}))
-    scene.marks.append(chip.group(plain(found.line), actions=[Action(found.line.lstrip("%"), "Look closer")]))
+    scene.marks.append(chip)
     return y
+
+
+def _chip(n: int, line: str, y: float, room: float) -> Group:
+    """The line that looks closer. It is in the key, so that a click cannot run one that took its place."""
+    pen, shown = Pen(f"line/{n}/{zlib.crc32(plain(line).encode()):x}"), fit(line, room - 20, "t12 mono")
+    pen.rect("ground", 56, y, text_width(shown, "t12 mono") + 20, 24, "fill panel", 6)
+    pen.label("text", 66, y + 16, shown, "t12 mono")
+    if line.startswith("%natslab sample"):  # clients can notice it, so it takes a second click
+        title = "A sample listens to real traffic. Meanwhile a request that nobody hears ends in a timeout."
+        return pen.group(title, actions=[Action(line.lstrip("%"), "Take a sample", reads=True)])
+    action = Action(line.lstrip("%"), "Look closer", reads=True)
+    return pen.group(f"Look closer: {plain(line)}", classes="button mono", actions=[action])
 
 
 def _rest(scene: Scene, overview: Overview, top: float) -> float:

@@ -30,22 +30,24 @@ function Bucket({ row }: { row: BucketRow }) {
         />
       }
       actions={
-        <>
-          {docks && (
+        !row.elsewhere && (
+          <>
+            {docks && (
+              <IconButton
+                sign="dock"
+                label={trans.__('Show the view of bucket %1 beside the notebook', row.name)}
+                line={view(shows, [row.name], 'right')}
+                onClick={() => command('natslab:dock', { view: shows, of: [row.name], side: 'right' })}
+              />
+            )}
             <IconButton
-              sign="dock"
-              label={trans.__('Show the view of bucket %1 beside the notebook', row.name)}
-              line={view(shows, [row.name], 'right')}
-              onClick={() => command('natslab:dock', { view: shows, of: [row.name], side: 'right' })}
+              sign="insert"
+              label={trans.__('Insert a cell that lists %1', row.name)}
+              line={list}
+              onClick={() => acts.insert(magic(list))}
             />
-          )}
-          <IconButton
-            sign="insert"
-            label={trans.__('Insert a cell that lists %1', row.name)}
-            line={list}
-            onClick={() => acts.insert(magic(list))}
-          />
-        </>
+          </>
+        )
       }
     />
   );

@@ -16,6 +16,7 @@ export function Clients({ state }: { state: Snapshot }) {
       {clients.total === 0 ? (
         <Empty
           state={state}
+          report="connections"
           why={trans.__('Nobody is connected: the first line that publishes or subscribes brings a client.')}
           line="inbox = %nats sub 'orders.>' --as billing"
           offer={trans.__('Insert a line that subscribes')}

@@ -10,6 +10,7 @@ import { past, type Done } from '../done';
 function Line({ entry, lab }: { entry: Done; lab: number }) {
   const { trans, acts, links } = useKit();
   const [copied, setCopied] = useState(false);
+  const place = acts.attached.get(entry.lab) ?? links.active?.state?.places.find(({ started }) => started === entry.lab)?.name;
   const copy = (): void => {
     Clipboard.copyToSystem(entry.line); // the browser's own is not there without https
     setCopied(true);
@@ -27,7 +28,8 @@ function Line({ entry, lab }: { entry: Done; lab: number }) {
           onClick={() => acts.insert(entry.line)}
         />
       </div>
-      {past(entry, lab) && <p>{trans.__('of an earlier lab')}</p>}
+      {place && entry.lab !== lab && <p>{trans.__('on %1', place)}</p>}
+      {!place && past(entry, lab) && <p>{trans.__('of an earlier lab')}</p>}
       {entry.running && <p>{trans.__('runs\u2026')}</p>}
       {entry.said && <p>{entry.said}</p>}
       {entry.hint && <p className="nlp-hint">{entry.hint}</p>}

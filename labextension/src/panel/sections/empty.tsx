@@ -8,6 +8,8 @@ import type { Snapshot } from '../wire';
 
 interface EmptyProps {
   state: Snapshot;
+  /** What an attached NATS has to report for it. */
+  report?: string;
   /** Why there is none although the servers could tell. */
   why: string;
   /** A line that makes one, and what the link to it says. */
@@ -15,8 +17,11 @@ interface EmptyProps {
   offer: string;
 }
 
-export function Empty({ state: { lab, silent }, why, line, offer }: EmptyProps) {
+export function Empty({ state: { lab, silent, verdict }, report = 'streams', why, line, offer }: EmptyProps) {
   const { trans, acts } = useKit();
+  if (verdict) {
+    return <Nothing>{verdict.seen.includes(report) ? trans.__('The reports name none.') : trans.__('There is no report of them.')}</Nothing>;
+  }
   if (lab?.watched === false) {
     return <Nothing>{trans.__('This lab runs without sources (--no-watch), so nobody has looked.')}</Nothing>;
   }

@@ -26,7 +26,7 @@ function Pip({ kind, standing }: { kind: Asked['kind']; standing: Standing }) {
 async function startOver({ acts, links }: Kit): Promise<void> {
   const panel = links.panel;
   await panel?.context.save();
-  if (await acts.run(OVER)) {
+  if (!(await acts.run(OVER)).failed) {
     await panel?.context.revert();
     panel?.content.update(); // or only the first cell is drawn until somebody scrolls
   }

@@ -2,7 +2,7 @@
 
 import * as React from 'react';
 import { IconButton, Facts, Light, LineButton, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
+import { useKit, useShown } from '../kit';
 import { server as lines, wire } from '../lines';
 import { count, missing, state, tone } from '../words';
 import type { LinkRow, ServerRow, Snapshot } from '../wire';
@@ -10,6 +10,7 @@ import type { LinkRow, ServerRow, Snapshot } from '../wire';
 function Server({ row }: { row: ServerRow }) {
   const { trans, acts } = useKit();
   const { name } = row;
+  const ours = !useShown()?.foreign;
   const running = row.state === 'up' || row.state === 'lame duck';
   const frozen = row.state === 'frozen';
   return (
@@ -17,7 +18,7 @@ function Server({ row }: { row: ServerRow }) {
       testid={`server-${name}`}
       sign={<Light tone={tone(row.state)} title={state(row.state, trans)} />}
       name={name}
-      right={running ? undefined : state(row.state, trans)}
+      right={running ? undefined : ours ? state(row.state, trans) : trans.__('does not answer')}
       under={
         <>
           <Facts
@@ -25,7 +26,7 @@ function Server({ row }: { row: ServerRow }) {
               row.version,
               row.mem !== undefined && `${row.mem} MB`,
               row.connections !== undefined && trans._n('%1 client', '%1 clients', row.connections),
-              running && (row.in || row.out ? trans.__('%1/s in, %2/s out', count(row.in), count(row.out)) : trans.__('idle')),
+              ours && running && (row.in || row.out ? trans.__('%1/s in, %2/s out', count(row.in), count(row.out)) : trans.__('idle')),
               !!row.slow && trans._n('%1 slow consumer', '%1 slow consumers', row.slow)
             ]}
           />
@@ -40,19 +41,21 @@ function Server({ row }: { row: ServerRow }) {
         </>
       }
       actions={
-        <>
-          {running && <LineButton sign="freeze" label={trans.__('Freeze %1', name)} line={lines.freeze(name)} />}
-          {frozen && <LineButton sign="thaw" label={trans.__('Let %1 go on', name)} line={lines.thaw(name)} />}
-          {(running || frozen) && <LineButton sign="kill" label={trans.__('Kill %1', name)} line={lines.kill(name)} />}
-          {running && <LineButton sign="restart" label={trans.__('Restart %1', name)} line={lines.restart(name)} />}
-          {row.state === 'down' && <LineButton sign="start" label={trans.__('Start %1', name)} line={lines.start(name)} />}
-          <IconButton
-            sign="log"
-            label={trans.__('Insert a cell that shows the log of %1', name)}
-            line={lines.log(name)}
-            onClick={() => acts.insert(`%${lines.log(name)}`)}
-          />
-        </>
+        ours && (
+          <>
+            {running && <LineButton sign="freeze" label={trans.__('Freeze %1', name)} line={lines.freeze(name)} />}
+            {frozen && <LineButton sign="thaw" label={trans.__('Let %1 go on', name)} line={lines.thaw(name)} />}
+            {(running || frozen) && <LineButton sign="kill" label={trans.__('Kill %1', name)} line={lines.kill(name)} />}
+            {running && <LineButton sign="restart" label={trans.__('Restart %1', name)} line={lines.restart(name)} />}
+            {row.state === 'down' && <LineButton sign="start" label={trans.__('Start %1', name)} line={lines.start(name)} />}
+            <IconButton
+              sign="log"
+              label={trans.__('Insert a cell that shows the log of %1', name)}
+              line={lines.log(name)}
+              onClick={() => acts.insert(`%${lines.log(name)}`)}
+            />
+          </>
+        )
       }
     />
   );
@@ -91,7 +94,7 @@ function Wire({ row }: { row: LinkRow }) {
   );
 }
 
-export function Servers({ state: { servers, links } }: { state: Snapshot }) {
+export function Servers({ state: { servers, links, verdict } }: { state: Snapshot }) {
   const { trans } = useKit();
   return (
     <Section id="servers" title={trans.__('Servers')} total={servers.total}>
@@ -101,6 +104,7 @@ export function Servers({ state: { servers, links } }: { state: Snapshot }) {
         ))}
       </ul>
       <Rest text={missing(servers, trans)} />
+      {verdict?.complete && !verdict.all_servers && <Rest text={trans.__('Without the system account, servers may be missing.')} />}
       {links.total > 0 && (
         <>
           <h3>{trans.__('Wires')}</h3>

@@ -5,13 +5,14 @@ import { useState } from 'react';
 import { Details } from './details';
 import { Empty, Old } from './empty';
 import { Facts, Glyph, IconButton, LineButton, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
+import { useKit, useShown } from '../kit';
 import { consumer as ofConsumer, magic, stream as ofStream, view } from '../lines';
 import { bytes, count, led, missing } from '../words';
 import type { ConsumerRow, Snapshot, StreamRow } from '../wire';
 
 function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
   const { trans, acts } = useKit();
+  const ours = !useShown()?.foreign;
   const [open, setOpen] = useState(false);
   return (
     <Row
@@ -31,21 +32,23 @@ function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
         />
       }
       actions={
-        <>
-          {!row.push && (
-            <LineButton
-              sign="next"
-              label={trans.__('Take the next message for %1 and hold it', row.name)}
-              line={ofConsumer.next(stream, row.name)}
+        !row.elsewhere && (
+          <>
+            {ours && !row.push && (
+              <LineButton
+                sign="next"
+                label={trans.__('Take the next message for %1 and hold it', row.name)}
+                line={ofConsumer.next(stream, row.name)}
+              />
+            )}
+            <IconButton
+              sign="insert"
+              label={trans.__('Insert a cell that shows %1', row.name)}
+              line={ofConsumer.info(stream, row.name)}
+              onClick={() => acts.insert(magic(ofConsumer.info(stream, row.name)))}
             />
-          )}
-          <IconButton
-            sign="insert"
-            label={trans.__('Insert a cell that shows %1', row.name)}
-            line={ofConsumer.info(stream, row.name)}
-            onClick={() => acts.insert(magic(ofConsumer.info(stream, row.name)))}
-          />
-        </>
+          </>
+        )
       }
     >
       {open && <Details kind="consumer" name={row.name} of={stream.name} />}
@@ -88,22 +91,24 @@ function Stream({ row }: { row: StreamRow }) {
         </>
       }
       actions={
-        <>
-          {docks && (
+        !row.elsewhere && (
+          <>
+            {docks && (
+              <IconButton
+                sign="dock"
+                label={trans.__('Show the stream view of %1 beside the notebook', row.name)}
+                line={view('stream', [row.name], 'right')}
+                onClick={() => command('natslab:dock', { view: 'stream', of: [row.name], side: 'right' })}
+              />
+            )}
             <IconButton
-              sign="dock"
-              label={trans.__('Show the stream view of %1 beside the notebook', row.name)}
-              line={view('stream', [row.name], 'right')}
-              onClick={() => command('natslab:dock', { view: 'stream', of: [row.name], side: 'right' })}
+              sign="insert"
+              label={trans.__('Insert a cell that shows %1', row.name)}
+              line={ofStream.info(row)}
+              onClick={() => acts.insert(magic(ofStream.info(row)))}
             />
-          )}
-          <IconButton
-            sign="insert"
-            label={trans.__('Insert a cell that shows %1', row.name)}
-            line={ofStream.info(row)}
-            onClick={() => acts.insert(magic(ofStream.info(row)))}
-          />
-        </>
+          </>
+        )
       }
     >
       {open && <Details kind="stream" name={row.name} />}

@@ -1,0 +1,100 @@
+"""The kernel's half of the workbench with an attached NATS: panel, docked views, completion, the badge."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from natslab import Lab
+from natslab.drawing.scene import NARROW, WIDTH, walk
+from natslab.drawing.svg import to_svg
+from natslab.loop import run
+from natslab.magics.editor.complete import complete
+from natslab.playback.player import Player
+from natslab.tape.tape import Tape
+from natslab.views import _contract as views
+from tests.attached import troubles
+from tests.kit.foreign import PASSWORD, go, until
+from tests.magics.panels import Comm, a_hub, opened
+
+
+@pytest.fixture
+def hub():
+    made = a_hub()
+    yield made
+    made.close()
+
+
+def test_every_view_of_a_foreign_tape_has_the_badge_and_nothing_that_acts():
+    tape = Tape.open(Path(__file__).parents[1] / "data" / "raft.tape")
+    for tape.foreign in (False, True):
+        scenes = [Player(tape, name).scene(width=w) for name in views.names() for w in (WIDTH, NARROW)]
+        assert {">not ours<" in to_svg(scene) for scene in scenes} == {tape.foreign}
+        controls = [action for scene in scenes for action in scene.controls]
+        menus = [action for scene in scenes for mark in walk(scene.marks) for action in mark.actions]
+        assert all(a.reads for a in controls) == all(a.reads for a in menus) == tape.foreign
+
+
+def test_a_sample_takes_a_second_click(shop):
+    run(troubles.never_answered(shop))
+    there = shop.attach()
+    until(lambda: there.look().findings)
+    (chip,) = [mark for mark in there.view("overview").scene().marks if mark.actions]
+    assert chip.actions[0].line == "natslab sample" and "button" not in chip.classes
+
+
+def test_the_panel_is_bounded_begins_with_troubles_and_asks_nothing(shop, hub):
+    async def many():
+        js = (await shop.connect("maker")).jetstream()
+        for n in range(35):
+            await shop.connect(f"client-{n}")
+            await js.add_stream(name=f"A{n}", storage="memory", max_msgs=1)
+            for m in range(10):
+                await js.add_consumer(f"A{n}", durable_name=f"c{m}")
+
+    run(many())
+    run(troubles.full(shop))
+    there = shop.attach()
+    until(lambda: there.look().troubles)
+    run(there.survey.stop())
+    asked, panel = there.survey.cost.requests, opened(hub)
+    state = panel.wait("state")
+    assert (state["streams"]["total"], state["clients"]["total"]) == (37, 38)
+    assert state["streams"]["rows"][0]["name"] == state["verdict"]["troubles"]["rows"][0]["name"] == "EXPORTS"
+    assert len(json.dumps(state)) < 64_000
+    assert ["durable_name", "c1"] in panel.ask("inspect", kind="consumer", name="c1", of="A1")["facts"]
+    assert complete("js", "stream info EX")[0] == [("EXPORTS", "stream")]
+    assert complete("js", "consumer info A1 c3")[0] == [("c3", "consumer")]
+    assert there.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
+
+
+def test_clicks_and_docked_views_keep_to_their_nats(shop, hub):
+    def docked(attached):
+        comm = Comm()
+        hub.opened_view(comm, {"content": {"data": {"view": "overview", "attached": attached}}})
+        comm.wait("fresh")
+        comm.say(op="hello")
+        assert comm.wait("scene")["scene"]["lab"] == (attached or "lab")
+        return comm
+
+    with Lab.up():
+        shop.attach("app")
+        panel, beside = opened(hub), [docked(""), docked("shop")]
+        ours, theirs = (place["started"] for place in panel.wait("state")["places"])
+        assert [word for word, _ in complete("natslab", "use ")[0]] == ["lab", "shop"]
+        assert panel.ask("run", line="kv add OURS", on=ours)["lab"] == ours
+        go("natslab use lab")
+        assert "not ours" in panel.ask("run", line="natslab kill n1", on=theirs)["error"]
+        go("natslab use shop")
+        panel.ask("run", line="natslab detach", on=theirs)
+        panel.wait("state", lambda m: len(m["places"]) == 1 and m["buckets"]["total"] == 1)
+        assert "is gone" in panel.ask("run", line="natslab kill n1", on=theirs)["error"]
+        shop.attach()
+        until(lambda: [len(comm.of("fresh")) for comm in beside] == [1, 2])
+
+
+def test_contexts_are_completed(shop, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    go(f"context add shop --server {shop.url()}")
+    for text in ("attach ", "doctor s", "attach shop --system ", "attach --context "):
+        assert complete("natslab", text)[0] == [("shop", "context")]

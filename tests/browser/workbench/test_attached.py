@@ -1,0 +1,61 @@
+"""A NATS that is not ours, by clicks alone: attach, look closer, a lab beside it, detach."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import expect
+
+from natslab.loop import run
+from tests.attached import troubles
+from tests.browser.workbench.conftest import Bench
+from tests.kit.foreign import PASSWORD, Foreign
+
+pytestmark = pytest.mark.browser
+
+ODD = f"-{PASSWORD} it's {{=1}} $HOME"
+
+
+def test_attach_look_closer_and_detach(bench: Callable[..., Bench], tmp_path: Path) -> None:
+    with Foreign(tmp_path, users=f'{{user: odd, password: "{ODD}"}}') as shop:
+        run(troubles.full(shop))
+        b = bench("attached.ipynb", ["%load_ext natslab", "%natslab view overview --dock right", "input()"])
+        b.nb.run(0)
+        b.button("Attach…").click()
+        b.panel.get_by_text("System account (optional)").click()
+        typed = {"URL or context": shop.url(""), "User": "odd", "Password": PASSWORD}
+        for label, text in (typed | {"System user": "watcher", "System password": PASSWORD}).items():
+            b.panel.get_by_label(label, exact=True).fill(text)
+        b.button("Attach").click()
+        b.panel.locator("form .nlp-failed").wait_for()
+        assert PASSWORD not in b.page.content()
+        b.panel.get_by_label("Password", exact=True).fill(ODD)
+        b.button("Attach").click()
+        b.row("finding-EXPORTS").wait_for()
+        expect(b.done).to_contain_text("--password=****")
+        assert PASSWORD not in b.page.content()
+        expect(b.row("server-e1").get_by_role("button")).to_have_count(0)
+        expect(b.page.locator(".natslab-status")).to_contain_text("not ours · 1 thing needs you")
+
+        b.button("Show the overview beside the notebook").click()
+        b.button("Start a lab beside it").click()
+        b.row("server-n1").wait_for()
+        b.nb.run(1)
+        docked = b.page.locator(".natslab-docked .nl")
+        expect(docked).to_have_count(2)
+        theirs = docked.filter(has_text="not ours")
+        theirs.locator(".nl-world .button").click()  # while lines go to the lab
+        expect(theirs.locator(".nl-output")).to_contain_text("shop.exports")
+        b.page.keyboard.press("Escape")
+        expect(theirs.locator(".nl-output")).to_be_hidden()
+
+        b.nb.cell(2).click()
+        b.nb.start(2)
+        expect(b.button("127.0.0.1")).to_be_disabled()  # the rest of a cell must not run there
+        b.page.locator(".jp-Stdin-input").press("Enter")
+        b.button("127.0.0.1").click()
+        b.button("Detach").click()
+        expect(b.button("Attach a NATS beside the lab")).to_be_visible()
+        assert not b.nb.faults
