@@ -172,12 +172,13 @@ def test_a_server_of_a_cluster_dies(tmp_path):
         def made():
             with contextlib.suppress(nats.errors.Error):
                 run(js.add_stream(name="LONE", placement=nats.js.api.Placement(tags=["e3"])))
-                return run(js.add_stream(name="SAFE", num_replicas=3))
+                run(js.add_stream(name="SAFE", num_replicas=3))
+                for name in ("LONE", "SAFE"):
+                    run(js.publish(name, b"", headers={"Nats-Msg-Id": "once"}))
+                    run(js.add_consumer(name, durable_name=name.lower()))
+                return run(js.stream_info("SAFE"))
 
         leader = until(made).cluster.leader
-        for name in ("LONE", "SAFE"):
-            run(js.publish(name, b""))
-            run(read(js, name, name.lower(), 1, 1))
         there = shop.attach()
         until(lambda: there.look() and "Each of 3 groups has a leader" in there.view("raft").describe())
         assert f"{leader} leads | 3 of 3 current" in rows(there, "raft")["SAFE"]

@@ -30,6 +30,7 @@ from tests.kit.foreign import PASSWORD, Foreign
 
 SERVERS, STREAMS = 5, 500
 ROUNDS = 10  # in which every consumer changes: they fill the tape's memory
+BATCH = 5  # rounds in one sample: a single one drowns in the servers' garbage collection
 
 
 async def _fill(shop: Foreign, streams: int) -> None:
@@ -77,11 +78,19 @@ def _cpu(pids: list[int]) -> float:
 def _round(there, pids: list[int], whole: bool) -> float:
     """Seconds of the servers' processor time for one round, less what they take at rest for as long."""
     began, before = time.monotonic(), _cpu(pids)
-    loop.run(there.survey.poll(whole=whole))
+    for _ in range(BATCH):
+        loop.run(there.survey.poll(whole=whole))
     time.sleep(-(time.monotonic() - began) % 1)  # heartbeats come every second
     took, after = time.monotonic() - began, _cpu(pids)
     time.sleep(took)
-    return (after - before) - (_cpu(pids) - after)
+    return ((after - before) - (_cpu(pids) - after)) / BATCH
+
+
+def _compile(viewer: str, watcher: str) -> None:
+    """An installed package has its bytecode: making it is no part of the first picture."""
+    with natslab.attach(viewer, system=watcher) as there:
+        for name in ("overview", "acks"):
+            there.view(name).svg()
 
 
 def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -> dict:
@@ -115,8 +124,8 @@ def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -
         start = time.thread_time()
         there.view(name).player.scene()
         found["draw"] = max(found["draw"], (time.thread_time() - start, name))
-    found["plain"] = [_round(there, pids, False) for _ in range(5)]
-    found["whole"] = [_round(there, pids, True) for _ in range(3)]
+    found["plain"] = [_round(there, pids, False) for _ in range(3)]
+    found["whole"] = [_round(there, pids, True)]
     found["memory"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     there.detach()
     return found
@@ -127,7 +136,8 @@ def run(streams: int = STREAMS) -> list[Row]:
         return [Row("attached", None, "", None, note="processor time is read from Linux's /proc")]
     with large(streams) as shop:
         pids = [process.pid for process in shop.processes.values()]
-        urls = map(shop.url, ("viewer", "watcher", "app"))
+        urls = [shop.url(user) for user in ("viewer", "watcher", "app")]
+        child("attached", "--compile", *urls[:2])
         got = child("attached", json.dumps([*urls, streams, pids]), timeout=500)
     plain, whole = middle(got["plain"]), middle(got["whole"])
     return [
@@ -150,4 +160,8 @@ def run(streams: int = STREAMS) -> list[Row]:
 
 
 if __name__ == "__main__":
-    print(json.dumps(_watch(*json.loads(sys.argv[1]))))
+    print(
+        json.dumps(
+            _compile(*sys.argv[2:]) if sys.argv[1] == "--compile" else _watch(*json.loads(sys.argv[1]))
+        )
+    )
