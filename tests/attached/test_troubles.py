@@ -22,6 +22,7 @@ LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins",
 def sooner(monkeypatch):
     monkeypatch.setattr(connections, "APART", 0.1)
     monkeypatch.setattr(streams, "RATE", 0.5)
+    monkeypatch.setattr(streams, "BURST", 0.0)
     monkeypatch.setattr(streams, "SKEW", 0.3)
     monkeypatch.setattr(pictures, "keep", lambda *_: None)  # real figures differ from run to run
 

@@ -6,7 +6,7 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
-from natslab.sources.diagnosis.reports import Entry, Round, is_inbox, unix
+from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox, unix
 from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Bar, Evidence, Finding
 from natslab.text import amount, command, count_of, lasting
@@ -77,12 +77,16 @@ def flapping(now: Round) -> Iterator[Suspicion]:
 
 
 def unanswered(now: Round) -> Iterator[Suspicion]:
-    """It has asked, goes on sending, and no inbox of it has had a message: *no responders* counts as none."""
+    """It has asked, goes on sending, and no inbox of it has had a message: *no responders* counts as none.
+
+    One that was answered, has reconnected and now only publishes looks the same. So this is a note until a
+    sample has seen it ask.
+    """
 
     def waits(entry: Entry) -> bool:
         inboxes = [sub for sub in entry.subscriptions if is_inbox(sub["subject"])]
         if not any(sub["subject"].endswith(".*") for sub in inboxes) or any(
-            sub.get("msgs") for sub in inboxes
+            sub.get("msgs") or sub["subject"] in now.answered for sub in inboxes
         ):
             return False
         if now.sample and any(sub["subject"] in now.sample.askers for sub in inboxes):
@@ -102,6 +106,9 @@ def unanswered(now: Round) -> Iterator[Suspicion]:
         bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
         evidence = Evidence(amount(sent), "messages sent, no answer ever", bars=bars)
         found = _about(now, same[0], "never answered", "Asks, and has never got an answer.", evidence)
+        asking = now.sample.inboxes if now.sample else set()
+        if not any(sub["subject"] in asking for entry in same for sub in entry.subscriptions):
+            found.level, found.sentence = "note", "Sends, and has got no answer since it connected."
         if found.account == now.account and now.sample is None:
             found.line = "%natslab sample"
         yield Suspicion(found)
@@ -154,8 +161,9 @@ def failing(now: Round) -> Iterator[Suspicion]:
             bars = [Bar([(failed, "dead"), (max(0, asked - failed), "done")])]
             evidence = Evidence(f"{amount(failed)} of {amount(asked)}", "requests failed", last, bars)
             line = command("%nats service stats", name)
-            yield Suspicion(
-                Finding(
-                    "service errors", name, "service", "Answers with errors.", line, evidence, "", now.account
-                )
+            found = Finding(
+                "service errors", name, "service", "Answers with errors.", line, evidence, "", now.account
             )
+            if all(e.span >= LATELY and not e.delta("num_errors") for e in instances if e.get("num_errors")):
+                found.level, found.sentence = "note", "Has answered with errors, but not lately."
+            yield Suspicion(found)

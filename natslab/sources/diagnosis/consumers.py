@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import Entry, Round
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about
 from natslab.sources.diagnosis.thresholds import overruled
 from natslab.tape.overview import Bar, Evidence
 from natslab.text import amount, count_of, interval, lasting
 
-BURST = 60.0  # seconds after which the redeliveries of a redeploy have left the window
+PAUSE = 0.5  # seconds between two attempts from which on a nak is taken to have a delay
+ATTEMPTS = 100  # after which a retry with a delay is a loop too
 
 
 def acks(now: Round) -> Iterator[Suspicion]:
@@ -43,13 +44,15 @@ def _nak_loop(entry: Entry, wait: float) -> Evidence | None:
     out = entry.get("num_ack_pending")
     if not out or not entry.get("num_redelivered") or entry.config.get("max_deliver", -1) > 0:
         return None
+    above = entry.get("delivered.stream_seq") - entry.get("ack_floor.stream_seq")
+    ever = entry.get("delivered.consumer_seq") - entry.get("ack_floor.consumer_seq") - above
     if entry.span >= 1 and not entry.delta("ack_floor.stream_seq"):
         span, least = entry.span, 5
         again = entry.delta("delivered.consumer_seq") - entry.delta("delivered.stream_seq")
     else:  # since the floor, which cannot be older than the consumer
-        above = entry.get("delivered.stream_seq") - entry.get("ack_floor.stream_seq")
-        span, least = entry.age("created"), 10 * above
-        again = entry.get("delivered.consumer_seq") - entry.get("ack_floor.consumer_seq") - above
+        span, least, again = entry.age("created"), 10 * above, ever
+    if again < min(out, 20) * span / PAUSE and ever < ATTEMPTS * out:
+        return None  # a retry with a delay
     if again < max(least, 1.5 * out * (span / wait + 1)) or entry.age("delivered.last_active") > wait:
         return None
     bars = [Bar([(out, "flight"), (again, "retry")])]
@@ -81,7 +84,12 @@ def _stalled(entry: Entry, wait: float) -> Evidence | None:
 
 def _repeated(entry: Entry, wait: float) -> Evidence | None:
     """It gets on, but with many deliveries too many; at first sight, judged by its whole life."""
-    read = entry.delta if entry.span >= 2 * wait else entry.get
+    read = entry.get
+    if entry.span >= min(2 * wait, LATELY):
+        new = entry.delta("delivered.stream_seq")
+        extra = entry.delta("delivered.consumer_seq") - new
+        # Where it goes on, but too slowly to judge by, its whole life still counts.
+        read = entry.get if 0.2 * new < extra < 5 else entry.delta
     deliveries, messages = read("delivered.consumer_seq"), read("delivered.stream_seq")
     again = deliveries - messages
     working = read("ack_floor.stream_seq") > 0 and entry.age("ack_floor.last_active") < max(10, 2 * wait)
@@ -96,7 +104,9 @@ def unread(now: Round) -> Iterator[Suspicion]:
     idle = [
         (entry.get("num_pending"), key)
         for key, entry in now.consumers.items()
-        if entry.span >= 9
+        if entry.span >= LATELY
+        # What an ordered consumer or a watcher leaves behind when it reconnects goes by itself.
+        and (entry.get("config.durable_name") or not entry.get("config.inactive_threshold"))
         and entry.delta("num_pending") > 0
         and not entry.delta("delivered.consumer_seq")
         and not any(map(entry.get, ("num_waiting", "push_bound", "num_ack_pending", "paused")))

@@ -9,6 +9,8 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 WINDOW = 20.0  # seconds over which differences are taken, once so many have passed
+BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
+LATELY = 9.0  # seconds over which differences say more than a whole life does
 
 Json = dict[str, Any]
 
@@ -86,9 +88,9 @@ class Sample:
     patterns: list[str]
     counts: dict[str, int]
     unheard: list[str]  # nobody in the account listened, before or after
-    askers: dict[
-        str, str
-    ]  # the inbox of each client whose requests nobody heard, as it subscribes -> subject
+    #: The inbox of each client whose requests nobody heard, as it subscribes -> subject.
+    askers: dict[str, str]
+    inboxes: set[str]  # of all clients that asked
 
 
 @dataclass
@@ -110,6 +112,7 @@ class Round:
     #: Of members of queue groups, some seconds apart: time, messages to it, messages from it.
     members: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)
     services: dict[str, Entry] = field(default_factory=dict)  # answers to $SRV.STATS, by id
+    answered: dict[str, float] = field(default_factory=dict)  # inboxes that had a message -> when last seen
     sample: Sample | None = None
     account: str = ""  # in which lines run; "" with only the system account
     domain: str = ""  # the JetStream domain that lines mean

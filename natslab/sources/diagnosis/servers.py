@@ -41,6 +41,9 @@ def absent(now: Round) -> dict[str, Absence]:
                 away.copies += "state" in entry.info
     for name, said in now.silent.items():
         found[name].peer |= bool(said.get("jetstream"))
+        # A lame duck leaves its groups long before it stops: their count says nothing of its restart.
+        if found[name].seconds > now.at - unix(said.get("time")) + _HEARTBEATS:
+            found[name].seconds = 0.0
     return found
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import Round, unix
+from natslab.sources.diagnosis.reports import BURST, Round, unix
 from natslab.sources.diagnosis.servers import absent
 from natslab.sources.diagnosis.suspicion import Suspicion, about
 from natslab.sources.diagnosis.thresholds import overruled
@@ -41,7 +41,9 @@ def full(now: Round) -> Iterator[Suspicion]:
             if rate > 0 and (most - used) / rate < SOON and (not drains or used > 0.8 * most):
                 evidence.more = f"full in about {lasting((most - used) / rate)}"
                 sentence = "Full within the hour. Then it refuses what is published."
-                yield Suspicion(about(now, key, entry, "filling", sentence, evidence))
+                yield Suspicion(
+                    about(now, key, entry, "filling", sentence, evidence), 0.0 if used > 0.8 * most else BURST
+                )
                 break
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import msgspec
 
-from natslab.sources.diagnosis.reports import Entry, Json, Round, unix
+from natslab.sources.diagnosis.reports import Entry, Json, Round, is_inbox, unix
 from natslab.sources.survey.observer import GAP, Observer, server_of
 from natslab.text import amount, listed
 
@@ -94,7 +94,13 @@ async def connections(observer: Observer, now: Round, last: Round) -> None:
         now.gaps.append(f"Only {listed(sorted(map(server_of, answers)))} told of connections.")
     every = list(entries(observer, answers))
     now.names |= {entry.get("account"): entry.get("name_tag") for entry in every if entry.get("name_tag")}
+    # A client keeps its inbox when it reconnects, but the server counts from 0.
+    now.answered = {inbox: at for inbox, at in last.answered.items() if now.at - at < REMEMBERED}
     for entry in filter(_theirs, every):
+        for sub in entry.subscriptions:
+            inbox = sub["subject"]
+            if inbox in now.answered or (sub.get("msgs") and inbox.endswith(".*") and is_inbox(inbox)):
+                now.answered[inbox] = now.at
         key = (entry.server, entry.get("cid"))
         entry.follows(last.connections.get(key))
         now.connections[key] = entry

@@ -54,7 +54,9 @@ async def take(
     ]
     lost = set(unheard)
     askers = {inbox: subject for inbox, subject in sorted(requests) if subject in lost}
-    return Sample(known.at, account.account, chosen, dict(counts), unheard, askers)
+    return Sample(
+        known.at, account.account, chosen, dict(counts), unheard, askers, {inbox for inbox, _ in requests}
+    )
 
 
 def _checked(account: Observer, patterns: Sequence[str]) -> list[str]:

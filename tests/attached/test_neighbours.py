@@ -1,0 +1,74 @@
+"""What a NATS at work goes through every day raises no alarm."""
+
+import pytest
+
+from natslab.loop import run
+from natslab.sources.diagnosis import clients, consumers, streams
+from tests.attached import troubles
+from tests.kit.foreign import go, until
+
+
+@pytest.fixture(autouse=True)
+def sooner(monkeypatch):
+    for module, name in ((clients, "LATELY"), (consumers, "LATELY"), (streams, "RATE")):
+        monkeypatch.setattr(module, name, 0.001, raising=False)
+
+
+def found(there):
+    return [(one.rule, one.level) for one in there.look().findings]
+
+
+def test_a_publisher_that_asked_once_and_has_reconnected(shop):
+    def publishing(there):
+        for _ in range(3):
+            for _ in range(5):
+                run(client.publish("shop.news"))
+            there.look()
+        return found(there)
+
+    client = run(shop.connect("web", reconnect_time_wait=0.05))
+    run(client.request("$JS.API.INFO", timeout=5))
+    there = shop.attach()
+    there.look()
+    run(client.force_reconnect())
+    until(lambda: client.stats["reconnects"] and client.is_connected)
+    assert publishing(there) == []
+    assert publishing(shop.attach()) == [("never answered", "note")]  # who came later cannot know
+
+
+def test_but_a_sample_sees_who_asks_in_vain(shop):
+    run(troubles.never_answered(shop))
+    there = shop.attach("app")
+    go("sub shop.resreve.eu")
+    there.sample(count=20)
+    until(lambda: found(there) == [("never answered", "trouble")])
+
+
+def test_a_retry_with_a_delay(shop):
+    run(troubles._stream(shop, "MAIL", 3))
+    there = shop.attach()
+    run(troubles._worker(shop, "MAIL", "mailer", lambda msg: msg.nak(delay=1)))
+    until(lambda: go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] >= 3)
+    while go("consumer info MAIL mailer").json()["delivered"]["consumer_seq"] < 12:
+        assert found(there) == []
+
+
+def test_troubles_that_are_over(shop):
+    run(troubles.service_errors(shop))
+    run(troubles._stream(shop, "PDF", 10))
+    run(
+        troubles._worker(
+            shop, "PDF", "render", lambda m: m.ack() if m.metadata.num_delivered > 1 else m.nak()
+        )
+    )
+    until(lambda: go(f"consumer info PDF render -s {shop.url()}").json()["ack_floor"]["stream_seq"] == 10)
+    assert found(shop.attach()) == [("service errors", "note")]
+
+
+def test_one_batch_and_a_consumer_that_a_watcher_left_behind(shop):
+    js = run(troubles._stream(shop, "IMPORTS", max_msgs=100, discard="new"))
+    run(js.add_consumer("IMPORTS", deliver_subject="_INBOX.gone", ack_policy="none", inactive_threshold=300))
+    there = shop.attach("app")
+    there.look()
+    go("pub shop.imports x --count 10 -J -f")
+    assert found(there) == []
