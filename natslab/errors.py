@@ -22,6 +22,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from natslab.text import without_userinfo
+
 
 class NatslabError(Exception):
     """Something natslab refuses or cannot do.
@@ -33,6 +35,7 @@ class NatslabError(Exception):
     """
 
     def __init__(self, what: str, hint: str = "") -> None:
+        what = without_userinfo(what)  # it quotes the input, and outputs are stored with a notebook
         super().__init__(what, hint)
         self.what = what
         self.hint = hint

@@ -150,3 +150,12 @@ def stamp(ahead: float) -> str:
 def release(version: str) -> tuple[int, ...]:
     """Major and minor of a server's version, to compare: (2, 11) of "2.11.3-RC.1"."""
     return tuple(map(int, re.findall(r"\d+", version)[:2]))
+
+
+def without_userinfo(text: str) -> str:
+    """The text without the logins of the URLs in it, also of one that is cut short or has no scheme."""
+    return re.sub(
+        r"""(?<=://)[^/\s,'"]*@|(?<![^\s,='"])[\w-]+:[^/\s,'"]+@(?=[\w.-]+:\d)""",
+        "****@",
+        re.sub(r"(://[\w-]+:)[^/@\s]+…", r"\1…", text),
+    )

@@ -83,6 +83,8 @@ class Command:
         except BaseException as e:
             self._mark(False)
             if isinstance(e, NatslabError):
+                if context.attached is not None:
+                    client_errors.without_lab(e)
                 raise
             if isinstance(e, Exception):
                 raise client_errors.sentence(

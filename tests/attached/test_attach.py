@@ -2,6 +2,7 @@
 
 import json
 import re
+import signal
 import subprocess
 import sys
 
@@ -139,3 +140,51 @@ def test_doctor_in_a_terminal(shop):
     done = doctor("viewer")
     assert done.returncode == 2 and "natslab nats stream info EXPORTS" in done.stdout
     assert [one["rule"] for one in json.loads(doctor("watcher", "--json").stdout)] == ["full"]
+
+
+def test_the_guard_knows_the_address_and_listeners_with_effects(shop):
+    shop.attach("app")
+    for line in (f"pub s x -s {shop.url()}", "sub '>'", "sub s --match-replies", "events --all"):
+        with pytest.raises(CommandError, match="shop is not ours"):
+            go(line)
+    go("stream add DRY --subjects s --defaults --dry-run")
+    assert "DRY" not in repr(go("stream ls"))
+
+
+def test_what_a_login_may_not_is_not_sent_until_a_reload_allows_it(shop):
+    go(f"kv add K -s {shop.url()}")
+    shop.attach()
+    for line in ("service ls", "kv watch K", "kv get K a", "stream purge KV_K -f"):
+        with pytest.raises(ClientError, match=r"may not publish to \$[A-Z]"):
+            go(line)
+    assert "SHOP" in repr(go("server report connections --as bob"))
+    assert "Violation" not in shop.log()
+    conf = shop.folder / "e1.conf"
+    conf.write_text(conf.read_text().replace('"$SRV.STATS",', '"$SRV.STATS", "news",'))
+    shop.processes["e1"].send_signal(signal.SIGHUP)
+    until(lambda: "Reloaded server configuration" in shop.log())
+    go("pub news x -f")
+
+
+def test_errors_name_no_password_and_no_lab(shop):
+    shop.attach()
+    url = shop.url()
+    for line in (
+        f"natslab attach {url} {url}",
+        f"natslab attach --context {url}",
+        f"natslab use {url.removeprefix('nats://')}",
+        f"natslab use {url.replace(PASSWORD, PASSWORD * 9)}",
+        "stream ls --user app --password wrong",
+    ):
+        with pytest.raises(natslab.NatslabError) as refused:
+            go(line)
+        assert PASSWORD not in str(refused.value) and "the lab" not in str(refused.value)
+
+
+def test_doctor_reads_the_environment_and_its_lines_go_to_the_same_nats(shop, monkeypatch, tmp_path):
+    run(troubles.full(shop))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    go(f"context add prod --server {shop.url('viewer')}")
+    monkeypatch.setenv("NATS_CONTEXT", "prod")
+    (found,) = go("natslab doctor --wait 0s").findings
+    assert go(found.line).config.name == "EXPORTS"

@@ -117,6 +117,14 @@ def sentence(
     )
 
 
+def without_lab(error: NatslabError) -> None:
+    """Reword its advice for a NATS that is not ours."""
+    hint = re.sub(r"(;|, or) [^;,]*\bthe lab\b[^;]*$", ".", error.hint)
+    hint = re.sub(r"(^|[.?] )%natslab log", r"\1The server's log", hint)
+    error.hint = hint.replace("%natslab log", "the server's log")
+    error.args = (error.what, error.hint)
+
+
 def closed_lab(error: LabError) -> bool:
     """Whether the error only says that the lab is gone."""
     return not isinstance(error, ServerError)

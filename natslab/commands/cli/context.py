@@ -9,7 +9,7 @@ import asyncio
 import contextlib
 import re
 import ssl
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
@@ -27,7 +27,7 @@ from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
-from natslab.text import listed
+from natslab.text import listed, without_userinfo
 
 if TYPE_CHECKING:
     from natslab.attached import Attached
@@ -48,14 +48,13 @@ _ELSEWHERE = (
     "tlsca",
 )
 _ELECTION = 12.0  # seconds; measured 3 to 11
-_SECRET = re.compile(r"(?<=://)[^/@\s,'\"]*@")
 _USERINFO = re.compile(r"(^|,\s*)(\w+://)?[^,]*@")  # of addresses, with a scheme or without
 _SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))('[^']*'|\"[^\"]*\"|\S+)")
 
 
 def masked(line: str) -> str:
     """The line without the credentials in it."""
-    return _SECRET_FLAG.sub(r"\1****", _SECRET.sub("****@", line))
+    return _SECRET_FLAG.sub(r"\1****", without_userinfo(line))
 
 
 @contextlib.asynccontextmanager
@@ -65,6 +64,18 @@ async def _closed_after(client: Client) -> AsyncIterator[Client]:
     finally:
         with contextlib.suppress(Exception):
             await asyncio.shield(client.close())
+
+
+class Guest(Plain):
+    """A connection elsewhere. Where its permissions are known, what they forbid is not even sent."""
+
+    permit: Callable[[str], Awaitable[None]] | None = None
+
+    async def publish(self, subject: str, *args: Any, **kwargs: Any) -> None:
+        """As nats-py's. Raises ClientError for a subject that is not allowed."""
+        if self.permit is not None:
+            await self.permit(subject)
+        await super().publish(subject, *args, **kwargs)
 
 
 class Context:
@@ -81,6 +92,7 @@ class Context:
         self.values: dict[str, Any] = {}  # what the verb's arguments and flags say
         self.given: frozenset[str] = frozenset()  # those of them that the line gives
         self.attached: Attached | None = None  # where the line goes, if there
+        self._same_login = False  # as that which watches there
         self._shares = False  # it can use the connections that watch there
         self.place = ""  # the server that its connection was with, once there was one
         #: What had come so far, in a sentence, for the error when the server goes away.
@@ -192,6 +204,7 @@ class Context:
             flags["server_url"] = _USERINFO.sub(r"\1\2", flags["server_url"])
         self.common |= {name: value for name, value in flags.items() if not self.common.get(name)}
         self.attached, self._shares = there, not said
+        self._same_login = not said & logins
 
     @contextlib.asynccontextmanager
     async def _shared(self, client: Client) -> AsyncIterator[Client]:
@@ -277,7 +290,10 @@ class Context:
         if self.common.get("inbox_prefix"):
             options["inbox_prefix"] = _inbox_prefix(self.common["inbox_prefix"])
         if self.elsewhere:
-            return await self._foreign(name, **options)
+            client = await self._foreign(name, **options)
+            if self.attached is not None and self._same_login:
+                client.permit = self.attached.survey.observers[-1].permit
+            return client
         self.alive()
         lab = self.lab
         login = lab.fleet.login()
@@ -290,7 +306,7 @@ class Context:
     @contextlib.asynccontextmanager
     async def system(self) -> AsyncIterator[Client]:
         """A connection to the system account: the lab's, or the one that the flags name."""
-        if self.attached is not None and self._shares:
+        if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
                 raise ClientError(
                     f"That needs the system account, and {self.where} is attached without it.",
@@ -350,7 +366,7 @@ class Context:
                 )
         return None
 
-    async def _foreign(self, name: str, **options: Any) -> Client:
+    async def _foreign(self, name: str, **options: Any) -> Guest:
         said = self.common
         urls = [u.strip() for u in str(said.get("server_url") or "").split(",") if u.strip()]
         if not urls:
@@ -444,9 +460,9 @@ class _GiveUp(Exception):
     """Ends nats-py's own round of retries at the first error."""
 
 
-async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: float) -> Client:
+async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: float) -> Guest:
     """To the first; the others are for failover, where servers do not advertise each other."""
-    client = Plain()
+    client = Guest()
     problems: list[Exception] = []
     connecting = True
 

@@ -16,7 +16,7 @@ import click
 from natslab import labs
 from natslab.attached import Attached
 from natslab.commands.cli import client_errors, stored_context
-from natslab.commands.cli.context import Context
+from natslab.commands.cli.context import Context, Guest
 from natslab.commands.cli.flags import DURATION, ENVIRONMENT, FILE, common, flag, switch, together
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Text, one_line
@@ -223,6 +223,8 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
         observer = Observer(client)
         async with asyncio.timeout(max(line.timeout, 5.0)):
             await observer.start()
+        assert isinstance(client, Guest)
+        client.permit = observer.permit
     except Exception as e:
         said = client_errors.sentence(e, doing="attach", where=line.where, timeout=line.timeout)
         if re.search(r"the lab|%natslab (status|log)", said.hint):  # advice for lines that could use a lab

@@ -10,7 +10,9 @@ import click
 import msgspec
 
 from natslab import front, labs
+from natslab.attached import Attached
 from natslab.commands import doctor as machine
+from natslab.commands.cli import stored_context
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
 from natslab.commands.cli.registry import NATSLAB
@@ -25,7 +27,7 @@ from natslab.sources.survey import sample as sampling
 from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import EVERY, SECOND, Survey
 from natslab.tape.overview import Finding, Overview
-from natslab.text import listed
+from natslab.text import command, listed
 from natslab.views.overview.words import COLUMNS, headline, row
 
 WELL, UNKNOWN, TROUBLE = 0, 1, 2  # exit status
@@ -65,7 +67,7 @@ class Diagnosis(Report):
 
 
 def _paragraph(found: Finding) -> str:
-    line = found.line.replace("%natslab sample", "natslab doctor … --sample")
+    line = found.line.replace("%natslab", "natslab", 1)
     line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
     lines = (
         f"{found.level.upper()}  {found.name}, {found.kind}",
@@ -90,16 +92,41 @@ def doctor(
     """
     if not 0 <= (wait or 0) <= _LONGEST:
         raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
-    if target or any(flags.values()):
+    # Asked to watch, with nothing here to watch: cron must not take a sound machine for a sound NATS.
+    by_environment = (wait is not None or sample) and not (labs.lab or labs.attached)
+    if target or any(flags.values()) or by_environment:
         with connect(target, None, EVERY, flags) as there:
             if sample:
                 there.sample()
-            return Diagnosis(_examined(there.survey, SECOND if wait is None else wait), [])
+            overview = _examined(there.survey, SECOND if wait is None else wait)
+            for found in overview.findings:
+                found.line = _addressed(found.line, there, flags["system"])
+            return Diagnosis(overview, [])
     if sample:
         _sample(context, (), sampling.COUNT, sampling.SECONDS)
     checks = [] if labs.remote() else machine.examine()
     survey = labs.target().survey if labs.remote() or labs.lab else None
     return Diagnosis(_examined(survey, wait or 0) if survey else None, checks)
+
+
+def _addressed(line: str, there: Attached, system: str | None) -> str:
+    """A line that looks closer, with where: bare, it would go to the lab or the selected context."""
+    observer, name = there.survey.observers[-1], there.flags.get("context")
+    if line.startswith("%nats server") and len(there.survey.observers) > 1:
+        observer, name = there.survey.observers[0], system if system in stored_context.names() else None
+    where = (
+        command("--context", name)
+        if name
+        else command("--server", Context("", "", dict(there.flags), None).where)
+    )
+    if line == "%natslab sample":
+        return f"%natslab doctor {where} --sample"
+    if there.flags.get("js_domain") and "--js-domain" not in line:
+        where += command(" --js-domain", there.flags["js_domain"])
+    if not observer.may("_INBOX.anybody.1", "subscribe"):
+        where += command(" --inbox-prefix", observer.client.new_inbox().rpartition(".")[0])
+    verb, dashes, names = line.partition(" -- ")
+    return f"{verb} {where}{dashes}{names}"
 
 
 def _examined(survey: Survey, wait: float) -> Overview:

@@ -146,7 +146,7 @@ def _judged(task: Task, names: Mapping[str, Any]) -> Verdict:
     end = time.monotonic() + _PATIENCE
     while True:
         try:
-            labs.current().settle()
+            labs.target().settle()
         except LabError:
             end = 0.0
         verdict = tasks.judge(task, _with_jobs(names), shell_words.cells())
@@ -161,7 +161,7 @@ def _with_jobs(names: Mapping[str, Any]) -> dict[str, Any]:
     """
     found = dict(names)
     with contextlib.suppress(LabError):
-        for job in labs.current().jobs.values():
+        for job in labs.target().jobs.values():
             name = job.name.partition("#")[0]
             known = found.get(name)
             if name not in found or (isinstance(known, Handle) and known.id < job.id):

@@ -74,7 +74,8 @@ class Observer:
     async def _identify(self) -> None:
         said = (await self.ask(USER_INFO) or {}).get("data") or {}
         self.account = str(said.get("account", self.account))
-        self._permissions = said.get("permissions") or {}
+        if said:
+            self._permissions = said.get("permissions") or {}
 
     async def _refused(self) -> bool:
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered
@@ -97,6 +98,17 @@ class Observer:
         rules = self._permissions.get(verb) or {}
         allowed = not rules.get("allow") or any(matches(one, subject) for one in rules["allow"])
         return allowed and not any(matches(one, subject) for one in rules.get("deny") or ())
+
+    async def permit(self, subject: str) -> None:
+        """Raise ClientError where the server would refuse a publish: to a request that looks like silence."""
+        if self.may(subject) or self._permissions.get("responses"):  # these come and go with each request
+            return
+        await self._identify()  # a reload may have allowed it
+        if not self.may(subject):
+            raise ClientError(
+                f"This login may not publish to {subject}.",
+                "Nothing was sent there. Attach with one that may, or name it in the line: --context NAME",
+            )
 
     @property
     def info(self) -> Json:
