@@ -41,6 +41,7 @@ TOP = {
     "terminal",
     "former_paths",
     "postponed",
+    "practice",
     "__init__",
     "__main__",
 }
