@@ -24,7 +24,8 @@ def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
         assert len({cid for cid, _, _ in sent}) == 2
         for cid in {cid for cid, _, _ in sent}:
             assert next(s for c, op, s in sent if (c, op) == (cid, "PUB")) == "$SYS.REQ.USER.INFO"
-        assert all(re.fullmatch(r"_INBOX\.natslab\.\w{22}\.\*", s) for _, op, s in sent if op == "SUB")
+        heard = {re.sub(r"\w{22}", "ID", s) for _, op, s in sent if op == "SUB"}
+        assert heard == {"_INBOX.natslab.ID.*", "$SYS.SERVER.*.LAMEDUCK"}
         pings = {f"$SYS.REQ.SERVER.PING.{report}" for report in ("VARZ", "CONNZ", "JSZ")}
         assert {s for _, op, s in sent if op == "PUB"} == {"$SYS.REQ.USER.INFO", "$SRV.STATS", *pings}
         until(lambda: "watching" not in repr(go(f"server report connections -s {shop.url('admin')}")))
@@ -188,3 +189,9 @@ def test_doctor_reads_the_environment_and_its_lines_go_to_the_same_nats(shop, mo
     monkeypatch.setenv("NATS_CONTEXT", "prod")
     (found,) = go("natslab doctor --wait 0s").findings
     assert go(found.line).config.name == "EXPORTS"
+
+
+def test_who_may_not_see_the_streams_cannot_say_that_all_is_well(tmp_path):
+    user = f'{{user: narrow, password: {PASSWORD}, permissions: {{publish: "$SYS.REQ.>"}}}}'
+    with Foreign(tmp_path, users=user) as shop:
+        assert go(f"natslab doctor {shop.url('narrow')} --wait 0s").exit_status == 1

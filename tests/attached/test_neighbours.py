@@ -1,11 +1,13 @@
 """What a NATS at work goes through every day raises no alarm."""
 
+import signal
+
 import pytest
 
 from natslab.loop import run
-from natslab.sources.diagnosis import clients, consumers, streams
+from natslab.sources.diagnosis import clients, consumers, servers, streams
 from tests.attached import troubles
-from tests.kit.foreign import go, until
+from tests.kit.foreign import Foreign, go, until
 
 
 @pytest.fixture(autouse=True)
@@ -72,3 +74,15 @@ def test_one_batch_and_a_consumer_that_a_watcher_left_behind(shop):
     there.look()
     go("pub shop.imports x --count 10 -J -f")
     assert found(there) == []
+
+
+def test_a_lame_duck_has_its_time(tmp_path, monkeypatch):
+    monkeypatch.setattr(servers, "RESTART", 0.0)
+    with Foreign(tmp_path, 2, jetstream=False) as shop:
+        run(shop.connect("web", "e2", allow_reconnect=False))
+        there = shop.attach()
+        until(lambda: len(there.look().servers) == 2)
+        shop.processes["e2"].send_signal(signal.SIGUSR2)
+        assert until(lambda: found(there)) == [("server down", "note")]
+        monkeypatch.setattr(servers, "LAME_DUCK", 0.0)
+        assert found(there) == [("server down", "trouble")]

@@ -22,7 +22,7 @@ from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Text, one_line
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
-from natslab.sources.survey.observer import INBOX, Observer
+from natslab.sources.survey.observer import INBOX, LAME_DUCKS, Observer
 from natslab.sources.survey.source import EVERY, Survey
 from natslab.tape.tape import Tape
 from natslab.text import available, listed
@@ -32,7 +32,7 @@ READ_ONLY = f"""\
 {{user: watcher, password: CHANGE_ME, permissions: {{
   publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.SERVER.PING.VARZ",
     "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.CONNZ"]}}
-  subscribe: {{allow: ["{INBOX}.>"]}}}}}}
+  subscribe: {{allow: ["{INBOX}.>", "{LAME_DUCKS}"]}}}}}}
 # in your account
 {{user: viewer, password: CHANGE_ME, permissions: {{
   publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.ACCOUNT.PING.CONNZ", "$SRV.STATS", "$SRV.STATS.*",
@@ -223,6 +223,7 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
         observer = Observer(client)
         async with asyncio.timeout(max(line.timeout, 5.0)):
             await observer.start()
+            await observer.hear_lame_ducks()
         assert isinstance(client, Guest)
         client.permit = observer.permit
     except Exception as e:

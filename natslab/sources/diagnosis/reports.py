@@ -100,6 +100,7 @@ class Round:
     at: float = 0.0  # by the servers' clocks
     servers: dict[str, Json] = field(default_factory=dict)  # who answered: name, cluster, domain, ver
     silent: dict[str, Json] = field(default_factory=dict)  # who answered once, and not now; `time`: when
+    lame_ducks: dict[str, float] = field(default_factory=dict)  # server id -> seconds since it said so
     varz: dict[str, Json] = field(default_factory=dict)
     meta: list[Entry] = field(default_factory=list)  # each server's word on its meta group
     #: Only a leader tells the truth: a follower says that nothing is pending and no replica is current.

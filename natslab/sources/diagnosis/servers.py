@@ -11,6 +11,7 @@ from natslab.tape.overview import Bar, Evidence, Finding
 from natslab.text import amount, count_of, lasting, listed
 
 RESTART = 10.0  # seconds that a server may be away
+LAME_DUCK = 150.0  # the same for one that said it leaves: two minutes by default, and its restart
 ELECTION = 20.0  # seconds that a group may be without a leader; one election takes up to 11
 _HEARTBEATS = 3.0  # seconds; they come every second
 
@@ -41,9 +42,6 @@ def absent(now: Round) -> dict[str, Absence]:
                 away.copies += "state" in entry.info
     for name, said in now.silent.items():
         found[name].peer |= bool(said.get("jetstream"))
-        # A lame duck leaves its groups long before it stops: their count says nothing of its restart.
-        if found[name].seconds > now.at - unix(said.get("time")) + _HEARTBEATS:
-            found[name].seconds = 0.0
     return found
 
 
@@ -73,6 +71,8 @@ def down(now: Round) -> Iterator[Suspicion]:
             evidence.more = "streams: {} away, {} short, {} whole".format(*(amount(n) for n, _ in parts))
         line = "%nats server list" if now.varz else "%js stream report"
         found = Finding("server down", name, "server", sentence, line, evidence, name)
+        if not own and now.lame_ducks.get(now.silent.get(name, {}).get("id", ""), LAME_DUCK) < LAME_DUCK:
+            found.level, found.sentence = "note", "Was told to leave, and hands over its clients (lame duck)."
         yield Suspicion(found, 0.0 if one.seconds > RESTART else RESTART)
     if left:
         evidence = Evidence(amount(len(left)), f"of {count_of(len(left) + len(now.streams), 'stream')}")

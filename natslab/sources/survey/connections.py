@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import Iterator
 
@@ -38,6 +39,7 @@ async def servers(system: Observer, now: Round, last: Round) -> None:
     known = {name for name, said in system.servers.items() if said != last.silent.get(name)}
     for answer in await system.gather(subject, expect=known):
         now.varz[answered(now, answer)] = answer.get("data") or {}
+    now.lame_ducks = {server: time.monotonic() - at for server, at in system.lame_ducks.items()}
     for name, said in tuple(system.servers.items()):
         if now.servers and name not in now.servers:
             now.silent[name] = said

@@ -86,6 +86,7 @@ async def from_api(account: Observer, prefix: str, now: Round, last: Round, *, w
     subject = f"{prefix}.STREAM.LIST"
     if not account.may(subject):
         now.gaps.append(f"No streams: this login may not ask {subject}.")
+        now.complete &= not account.info.get("jetstream")
         return
     async for page in _pages(account, subject):
         why = (page.get("error") or {}).get("description", "")

@@ -26,6 +26,7 @@ from natslab.tape.subject import matches
 
 INBOX = "_INBOX.natslab"
 USER_INFO = "$SYS.REQ.USER.INFO"
+LAME_DUCKS = "$SYS.SERVER.*.LAMEDUCK"
 PATIENCE = 2.0  # seconds for an answer that is small
 GAP = 0.15  # seconds of silence after which no unexpected answer is waited for
 
@@ -41,6 +42,7 @@ class Observer:
         self.system = False
         #: What each server that has answered says of itself, however late: name, cluster, domain, ver, time.
         self.servers: dict[str, Json] = {}
+        self.lame_ducks: dict[str, float] = {}  # server id -> when it said that it leaves
         self._permissions: Json = {}
         self._inbox = client.new_inbox()
         self._numbers = itertools.count(1)
@@ -70,6 +72,15 @@ class Observer:
             asking.cancel()
         # No report names the system account, but in any other nobody answers this.
         self.system = bool(await self.ask("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
+
+    async def hear_lame_ducks(self) -> None:
+        """That event is the last word of a server: for minutes it then serves clients, and looks dead."""
+
+        async def heard(msg: Msg) -> None:
+            self.lame_ducks[msg.subject.split(".")[2]] = time.monotonic()
+
+        if self.system and self.may(LAME_DUCKS, "subscribe"):
+            await self.client.subscribe(LAME_DUCKS, cb=heard)
 
     async def _identify(self) -> None:
         said = (await self.ask(USER_INFO) or {}).get("data") or {}
