@@ -6,6 +6,7 @@ import pytest
 
 from natslab.loop import run
 from natslab.sources.diagnosis import clients, consumers, servers, streams
+from natslab.sources.diagnosis.reports import WINDOW, Entry
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
 
@@ -86,3 +87,12 @@ def test_a_lame_duck_has_its_time(tmp_path, monkeypatch):
         assert until(lambda: found(there)) == [("server down", "note")]
         monkeypatch.setattr(servers, "LAME_DUCK", 0.0)
         assert found(there) == [("server down", "trouble")]
+
+
+def test_frequent_rounds_do_not_shrink_the_window():
+    last = None
+    for at in range(0, 100, 2):
+        entry = Entry("e1", at, {})
+        entry.follows(last)
+        assert min(at, WINDOW) <= entry.span <= 2 * WINDOW
+        last = entry

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, NamedTuple
 
-WINDOW = 20.0  # seconds over which differences are taken, once so many have passed
+WINDOW = 10.0  # seconds over which differences are taken at least, once so many have passed
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
 LATELY = 9.0  # seconds over which differences say more than a whole life does
 
@@ -34,6 +34,7 @@ class Entry:
     at: float
     info: Json
     before: Entry | None = None  # what differences are taken against
+    _next: Entry | None = None  # takes its place once it is old enough; None: this one
 
     def follows(self, last: Entry | None) -> None:
         """Take the entry of the round before as history, unless the thing was made anew since."""
@@ -45,7 +46,9 @@ class Entry:
             return
         if "config" in last.info:  # not asked for in every round
             self.info.setdefault("config", last.info["config"])
-        self.before = last.before if last.before and last.span < WINDOW else last
+        self.before = last._next or last
+        if self.span < WINDOW:
+            self.before, self._next = last.before or self.before, self.before
         self.before.before = None
 
     @property
