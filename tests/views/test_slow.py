@@ -51,7 +51,8 @@ def test_a_burst_between_two_readings(go: Bench, name: str, limits: Any, count: 
     lane = state.lane(name)
     assert (lane.sent, lane.taken, lane.lost, lane.waiting) == (count, len(handled), len(errors), 0)
     assert lane.peak >= 10 and ceiling in slow.table(state).text()
-    assert slow.describe(state)[0] == f"{name} dropped {len(errors)} messages."
+    # A report may catch the burst in the server too, which is a second lane.
+    assert f"{name} dropped {len(errors)} messages" in slow.describe(state)[0]
 
 
 def test_what_waits_is_lost_by_close(go: Bench, wait_for: Callable[..., float]) -> None:
