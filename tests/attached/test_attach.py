@@ -195,3 +195,10 @@ def test_who_may_not_see_the_streams_cannot_say_that_all_is_well(tmp_path):
     user = f'{{user: narrow, password: {PASSWORD}, permissions: {{publish: "$SYS.REQ.>"}}}}'
     with Foreign(tmp_path, users=user) as shop:
         assert go(f"natslab doctor {shop.url('narrow')} --wait 0s").exit_status == 1
+
+
+def test_the_second_round_comes_early_and_unasked(shop, monkeypatch):
+    monkeypatch.setattr("natslab.sources.survey.source.SECOND", 0.2)
+    run(troubles.no_limits(shop))
+    there = shop.attach(every=3600)
+    until(lambda: any(entry.before for entry in there.survey.round.streams.values()), 10)

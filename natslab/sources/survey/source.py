@@ -93,7 +93,7 @@ class Survey:
         pause = min(SECOND, self.every)
         while True:
             try:
-                await self.poll(whole=not self.round.seen, older=pause / 2)
+                await self.poll(whole=not self.round.seen, older=min(SECOND, self.every) / 2)
             except Exception as e:  # an old verdict must not stand as that of now
                 self._tell(Round(complete=False, gaps=[f"A report was not understood: {e!r}."]))
             await self._rest(pause)
