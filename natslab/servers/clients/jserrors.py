@@ -104,7 +104,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     ),
     10034: (
         "{Place} is a mirror: what it holds comes from its origin, so it cannot have subjects",
-        "Leave out the subjects, or use sources instead; stream edit --no-mirror makes it an ordinary stream.",
+        "Leave out the subjects, or use sources instead; stream edit --no-mirror ends the mirroring.",
     ),
     10035: ("There is no such account", "Check the login."),
     10036: ("A cluster cannot do that", "Do it on a server that is alone."),
