@@ -132,7 +132,7 @@ def test_hover_and_keyboard_explain_a_mark(routing: Any) -> None:
     stage.focus()
     page.keyboard.press("ArrowDown")
     page.keyboard.press("Enter")
-    inspector = stage.locator("[role='dialog']")
+    inspector = stage.get_by_role("dialog", name="Inspector")
     expect(inspector).to_be_visible()
     assert (inspector.text_content() or "").strip()
     page.keyboard.press("Escape")
