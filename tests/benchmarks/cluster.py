@@ -15,6 +15,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -206,7 +207,7 @@ def _rates() -> dict[str, list[float]]:
         for fleet in (ours, bare):
             loop().run(fleet.ready())
         for link in ours.links.values():
-            loop().post(link.listen, watch, account(SYS))  # as the pictures of RAFT do
+            loop().post(partial(link.listen, watch, account(SYS), sampled=True))  # as a lab does
         found = interleaved(
             REPEATS,
             stored=lambda: rate(ours, stored),

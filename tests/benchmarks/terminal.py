@@ -26,7 +26,8 @@ def run() -> list[Row]:
             return one("-m", "natslab", "nats", "pub", "orders.new", "hello")
 
         def bare() -> float:
-            return one("-c", "import nats")
+            # Without aiohttp, which would double the time and flatter ours.
+            return one("-c", "import sys; sys.modules['aiohttp'] = None; import nats")
 
         pub(), bare()  # compiles the modules
         found = interleaved(REPEATS, natslab=pub, nats=bare)

@@ -12,10 +12,10 @@ Measured with three servers of 2.15.1 on two shared cores:
 - step-down: a vote is asked for after 15 to 42 ms, and another leads after 27 ms (20 of 20 below 50 ms);
 - killed leader: nobody speaks for 4 to 9 s, then votes, answers and the first append of the new leader pass
   within milliseconds, in that order on the tape 20 times of 20;
-- against an independent listener all votes and appends are on the tape, each within 150 ms, half of them
-  within 30 ms (those that were merged wait for their window);
-- 60 s of publishing cost no election and no other outcome, with and without; a message costs 6 microseconds
-  of this process, the source of three groups at rest 0.5 % of a core, of forty groups 3 %.
+- against an independent listener all votes and appends are on the tape, each within 200 ms, half of them
+  within 90 ms (those that were merged wait for their window);
+- 60 s of publishing cost no election and no other outcome, with and without; the source of three groups
+  at rest costs 0.5 % of a core, of forty groups 3 %.
 """
 
 from __future__ import annotations
