@@ -129,3 +129,24 @@ def test_a_mirror_behind_a_slow_line():
         assert [(one.rule, one.name) for one in until(lambda: view.state.findings)] == [
             ("mirror behind", "FAR")
         ]
+
+
+def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):
+    monkeypatch.setattr(streams, "CATCH_UP", 0.0)
+    there = shop.attach("app")
+    go("stream add ORDERS --subjects orders --defaults -f")
+    go("stream add GOOD --mirror ORDERS --defaults -f")
+    go("stream add LOST --mirror ORDRES --defaults -f")
+    assert until(lambda: found(there)) == {("origin lost", "LOST")}
+    pictures.check(overview, there.view("overview").state)
+
+
+def test_a_meta_group_without_a_majority(tmp_path, monkeypatch):
+    monkeypatch.setattr(servers, "RESTART", 0.0)
+    with Foreign(tmp_path, 3) as shop:
+        for name in shop.ports:
+            shop.kill(name)
+        shop.start("e1")
+        there = shop.attach()
+        assert until(lambda: found(there)) == {("no meta leader", "JetStream")}
+        pictures.check(overview, there.view("overview").state)
