@@ -22,7 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab.text import without_userinfo
+from natslab.secrecy import hidden
 
 
 class NatslabError(Exception):
@@ -35,7 +35,7 @@ class NatslabError(Exception):
     """
 
     def __init__(self, what: str, hint: str = "") -> None:
-        what = without_userinfo(what)  # it quotes the input, and outputs are stored with a notebook
+        what = hidden(what)  # it quotes the input, and outputs are stored with a notebook
         super().__init__(what, hint)
         self.what = what
         self.hint = hint

@@ -19,7 +19,7 @@ from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.servers.clients.client import Client
 from natslab.servers.clients.registry import ClientRegistry
-from natslab.servers.cluster import leaders
+from natslab.servers.cluster import configuring, leaders
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single, supercluster
 from natslab.servers.process.server import LogLine, Server
@@ -388,6 +388,21 @@ class Lab:
         """
         self.server(name)
         return self.do(self.fleet.remove(name, force=force))
+
+    def configure(
+        self, text: str, server: str | None = None, *, reset: bool = False, force: bool = False
+    ) -> configuring.Configured:
+        """Lay any nats-server configuration over that of one server, or of all; it stays on loopback.
+
+        They reload, or restart where they must. `reset` first forgets what earlier calls added; `force`
+        restarts also when a stream in memory is lost. Raises LabError; then nothing has changed.
+        """
+        names = [server] if server else list(self.fleet.servers)
+        done = self.do(configuring.configure(self.fleet, text, names, reset=reset, force=force))
+        if done.restarted:
+            self.do(self.reconnected())
+        self.look()
+        return done
 
     def leader(self, stream: str | None = None, consumer: str | None = None) -> str:
         """The server that leads a stream, one of its consumers, or JetStream's meta group.

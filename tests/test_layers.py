@@ -13,6 +13,7 @@ import pytest
 ROOT = Path(__file__).parents[1] / "natslab"
 ORDER = [
     "text",
+    "secrecy",
     "errors",
     "files",
     "learning",

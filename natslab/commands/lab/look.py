@@ -1,4 +1,4 @@
-"""`%natslab log conf view picture jobs stop`: looking at the lab, and its live verbs."""
+"""`%natslab log view picture jobs stop`: looking at the lab, and its live verbs."""
 
 from __future__ import annotations
 
@@ -56,15 +56,6 @@ def log(
 
 def _clock(at: float) -> str:
     return time.strftime("%H:%M:%S", time.localtime(at)) + f"{at % 1:.6f}"[1:]
-
-
-@NATSLAB.verb("conf", "config", example="%natslab conf n1", records="")
-@_SERVER
-def conf(context: Context, server: str | None) -> Text:
-    """Show a server's configuration as it runs, passwords masked."""
-    one = only(server).server
-    text = one.conf()
-    return Text(text.rstrip("\n"), server=one.name, conf=text)
 
 
 @NATSLAB.verb("view", example="%natslab view routing", records="", help=available(views.names(), 99))

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
+from natslab import secrecy
 from natslab.errors import LabError
 from natslab.servers.config import links as config_links
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
@@ -39,7 +40,7 @@ class Logins:
     @classmethod
     def fresh(cls) -> Logins:
         """New random ones."""
-        return cls(*(secrets.token_hex(16) for _ in range(4)))
+        return cls(*(secrecy.keep(secrets.token_hex(16)) for _ in range(4)))
 
 
 @dataclass(frozen=True)
@@ -260,7 +261,8 @@ def unmask(text: str, hidden: Mapping[str, str]) -> str:
 
 _IN_URL = re.compile(r"(?P<key>://[^/@\s\"']*:)(?P<value>[^/@\s\"']+)(?=@)")
 _PASSWORD = re.compile(
-    r"""(?ix) (?P<key> \b (?: password | pass | token ) (?: \s*[:=]\s* | \s+ ) )
+    r"""(?ix) (?P<key> (?<![\w.]) (?: password | pass | token | seed | (?:prev_)? (?:encryption_)? key )
+        "? (?: \s*[:=]\s* | \s+ ) )
         (?P<value> "(?:[^"\\]|\\.)*" | '[^']*' | [^\s,}\]]+ )"""
 )
 

@@ -17,10 +17,14 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
+from natslab import secrecy
 from natslab.errors import ServerError
+from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
 from natslab.servers.config.links import RANDOM
+from natslab.servers.config.overlay import canonical, merged
 from natslab.servers.config.server import Config
+from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import WireType
 from natslab.servers.process import disk
 from natslab.servers.process.ports import free_port
@@ -41,6 +45,14 @@ _LINE = re.compile(r"\[\d+\] (\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[([A-Z]{3}
 _BANNER = re.compile(r"\[INF\]   (Version|ID): +(\S+)")
 # Not in the file of ports, unlike the others.
 _LISTENS = re.compile(r"\[INF\] Listening for (gateway|leafnode)s? connections on \S+:(\d+)")
+
+
+class Refused(ServerError):
+    """The server does not take a configuration."""
+
+
+class NeedsRestart(Refused):
+    """The configuration is valid, but a running server cannot change to it."""
 
 
 @dataclass(frozen=True)
@@ -80,6 +92,7 @@ class Server:
         changed: Callable[[Change], None],
     ) -> None:
         self.config = config
+        self.overlay: Settings = {}  # a person's settings, laid over `config`
         self.state: State = "down"
         self.version = ""
         self.id = ""  # new at every start
@@ -175,9 +188,10 @@ class Server:
             await self._signal(signal.SIGUSR2)
             self._set("lame duck")
 
-    async def reload(self, new: Config | str | None = None) -> None:
+    async def reload(self, new: Config | str | None = None, *, overlay: Settings | None = None) -> None:
         """Change the configuration of the running server (1 to 3 ms); None reads its file again.
 
+        `overlay` replaces that alone; text is the whole, and ends the overlay.
         Text may hold the masks of `conf()` in place of passwords. The server says itself what it
         cannot change while it runs; then nothing has changed. Raises ServerError with its reason.
         """
@@ -185,7 +199,7 @@ class Server:
             self._refuse("down", hint=self._start_hint)
             self._refuse("frozen", "lame duck", "starting", hint="Only a server that is up can reload.")
             # Once begun, an interrupt must not leave file and server in disagreement.
-            await asyncio.shield(asyncio.ensure_future(self._reload(new)))
+            await asyncio.shield(asyncio.ensure_future(self._reload(new, overlay)))
 
     @property
     def own_text(self) -> bool:
@@ -208,6 +222,15 @@ class Server:
         """Its configuration in nats-server's syntax; passwords hidden."""
         return conf.mask(self._running(), self._masks)[0]
 
+    @property
+    def settings(self) -> Settings:
+        """Its configuration as plain values, passwords included."""
+        return self.settings_under(self.overlay)
+
+    def settings_under(self, overlay: Settings) -> Settings:
+        """What `settings` would be under that overlay."""
+        return self._merged(self._base(), overlay)
+
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None
     ) -> list[LogLine]:
@@ -224,7 +247,7 @@ class Server:
         want = grep.casefold() if grep else ""
         return [
             line
-            for line in parse_log(self._read_log())
+            for line in parse_log(secrecy.hidden(self._read_log()))
             if (since is None or line.time >= since)
             and grave.index(line.level) >= least
             and want in line.text.casefold()
@@ -240,8 +263,14 @@ class Server:
     def _conf_path(self) -> Path:
         return self.folder / "nats-server.conf"
 
-    def _running(self) -> str:
+    def _base(self) -> str:
         return self._text if self._text is not None else self.config.text()
+
+    def _merged(self, base: str, overlay: Settings) -> Settings:
+        return dict(merged(canonical(syntax.parse(base, self.folder)), overlay))
+
+    def _running(self) -> str:
+        return syntax.dumps(self.settings) if self.overlay else self._base()
 
     def _refuse(self, *states: State, hint: str) -> None:
         if self.state in states:
@@ -421,32 +450,41 @@ class Server:
         self._news.set()
         self._changed(Change(self.name, state, self.version, why, time.time()))
 
-    async def _reload(self, new: Config | str | None) -> None:
+    async def _reload(self, new: Config | str | None, overlay: Settings | None) -> None:
         old = self._running()
-        if new is None:
-            new = disk.read(self._conf_path)
+        config, own, over = self.config, self._text, self.overlay if overlay is None else overlay
+        if new is None and overlay is None and (file := disk.read(self._conf_path)) != old:
+            new = file
         if isinstance(new, Config):
-            if new.port == RANDOM:
-                new = dataclasses.replace(new, port=self.port)
-            text = new.text()
-        else:
-            text = conf.unmask(new, conf.mask(old, self._masks)[1])
+            config, own = dataclasses.replace(new, port=self.port) if new.port == RANDOM else new, None
+        elif new is not None:
+            own, over = conf.unmask(new, conf.mask(old, self._masks)[1]), {}
+        text = config.text() if own is None else own
+        text = syntax.dumps(self._merged(text, over)) if over else text
         disk.write(self._conf_path, text)
         try:
             answer = await self._request(f"$SYS.REQ.SERVER.{self.id}.RELOAD", b"")
             if error := answer.get("error"):
-                said = self._plain(str(error.get("description", error)))
-                raise ServerError(
-                    f"Server {self.name} refused the new configuration: {said}.",
-                    "Nothing has changed.",
+                raise self._refusal(
+                    str(error.get("description", error)), None if isinstance(new, str) else text
                 )
-        except BaseException:
+        except Exception as e:
             disk.write(self._conf_path, old)
+            if not isinstance(e, Refused):  # it may have taken it, and thrown out who asked
+                await self._signal(signal.SIGHUP)
             raise
-        if isinstance(new, Config):
-            self.config, self._text = new, None
-        else:
-            self._text = text
+        self.config, self._text, self.overlay = config, own, over
+
+    def _refusal(self, said: str, unseen: str | None) -> Refused:
+        """`unseen`: the text, when the person has not written it and its lines' numbers say nothing."""
+        said = self._plain(said.strip().partition("\n")[0])
+        if "not support" in said:  # old and new values follow: Go's structures, with passwords and keys
+            said = said.partition(": old=")[0]
+        if unseen and (at := re.match(r"line (\d+): (.*)", said)):
+            line = conf.mask(unseen.split("\n")[int(at[1]) - 1])[0].strip()
+            said = f"{at[2]}, in `{line[:120]}`"
+        kind = NeedsRestart if "reload" in said and "not support" in said else Refused
+        return kind(f"Server {self.name} refused the new configuration: {said}.", refusals.advice(said))
 
 
 _SAID = {

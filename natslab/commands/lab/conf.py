@@ -1,0 +1,39 @@
+"""`%natslab conf`: a server's configuration, shown or added to."""
+
+from __future__ import annotations
+
+import click
+
+from natslab import labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Text
+from natslab.commands.cli.server_names import only
+from natslab.text import listed
+
+
+@NATSLAB.verb("conf", "config", example="%natslab conf n1", records="", takes_body=True)
+@click.argument("server", required=False)
+@switch("--reset", help="first forget what earlier cells added")
+@switch("--force", "-f", help="restart also when a stream in memory is lost")
+def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text:
+    """Show a server's configuration as it runs, passwords masked.
+
+    A cell body in nats-server's syntax is laid over it; over that of every server when none is named.
+    """
+    if context.body is None and not reset:
+        one = only(server).server
+        text = one.conf()
+        return Text(text.rstrip("\n"), server=one.name, conf=text)
+    lab = labs.current()
+    done = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
+    lab.mark("run", context.text)
+    said = [f"{listed(done.reloaded)} reloaded the configuration."] if done.reloaded else []
+    said += [f"{listed(done.restarted)} restarted: a reload cannot change this."] if done.restarted else []
+    result = Text(" ".join(said), **vars(done))
+    if done.kept:
+        result.notes.append(f"The lab keeps its own {listed(done.kept)}.")
+    if "no_auth_user" in (context.body or ""):
+        result.notes.append("With no_auth_user every program on this machine gets in.")
+    return result
