@@ -41,6 +41,7 @@ from natslab.text import available
 
 if TYPE_CHECKING:
     from natslab.playback.view import View
+    from natslab.servers.tls.certificates import Certificates
     from natslab.sources.survey.source import Survey
 
 T = TypeVar("T")
@@ -132,6 +133,10 @@ class LabServer:
         """
         self._lab.do(self._server.reload(text))
         self._lab.look()  # a new mapping has to be known before the next message
+
+    def rotate(self, certificate: str, key: str | None = None) -> None:
+        """Show that one of `lab.certificates` to new connections; `key`: with the key of another."""
+        self._lab.do(self._lab.certificates.rotate(self._server, certificate, key))
 
     def report(self, what: str, **body: Any) -> dict[str, Any]:
         """What the server says of itself: varz, connz, subsz, jsz, accountz, ... in its own field names.
@@ -359,6 +364,15 @@ class Lab:
     def login(self) -> dict[str, Any]:
         """For `await nats.connect(**lab.login)`; such a client fails over to other servers."""
         return self.fleet.login()
+
+    @property
+    def certificates(self) -> Certificates:
+        """Those of a lab with `tls=True`, `mutual=True` or `tls_first=True`. Raises LabError in others."""
+        if self.fleet.certificates is None:
+            raise LabError(
+                "This lab has no TLS.", "Start one that has: %natslab down, then %natslab up --tls"
+            )
+        return self.fleet.certificates
 
     @property
     def servers(self) -> dict[str, LabServer]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import socket
 import ssl
 import sys
 from typing import Any
@@ -19,9 +18,9 @@ def signed(seed: str, nonce: str, path: list[str]) -> dict[str, str]:
     return {"sig": proof, "nkey": pair.public_key.decode()}
 
 
-def secured(plain: socket.socket, host: str, files: dict[str, Any]) -> ssl.SSLSocket:
-    """The same connection under TLS, with the files that the person named: ca, cert, key. Raises OSError."""
+def tls_context(files: dict[str, Any]) -> ssl.SSLContext:
+    """With the files that the person named: ca, cert, key. Raises OSError."""
     context = ssl.create_default_context(cafile=files.get("ca"))
     if files.get("cert"):
         context.load_cert_chain(files["cert"], files.get("key"))
-    return context.wrap_socket(plain, server_hostname=host)
+    return context

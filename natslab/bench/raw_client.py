@@ -94,10 +94,10 @@ class RawClient:
         self.sync()
 
     def _secure(self, host: str, files: dict[str, Any]) -> None:
-        from natslab.bench.login import secured
+        from natslab.bench.login import tls_context
 
         try:
-            self._socket = secured(self._socket, host, files)
+            self._socket = tls_context(files).wrap_socket(self._socket, server_hostname=host)
         except OSError as e:
             raise Trouble(
                 f"The TLS handshake with {host} failed: {e.strerror or e}.", "Check --tlsca and --tlscert."

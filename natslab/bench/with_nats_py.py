@@ -25,10 +25,13 @@ def measure(job: dict[str, Any], meter: Meter) -> None:
 async def _measure(job: dict[str, Any], meter: Meter) -> None:
     import nats
 
+    from natslab.bench.login import tls_context
+
     login = {"pass": "password", "auth_token": "token"}
-    client = await nats.connect(
-        f"nats://{job['host']}:{job['port']}", **{login.get(k, k): v for k, v in job["login"].items()}
-    )
+    options = {login.get(k, k): v for k, v in job["login"].items()}
+    if (tls := options.get("tls")) is not None:
+        options |= {"tls": tls_context(tls), "tls_handshake_first": bool(tls.get("first"))}
+    client = await nats.connect(f"nats://{job['host']}:{job['port']}", **options)
     end = now() + int(LONGEST * 1e9)
     meter.began = now()
     async for count in RUNS[job["run"]](client, job):

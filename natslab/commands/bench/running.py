@@ -38,7 +38,7 @@ class Place:
         self.login: dict[str, Any] = {}
         if context.elsewhere:
             url = str(said.get("server_url") or "").partition(",")[0].strip()
-            self._read_login(context, context.credentials())
+            self._read_login(context.credentials())
         if not url:
             context.alive()
             fleet = context.lab.fleet
@@ -49,7 +49,7 @@ class Place:
             if not context.elsewhere:
                 if file := login.get("user_credentials"):
                     login["user_credentials"] = login_files.credentials(Path(file))
-                self._read_login(context, login)
+                self._read_login(login)
         parts = urlsplit(url if "://" in url else f"nats://{url}")
         try:
             self.host, self.port = parts.hostname or "", parts.port or 4222
@@ -73,9 +73,8 @@ class Place:
             check_subject(prefix)
             self.login["inbox"] = prefix
 
-    def _read_login(self, context: Context, known: dict[str, Any]) -> None:
+    def _read_login(self, known: dict[str, Any]) -> None:
         """A login for nats.connect, as a raw client wants it."""
-        said = context.common
         for name, theirs in (("user", "user"), ("pass", "password"), ("auth_token", "token")):
             if known.get(theirs):
                 self.login[name] = str(known[theirs])
@@ -86,9 +85,7 @@ class Place:
         if "seed" in self.login:
             self.login["path"] = [path for path in sys.path if path]
         if "tls" in known or "tls_handshake_first" in known:
-            files = {
-                name: str(said[f"tls{name}"]) for name in ("ca", "cert", "key") if said.get(f"tls{name}")
-            }
+            files = known["tls"].files if "tls" in known else {}
             self.login["tls"] = {**files, "first": "tls_handshake_first" in known}
 
     def seen(self, context: Context) -> tuple[str, list[tuple[str, str]]]:
@@ -120,7 +117,7 @@ class Job:
         self.context = context
         self.flags = flags
         self.place = Place(context)
-        if flags.get("nats_py") and self.place.login.keys() - {"user", "pass", "auth_token"}:
+        if flags.get("nats_py") and self.place.login.keys() - {"user", "pass", "auth_token", "tls"}:
             raise CommandError(
                 "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
             )

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import re
-import ssl
 
 import nats.errors
 
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, ServerError, Timeout
+from natslab.servers.tls.errors import handshake_error
 
 _PERMISSION = re.compile(r"permissions violation for (publish|subscription) to \"(.*?)\"", re.IGNORECASE)
 
@@ -92,10 +92,8 @@ def sentence(
         )
     if isinstance(error, nats.errors.NoServersError):
         return ClientError(f"No server could be reached at {where}.", "Check the address and the login.")
-    if isinstance(error, ssl.SSLError):
-        return ClientError(
-            f"{where}: the TLS handshake failed: {said(error)}.", "Check --tlsca, --tlscert and the address."
-        )
+    if (failed := handshake_error(error, where)) is not None:
+        return failed
     if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
         return ClientError(
             f"{doing}: a text holds half of a character (a lone surrogate).", "Write the whole character."

@@ -27,6 +27,7 @@ from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
+from natslab.servers.tls.client import client_context
 from natslab.text import listed, without_userinfo
 
 if TYPE_CHECKING:
@@ -399,6 +400,8 @@ class Context:
                     raise ClientError(
                         f"{where!r} is not an address.", "Write it as nats://HOST:PORT"
                     ) from None
+                if isinstance(e, ssl.SSLError) and not said.get("server_url"):
+                    where = self.where
                 refusal = client_errors.sentence(e, doing="Connecting", where=where, timeout=limit)
         assert refusal is not None
         raise refusal
@@ -434,26 +437,22 @@ class Context:
             )
         elif said.get("password"):
             raise CommandError("--password is given without --user.", "Name the user too.")
-        if said.get("tlsca") or said.get("tlscert") or said.get("tlskey"):
-            out["tls"] = self._tls()
+        return out | self._tls()
+
+    def _tls(self) -> dict[str, Any]:
+        """What the flags say about TLS. A line to the lab that names no files takes the lab's."""
+        said = self.common
+        ca, cert, key = (said.get(f"tls{name}") for name in ("ca", "cert", "key"))
+        out: dict[str, Any] = {}
+        url = said.get("server_url")
+        if labs.lab and (own := labs.lab.fleet.certificates) and (not url or self._own_url(url)):
+            out = own.login("app")
+            ca = ca or (own.ca if cert else None)
+        if ca or cert or key:
+            out["tls"] = client_context(ca, cert, key)
         if said.get("tlsfirst") or said.get("tls_first"):
             out["tls_handshake_first"] = True
         return out
-
-    def _tls(self) -> ssl.SSLContext:
-        said = self.common
-        try:
-            context = ssl.create_default_context(cafile=str(said["tlsca"]) if said.get("tlsca") else None)
-            if said.get("tlscert"):
-                context.load_cert_chain(
-                    str(said["tlscert"]), str(said["tlskey"]) if said.get("tlskey") else None
-                )
-        except (ssl.SSLError, OSError) as e:
-            raise ClientError(
-                f"The TLS files cannot be used: {client_errors.said(e)}.",
-                "Give PEM files in UTF-8.",
-            ) from None
-        return context
 
 
 class _GiveUp(Exception):

@@ -24,6 +24,8 @@ async def write(lab: Lab) -> None:
         "creds": login.get("user_credentials", ""),
         stored_context.OF_LAB: str(lab.fleet.folder),
     }
+    if "tls" in login:
+        facts |= {**login["tls"].files, "tls_first": "tls_handshake_first" in login}
     with contextlib.suppress(ServerError, OSError):
         for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MOST + 1))):
             if _stale(name):

@@ -55,6 +55,9 @@ _ANY_SHAPE = together(
         default=True,
         help="join servers by wires that can be cut (the default); --no-wires: directly",
     ),
+    switch("--tls", help="clients must speak TLS; a CA and certificates are made for this lab"),
+    switch("--mutual", help="mutual TLS: clients must show a certificate too"),
+    switch("--tls-first", help="TLS before the server says anything"),
     switch("--http", help="open the unauthenticated monitoring port too"),
     flag("--auth", type=click.Choice(AUTH), help="jwt: operator mode, for %nats auth; passwords otherwise"),
 )
@@ -178,6 +181,10 @@ def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
         result.notes += _cost(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
             result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
+        if lab.fleet.certificates and lab.fleet.links:
+            result.notes.append(
+                "Wires between servers stay readable, for the pictures; --no-wires encrypts them."
+            )
         if lab.fleet.operator:
             result.notes.append("%nats auth now works on this lab's operator, not in your nsc folders.")
     return result

@@ -17,6 +17,8 @@ from nats.aio.client import Client as NatsClient
 from natslab.errors import ClientError
 from natslab.servers.clients import records
 from natslab.servers.clients.headers import read_lines
+from natslab.servers.tls.client import raise_alert
+from natslab.servers.tls.errors import handshake_error
 
 if TYPE_CHECKING:
     from natslab.servers.clients.registry import ClientRegistry
@@ -60,6 +62,17 @@ class Plain(NatsClient):
                 with contextlib.suppress(nats.errors.Error):
                     await sub.unsubscribe()
             del self._raw[inbox.encode()]
+
+    async def _process_connect_init(self) -> None:
+        try:
+            await super()._process_connect_init()
+        except ConnectionError:
+            server, first = self._current_server, self.options["tls_handshake_first"]
+            if server and self._server_info.get("tls_verify") and not first:
+                host, port = server.uri.hostname or "", server.uri.port or 4222
+                name = self.options.get("tls_hostname") or server.tls_name or host
+                await asyncio.to_thread(raise_alert, host, port, self.ssl_context, name)
+            raise
 
     async def _process_pong(self) -> None:
         # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the
@@ -164,6 +177,8 @@ class Connection(Plain):
                 f"The server at {where} refused the login of user {user}: {said}.",
                 "Connect with lab.login, or check user and password.",
             )
+        if (failed := handshake_error(cause, self._server_info.get("server_name", "The server"))) is not None:
+            return failed
         if isinstance(cause, ConnectionRefusedError):
             return ClientError(f"No server answers at {where}.", "Is it up? See: %natslab status")
         if isinstance(cause, TimeoutError | asyncio.TimeoutError):

@@ -35,6 +35,7 @@ from natslab.servers.proxy.wires import End, Wiring
 
 if TYPE_CHECKING:
     from natslab.servers.authority.lab_operator import LabOperator
+    from natslab.servers.tls.certificates import Certificates
 
 _USERS = ("app", "sys", "watcher")
 _NSC = ".natslab.nsc"  # the folder of a lab's operator
@@ -54,6 +55,7 @@ class Fleet:
         self.operator = self._operator() if topology.auth == "jwt" else None
         self.names = Names(self.operator)
         self._program = program
+        self.certificates = self._certificates() if topology.tls else None
         self._hearers: Listeners[[Change]] = Listeners()
         self.own = SystemConnections(self._login)
         self._stopped = False
@@ -211,7 +213,12 @@ class Fleet:
     def configs(self) -> dict[str, Config]:
         """What the description says that the servers' configurations are."""
         trust = self.operator.trust if self.operator else None
-        return self.topology.configs(self._logins, self.folder, self.store, self._dial, trust)
+        made = self.topology.configs(self._logins, self.folder, self.store, self._dial, trust)
+        return (
+            {name: self.certificates.secured(one) for name, one in made.items()}
+            if self.certificates
+            else made
+        )
 
     def make(self, name: str) -> Server:
         """A new server of the description; not started."""
@@ -262,9 +269,10 @@ class Fleet:
 
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
         urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
+        tls = self.certificates.login(role) if self.certificates else {}
         if self.operator:
-            return {"servers": urls, "user_credentials": str(self.operator.credentials[role])}
-        return {"servers": urls, "user": role, "password": getattr(self._logins, role)}
+            return {"servers": urls, **tls, "user_credentials": str(self.operator.credentials[role])}
+        return {"servers": urls, **tls, "user": role, "password": getattr(self._logins, role)}
 
     def _operator(self) -> LabOperator:
         from natslab.servers.authority.lab_operator import LabOperator  # other labs need no cryptography
@@ -272,6 +280,11 @@ class Fleet:
         # Streams are stored under the key of their account: a store that keeps them keeps the keys too.
         home = (self.store or self.folder) / _NSC
         return LabOperator(home, self.folder, lab_accounts(self._logins, self.topology.mappings))
+
+    def _certificates(self) -> Certificates:
+        from natslab.servers.tls.certificates import Certificates  # slow to load
+
+        return Certificates(self.folder / ".tls", self.topology)
 
     def _dial(self, type: WireType, a: str, b: str) -> int:
         """The port at which `a` finds `b`: that of their wire, or where `b` itself will listen."""

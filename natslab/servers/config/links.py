@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from natslab.servers.config.quoting import quote
+from natslab.servers.config.tls import Tls, tls_text
 
 RANDOM = -1  # a port that the system picks
 
@@ -54,7 +55,7 @@ class Remote:
 _NOWHERE = 'advertise: "127.0.0.1:1"'
 
 
-def cluster_text(cluster: Cluster | None) -> list[str]:
+def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
     """The block `cluster` in a server's configuration."""
     if cluster is None:
         return []
@@ -70,12 +71,13 @@ def cluster_text(cluster: Cluster | None) -> list[str]:
         "  pool_size: -1",  # one connection for each pair of servers
         "  compression: off",
         f"  authorization {{ user: peer, password: {quote(cluster.password)} }}",
+        *tls_text(tls, "  "),
         f"  routes: [{routes}]",
         "}",
     ]
 
 
-def gateway_text(gateway: Gateway | None, cluster: Cluster | None) -> list[str]:
+def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
     """The block `gateway`; its name is the cluster's."""
     if gateway is None or cluster is None:
         return []
@@ -85,6 +87,7 @@ def gateway_text(gateway: Gateway | None, cluster: Cluster | None) -> list[str]:
         f'  listen: "127.0.0.1:{gateway.port}"',
         *([f"  {_NOWHERE}"] if gateway.hidden else []),
         f"  authorization {{ user: peer, password: {quote(gateway.password)} }}",
+        *tls_text(tls, "  "),
         "  gateways: [",
     ]
     for name, ports in gateway.remotes.items():
@@ -93,21 +96,25 @@ def gateway_text(gateway: Gateway | None, cluster: Cluster | None) -> list[str]:
     return [*lines, "  ]", "}"]
 
 
-def leafnodes_text(leafs: Leafs | None, remote: Remote | None, account: str) -> list[str]:
+def leafnodes_text(
+    leafs: Leafs | None, remote: Remote | None, account: str, tls: Tls | None = None
+) -> list[str]:
     """The block `leafnodes`; `account` is the one that a connection to the hub belongs to."""
     if leafs is None and remote is None:
         return []
     lines = ["leafnodes {"]
     if leafs is not None:
         lines += [f'  listen: "127.0.0.1:{leafs.port}"', "  no_advertise: true", "  compression: off"]
+        lines += tls_text(tls, "  ")
     if remote is not None:
         urls = ", ".join(
             quote(f"nats-leaf://leaf:{remote.password}@127.0.0.1:{port}") for port in remote.ports
         )
+        secure = "".join(f"\n{line}" for line in tls_text(tls, "    "))
         lines += [
             '  reconnect: "0.2s"',
             # Traces cross too and are told once: where they are denied, by a permission or by deny_imports,
             # servers drop the messages that carry the wish for one (measured).
-            f"  remotes: [{{urls: [{urls}], account: {quote(account)}, compression: off}}]",
+            f"  remotes: [{{urls: [{urls}], account: {quote(account)}, compression: off{secure}}}]",
         ]
     return [*lines, "}"]

@@ -18,6 +18,7 @@ from natslab.errors import LabError
 from natslab.servers.config import links as config_links
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.quoting import key, listed, quote
+from natslab.servers.config.tls import Tls, tls_text
 from natslab.servers.config.trust import Trust
 
 MB = 1024 * 1024
@@ -123,6 +124,8 @@ class Config:
     gateway: Gateway | None = None
     leafs: Leafs | None = None
     remote: Remote | None = None
+    tls: Tls | None = None  # for clients
+    peer_tls: Tls | None = None  # for routes, gateways and leafnodes
     domain: str = ""  # JetStream's, in a lab with leafnodes
     trust: Trust | None = None  # operator mode: the accounts are JWTs, and not in the file
 
@@ -174,9 +177,10 @@ class Config:
             f"  max_file: {self.max_file}",
             *([f"  domain: {quote(self.domain)}"] if self.domain else []),
             "}",
-            *config_links.cluster_text(self.cluster),
-            *config_links.gateway_text(self.gateway, self.cluster),
-            *config_links.leafnodes_text(self.leafs, self.remote, LEARNER),
+            *tls_text(self.tls),
+            *config_links.cluster_text(self.cluster, self.peer_tls),
+            *config_links.gateway_text(self.gateway, self.cluster, self.peer_tls),
+            *config_links.leafnodes_text(self.leafs, self.remote, LEARNER, self.peer_tls),
             *self._accounts(),
         ]
         return "\n".join(lines) + "\n"

@@ -52,8 +52,12 @@ class Topology:
     hubs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # leafnode -> servers of its hub
     wires: bool = True  # what joins two servers goes through a Link of ours
     auth: str | None = None
+    tls: bool = False  # clients must speak TLS; each of the next two implies it
+    mutual: bool = False  # and show a certificate
+    tls_first: bool = False  # the handshake comes before the server's INFO
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
         if self.auth is not None and self.auth not in AUTH:
             raise LabError(f"A lab has no authentication called {self.auth!r}.", available(AUTH))
         if self.auth and self.hubs:

@@ -1,0 +1,72 @@
+"""`%natslab cert issue|ls|rotate`: the certificates of a lab with TLS."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import DURATION, flag, many, several
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, Text
+from natslab.commands.cli.server_names import only
+from natslab.text import listed
+
+if TYPE_CHECKING:
+    from natslab.servers.tls.certificates import Certificate
+
+CERT = NATSLAB.group("cert", help="Issue and rotate the certificates of a lab with --tls.")
+
+
+@CERT.verb("issue", example="%natslab cert issue renewed --valid 90d")
+@click.argument("name")
+@many("--san", help="a host, IP address, e-mail address or URI that it is for; else 127.0.0.1 and localhost")
+@flag("--valid", type=DURATION, default="1y", show_default=True, help="for so long")
+@flag("--age", type=DURATION, default=0, help="as if it had been issued so long ago")
+@flag("--starts-in", type=DURATION, default=0, help="as by a CA whose clock is so far ahead")
+@flag("--ca", default="lab", show_default=True, help="who signs it; a new name makes a new CA")
+def issue(
+    context: Context, name: str, san: tuple[str, ...], valid: float, age: float, starts_in: float, ca: str
+) -> Text:
+    """Issue a certificate with a new key, for a server or a client.
+
+    Its files are lab.certificates[NAME].cert, .key and .ca; they go with the lab.
+    """
+    made = context.lab.certificates.issue(name, several(san), valid=valid, starts=starts_in - age, ca=ca)
+    return Text(f"The CA {ca} issued {name} for {listed(made.sans)}. It is {made.validity}.", **_facts(made))
+
+
+@CERT.verb("ls", "list", example="%natslab cert ls", records="")
+def ls(context: Context) -> Rows:
+    """List the certificates, and which servers show them."""
+    lab = context.lab
+    served = {name: lab.certificates.served[name] for name in lab.servers}
+    every = list(dict.fromkeys([*lab.certificates, *served.values()]))
+    rows = [
+        [
+            one.name,
+            ", ".join(one.sans),
+            one.issuer,
+            one.validity,
+            ", ".join(name for name, shown in served.items() if shown == one),
+        ]
+        for one in every
+    ]
+    return Rows("", ["Name", "For", "CA", "Validity", "Shown by"], rows, [_facts(one) for one in every])
+
+
+@CERT.verb("rotate", example="%natslab cert rotate renewed n1")
+@click.argument("name")
+@click.argument("server", required=False)
+@flag("--key", help="with the key of this other certificate, as after half a deployment")
+def rotate(context: Context, name: str, server: str | None, key: str | None) -> Text:
+    """Give a server that certificate: replace its files, and reload. Connections stay."""
+    lab = context.lab
+    certificate, one = lab.certificates[name], only(server)
+    lab.server(one.name).rotate(name, key)
+    return Text(f"{one.begins} shows the certificate {name} to new connections.", **_facts(certificate))
+
+
+def _facts(one: Certificate) -> dict[str, Any]:
+    return {name: list(value) if name == "sans" else str(value) for name, value in vars(one).items()}

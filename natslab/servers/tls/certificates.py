@@ -1,0 +1,188 @@
+"""The public key infrastructure (PKI) of one lab: its CAs, what they issued, and who shows which."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+import ssl
+import threading
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Any
+
+from natslab.errors import LabError, ServerError
+from natslab.servers.config.server import Config
+from natslab.servers.config.tls import Tls
+from natslab.servers.config.topology import Topology
+from natslab.servers.process import disk
+from natslab.servers.process.server import Server
+from natslab.servers.tls.client import ClientContext, client_context
+from natslab.servers.tls.signing import Authority
+from natslab.text import available
+
+_NAME = re.compile(r"\w[\w@.+-]{0,59}", re.ASCII)
+_LOOPBACK = ("127.0.0.1", "localhost")
+_YEAR = 365 * 86400
+_OBSERVERS = ("sys", "watcher")
+
+
+@dataclass(frozen=True)
+class Certificate:
+    """An X.509 certificate. `cert`, `key` and `ca` are PEM files: itself, its private key, its issuer."""
+
+    name: str
+    sans: tuple[str, ...]
+    issuer: str
+    not_before: datetime = field(repr=False)
+    not_after: datetime = field(repr=False)
+    serial: int = field(repr=False)
+    cert: Path = field(repr=False)
+    key: Path = field(repr=False)
+    ca: Path = field(repr=False)
+
+    @property
+    def validity(self) -> str:
+        """By this machine's clock: valid, expired, or not yet valid."""
+        now = datetime.now(UTC)
+        return "not yet valid" if now < self.not_before else "expired" if now > self.not_after else "valid"
+
+
+class Certificates:
+    """Those of one lab, by name, in a folder that goes with it. Any thread may use it.
+
+    Servers and clients of the lab trust the CA called "lab".
+    """
+
+    def __init__(self, folder: Path, topology: Topology) -> None:
+        self._folder = folder
+        self._topology = topology
+        self._lock = threading.RLock()
+        self._authorities: dict[str, Authority] = {}
+        self._issued: dict[str, Certificate] = {}
+        self._contexts: dict[str, ClientContext] = {}
+        #: Server -> what it shows to clients.
+        self.served: dict[str, Certificate] = {}
+        self._peer = self._sign("peers", "peer", _LOOPBACK)
+        #: The PEM file of the lab's CA.
+        self.ca = self._peer.ca
+
+    def __repr__(self) -> str:
+        return f"certificates: {', '.join(self._issued)}"
+
+    def __iter__(self) -> Iterator[Certificate]:
+        return iter(list(self._issued.values()))
+
+    def __getitem__(self, name: str) -> Certificate:
+        if name not in self._issued:
+            raise LabError(f"There is no certificate called {name[:60]!r}.", available(self._issued))
+        return self._issued[name]
+
+    def issue(
+        self, name: str, sans: Sequence[str] = (), *, valid: float = _YEAR, starts: float = 0, ca: str = "lab"
+    ) -> Certificate:
+        """A certificate with a new key, in place of an earlier one of that name. Raises LabError.
+
+        Parameters
+        ----------
+        sans: subject alternative names: hosts, IP or e-mail addresses, URIs. 127.0.0.1 and localhost
+            when left out.
+        valid: for so many seconds.
+        starts: in so many seconds; negative: ago.
+        ca: who signs; a new name makes a new CA.
+        """
+        if not (0 < valid <= 50 * _YEAR and abs(starts) <= 50 * _YEAR):
+            raise LabError("A certificate cannot be valid for that time.", "Give a second to 50 years.")
+        names = (sans,) if isinstance(sans, str) else tuple(sans) or _LOOPBACK
+        self._issued[name] = self._sign("issued", name, names, valid, starts, ca)
+        return self._issued[name]
+
+    def context(self, name: str | None = None) -> ClientContext:
+        """For `tls=` of a client: trusts the lab's CA, and shows that certificate or none."""
+        if name is None:
+            return client_context(self.ca)
+        return client_context(self.ca, self[name].cert, self[name].key)
+
+    def login(self, user: str) -> dict[str, Any]:
+        """What `nats.connect` needs for TLS. Its certificate names the user, as verify_and_map wants it."""
+        with self._lock:
+            if user not in self._contexts:
+                own = self._sign("users", user, (user,))
+                context = self._contexts[user] = client_context(self.ca, own.cert, own.key)
+                if user in _OBSERVERS:
+                    # They must reach a server that was given a bad certificate: to draw it, and to mend it.
+                    context.check_hostname = False
+                    context.verify_mode = ssl.CERT_NONE
+        first = {"tls_handshake_first": True} if self._topology.tls_first else {}
+        return {"tls": self._contexts[user], **first}
+
+    def secured(self, config: Config) -> Config:
+        """The same with TLS for clients, and between servers unless wires have to read what they say."""
+        name, shape = config.name, self._topology
+        if name not in self.served:
+            first = self.served[name] = self.issue(name)
+            self._install(name, first, first)
+        peers = Tls(self._peer.cert, self._peer.key, self.ca, verify=True)
+        return dataclasses.replace(
+            config,
+            tls=Tls(*self._files("servers", name), self.ca, shape.mutual, shape.tls_first),
+            peer_tls=None if shape.wires else peers,
+        )
+
+    async def rotate(self, server: Server, name: str, key: str | None = None) -> None:
+        """Replace a server's files by that certificate and its key, or the key of another, and reload.
+
+        Raises ServerError when the server refuses; it then has its old files again.
+        """
+        old = {path: disk.read(path) for path in self._files("servers", server.name)}
+        self._install(server.name, self[name], self[key or name])
+        try:
+            await server.reload()
+        except ServerError as e:
+            for path, text in old.items():
+                disk.write(path, text)
+            if "does not match" not in e.what:
+                raise
+            raise ServerError(
+                f"{server.name} refused to reload: the key of {key} does not match the certificate {name}.",
+                "It goes on with its old certificate. Replace certificate and key together.",
+            ) from None
+        self.served[server.name] = self[name]
+
+    def _install(self, server: str, certificate: Certificate, keyed: Certificate) -> None:
+        cert, key = self._files("servers", server)
+        disk.write(cert, disk.read(certificate.cert))
+        disk.write(key, disk.read(keyed.key))
+
+    def _files(self, kind: str, name: str) -> tuple[Path, Path]:
+        if not _NAME.fullmatch(name):
+            raise LabError(
+                f"{name[:70]!r} cannot name a certificate or a CA.", "Use a short word of letters and digits."
+            )
+        if not self._folder.parent.is_dir():
+            raise LabError("This lab is down, and its certificates are gone.", "Start one: %natslab up --tls")
+        disk.folder(self._folder / kind)
+        return self._folder / kind / f"{name}.pem", self._folder / kind / f"{name}.key"
+
+    def _sign(
+        self,
+        kind: str,
+        name: str,
+        sans: tuple[str, ...],
+        valid: float = _YEAR,
+        starts: float = 0,
+        ca: str = "lab",
+    ) -> Certificate:
+        files, root = self._files(kind, name), self._files("ca", ca)[0]
+        # A second early: OpenSSL reads a coarser clock.
+        start = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=starts - 1)
+        end = start + timedelta(seconds=valid + 1)
+        with self._lock:
+            if ca not in self._authorities:
+                self._authorities[ca] = Authority(f"{ca} CA")
+                disk.write(root, self._authorities[ca].pem)
+            cert, key, serial = self._authorities[ca].sign(name, sans, start, end)
+            disk.write(files[0], cert)
+            disk.write(files[1], key)
+        return Certificate(name, sans, ca, start, end, serial, *files, root)

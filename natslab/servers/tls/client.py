@@ -1,0 +1,64 @@
+"""A client's TLS context, from PEM files."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+import socket
+import ssl
+from pathlib import Path
+
+from natslab.errors import ClientError
+
+
+class ClientContext(ssl.SSLContext):
+    """One that knows its `files` (ca, cert, key), so that another process can make the same."""
+
+    files: dict[str, str]
+
+
+def client_context(ca: Path | None, cert: Path | None = None, key: Path | None = None) -> ClientContext:
+    """Trusts `ca`, or the system's CAs, and shows `cert`. Raises ClientError."""
+    if key and not cert:
+        raise ClientError("A private key is given without its certificate.", "Add --tlscert FILE")
+    logging.getLogger("asyncio").addFilter(_worth_logging)
+    context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.files = {name: str(path) for name, path in (("ca", ca), ("cert", cert), ("key", key)) if path}
+    try:
+        if ca:
+            context.load_verify_locations(ca)
+        else:
+            context.load_default_certs()
+        if cert:
+            context.load_cert_chain(cert, key)
+    except OSError as e:
+        if cert and getattr(e, "reason", "") in ("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
+            raise ClientError(
+                f"The key in {Path(key or cert).name} does not match the certificate in {Path(cert).name}.",
+                "Give the key that the certificate was issued for.",
+            ) from None
+        raise ClientError(
+            f"The TLS files cannot be used: {e.strerror or e}.", "Give PEM files in UTF-8."
+        ) from None
+    return context
+
+
+def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) -> None:
+    """Shake hands and only listen. Raises the SSLError with which the server refuses the certificate.
+
+    In TLS 1.3 that alert comes after the client's half of the handshake, and a client that writes at once
+    may get a broken pipe in its place.
+    """
+    with socket.create_connection((host, port), timeout=1) as plain:
+        with plain.makefile("rb") as greeting:
+            greeting.readline()
+        with (
+            context.wrap_socket(plain, server_hostname=hostname) as secure,
+            contextlib.suppress(TimeoutError),
+        ):
+            secure.recv(1)
+
+
+def _worth_logging(record: logging.LogRecord) -> bool:
+    """Not the warning that the end of each of nats-py's TLS connections would put into some cell."""
+    return not str(record.msg).startswith("returning true from eof_received()")

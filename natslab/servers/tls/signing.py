@@ -1,0 +1,90 @@
+"""X.509: a certificate authority (CA) that signs. Its private key is never written down."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import re
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
+
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from natslab.errors import LabError
+
+_LIFE = timedelta(days=3650)  # of a CA, back and forth
+_SAN = re.compile(r"(?:[a-z]+://|[\w.+-]+@|\*\.)?[\w-]+(?:[./][\w-]+)*", re.ASCII)
+_SIGNS = x509.KeyUsage(
+    key_cert_sign=True, crl_sign=True, digital_signature=False, content_commitment=False, key_agreement=False,
+    key_encipherment=False, data_encipherment=False, encipher_only=False, decipher_only=False,
+)  # fmt: skip
+# On a route a server is a client too.
+_BOTH_SIDES = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH])
+
+
+class Authority:
+    """A root CA; `pem` is its own certificate."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+        self._key = ec.generate_private_key(ec.SECP256R1())
+        now = datetime.now(UTC)
+        self.pem = (
+            self._draft(name, self._key, now - _LIFE, now + _LIFE)
+            .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
+            .add_extension(_SIGNS, critical=True)
+            .sign(self._key, hashes.SHA256())
+            .public_bytes(Encoding.PEM)
+        )
+
+    def sign(
+        self, name: str, sans: Sequence[str], start: datetime, end: datetime
+    ) -> tuple[bytes, bytes, int]:
+        """A new certificate and its private key as PEM, and its serial number. Raises LabError."""
+        key = ec.generate_private_key(ec.SECP256R1())
+        made = (
+            self._draft(name, key, start, end)
+            .add_extension(x509.SubjectAlternativeName([_san(one) for one in sans]), critical=False)
+            .add_extension(_BOTH_SIDES, critical=False)
+            .sign(self._key, hashes.SHA256())
+        )
+        private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
+        return made.public_bytes(Encoding.PEM), private, made.serial_number
+
+    def _draft(
+        self, name: str, key: ec.EllipticCurvePrivateKey, start: datetime, end: datetime
+    ) -> x509.CertificateBuilder:
+        issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key())
+        return (
+            x509.CertificateBuilder()
+            .subject_name(_common(name))
+            .issuer_name(_common(self._name))
+            .public_key(key.public_key())
+            .serial_number(x509.random_serial_number())
+            .not_valid_before(start)
+            .not_valid_after(end)
+            # Python 3.13 refuses a chain without these two.
+            .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+            .add_extension(issuer, critical=False)
+        )
+
+
+def _common(name: str) -> x509.Name:
+    return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
+
+
+def _san(text: str) -> x509.GeneralName:
+    with contextlib.suppress(ValueError):
+        return x509.IPAddress(ipaddress.ip_address(text))
+    if len(text) > 253 or not _SAN.fullmatch(text):
+        raise LabError(
+            f"{text[:60]!r} cannot be a subject alternative name.",
+            "Give a host name, an IP address, an e-mail address or a URI.",
+        )
+    if "://" in text:
+        return x509.UniformResourceIdentifier(text)
+    return x509.RFC822Name(text) if "@" in text else x509.DNSName(text)
