@@ -93,7 +93,7 @@ class LabServer:
 
     @property
     def url(self) -> str:
-        """Its address with the learner's credentials; in operator mode without them."""
+        """Its address with the learner's credentials; with nkeys or JWTs without them."""
         return self._lab.fleet.url(self.name)
 
     def kill(self) -> None:
@@ -356,7 +356,7 @@ class Lab:
     def url(self) -> str:
         """One server with the learner's credentials: any NATS client connects with it.
 
-        In operator mode only the address, because a URL cannot carry a JWT: use `login`.
+        With nkeys or JWTs only the address, because a URL cannot carry them: use `login`.
         """
         return self.fleet.url()
 
@@ -364,6 +364,18 @@ class Lab:
     def login(self) -> dict[str, Any]:
         """For `await nats.connect(**lab.login)`; such a client fails over to other servers."""
         return self.fleet.login()
+
+    def login_of(self, user: str) -> dict[str, Any]:
+        """As `login`, for a user that was added. Raises LabError when there is none."""
+        return self.fleet.login(user)
+
+    def add_account(self, name: str, **limits: Any) -> None:
+        """Add an account; `limits` are the flags of `%natslab account add`: js_streams=2. Raises LabError."""
+        self.do(self.fleet.accounts.add(name, **limits))
+
+    def add_user(self, name: str, account: str | None = None, **permissions: Any) -> None:
+        """Add a user; `permissions` are the flags of `%natslab user add`: pub_allow=[…]. Raises LabError."""
+        self.do(self.fleet.accounts.add_user(name, account, **permissions))
 
     @property
     def certificates(self) -> Certificates:
@@ -489,9 +501,10 @@ class Lab:
     async def connect(self, name: str, **options: Any) -> Client:
         """A nats-py client called `name` on the caller's loop; the pictures show what it does.
 
-        `options` are those of `nats.connect`.
+        `options` are those of `nats.connect`; a `user` of the lab needs no password.
         """
-        return await self.hub.connect(name, self.fleet.login(), **options)
+        user = "app" if "password" in options else options.pop("user", "app")
+        return await self.hub.connect(name, self.fleet.login(user), **options)
 
     async def client(self, name: str) -> Client:
         """The lab's own client called `name`, on natslab's loop: made once and kept."""

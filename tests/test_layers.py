@@ -19,6 +19,7 @@ ORDER = [
     "learning",
     "listeners",
     "loop",
+    "subjects",
     "bench",
     "drawing",
     "servers",

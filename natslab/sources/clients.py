@@ -14,6 +14,7 @@ from natslab.servers.clients.readings import Reading
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
+from natslab.servers.config.tenancy import may_trace
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.tape import event
 from natslab.tape.tape import Tape
@@ -46,11 +47,13 @@ class Clients:
         self.delivering: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
         self._waiting: list[records.Report] = []
         self._places: dict[str, str] = {}
+        self._accounts: dict[str, str] = {}
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Begin; from now on clients with the learner's login may ask for traces."""
-        self._hub.trust(self._fleet.login(), LEARNER)
+        """Begin; from now on clients with a login of the lab may ask for traces."""
+        self._trust()
+        self._fleet.accounts.changed.add(self._trust)
         self._hub.flush = self.flush
         self._task = asyncio.create_task(self._follow())
 
@@ -73,6 +76,12 @@ class Clients:
         self.flush()
         self._read(counters=True)
 
+    def _trust(self) -> None:
+        accounts = self._fleet.accounts
+        for account in accounts.tenants.values():
+            for user in account.users:
+                self._hub.trust(accounts.login(user.name), account.name, traced=may_trace(user))
+
     async def _follow(self) -> None:
         for look in itertools.count():
             await asyncio.sleep(PACE)
@@ -94,7 +103,12 @@ class Clients:
         for said in (drained := iter([*waiting, *self._hub.drain_reports(force=force)])):
             if isinstance(said, records.Connection) and said.server:
                 self._places[said.client] = said.server
-            attempt = _attempt(said)
+                self._accounts[said.client] = said.account
+            # Streams on the tape are the learner's; another account's may have the same names.
+            tenant = self._accounts.get(said.client, "") not in ("", LEARNER)
+            if tenant and isinstance(said, records.Stored):
+                continue
+            attempt = None if tenant else _attempt(said)
             if attempt is not None and attempt.attempt > 1 and not force and said.at > time.time() - AGE:
                 # The nak that caused it comes another way: nobody waits, so it can.
                 self._waiting = [said, *drained]

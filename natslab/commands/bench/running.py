@@ -44,11 +44,13 @@ class Place:
             fleet = context.lab.fleet
             home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
             self.name = str(said.get("on") or "") or (home or fleet.topology.home)[0]
-            login = fleet.login(name=self.name)
+            login = fleet.login(context.lab_user or "app", self.name)
             url = login["servers"][0]
             if not context.elsewhere:
                 if file := login.get("user_credentials"):
                     login["user_credentials"] = login_files.credentials(Path(file))
+                if file := login.get("nkeys_seed"):
+                    login["nkeys_seed_str"] = login_files.seed(Path(file))
                 self._read_login(login)
         parts = urlsplit(url if "://" in url else f"nats://{url}")
         try:

@@ -134,11 +134,18 @@ class Context:
         return labs.current()
 
     @property
+    def lab_user(self) -> str:
+        """The user of the lab that --user names, when the line says no more of its login; else ""."""
+        alone = [name for name in _ELSEWHERE if self.common.get(name)] == ["user"]
+        known = alone and labs.lab is not None and self.common["user"] in labs.lab.fleet.accounts.users
+        return str(self.common["user"]) if known and self.path != "natslab attach" else ""
+
+    @property
     def elsewhere(self) -> bool:
         """Whether the line is not about the lab: it says where to connect, as whom, or what file to read."""
         if self.values.get("archive") or self.attached is not None:
             return True
-        if not any(self.common.get(name) for name in _ELSEWHERE):
+        if self.lab_user or not any(self.common.get(name) for name in _ELSEWHERE):
             return False
         only_server = self.path != "natslab attach" and not any(
             self.common.get(name) for name in _ELSEWHERE[1:]
@@ -234,11 +241,13 @@ class Context:
         Not `named`: it is called `default` whatever the line says, because the name in the line is that
         of the handle which the command begins.
         """
+        if default == "you":
+            default = self.lab_user or default
         name = self.name(default) if named else default
         if self.attached is not None and self._shares:
             async with self._shared(self.attached.survey.observers[-1].client) as shared:
                 yield shared
-        elif self.elsewhere or self.common.get("on") or self.common.get("inbox_prefix"):
+        elif self.elsewhere or self.lab_user or self.common.get("on") or self.common.get("inbox_prefix"):
             async with _closed_after(await self.open(name)) as made:
                 yield self._at(made)
         else:
@@ -297,7 +306,7 @@ class Context:
             return client
         self.alive()
         lab = self.lab
-        login = lab.fleet.login()
+        login = lab.fleet.login(self.lab_user or "app")
         on = self.common.get("on") or self._own_url(self.common.get("server_url") or "")
         if on:
             login = {**login, "servers": [f"nats://127.0.0.1:{lab.fleet.servers[on].port}"]}
@@ -315,7 +324,7 @@ class Context:
                 )
             async with self._shared(observer.client) as shared:
                 yield shared
-        elif self.elsewhere:
+        elif self.elsewhere or self.lab_user not in ("", "sys"):
             async with _closed_after(await self.open("natslab")) as made:
                 yield made
         else:

@@ -22,6 +22,7 @@ async def write(lab: Lab) -> None:
         "user": login.get("user", ""),
         "password": login.get("password", ""),
         "creds": login.get("user_credentials", ""),
+        "nkey": login.get("nkeys_seed", ""),
         stored_context.OF_LAB: str(lab.fleet.folder),
     }
     if "tls" in login:

@@ -59,7 +59,11 @@ _ANY_SHAPE = together(
     switch("--mutual", help="mutual TLS: clients must show a certificate too"),
     switch("--tls-first", help="TLS before the server says anything"),
     switch("--http", help="open the unauthenticated monitoring port too"),
-    flag("--auth", type=click.Choice(AUTH), help="jwt: operator mode, for %nats auth; passwords otherwise"),
+    flag(
+        "--auth",
+        type=click.Choice(AUTH),
+        help="users: bcrypt hashes; nkeys: public keys; jwt: operator mode, for %nats auth",
+    ),
 )
 _NAME = flag("--name", help="what the pictures call the lab")
 

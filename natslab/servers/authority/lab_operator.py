@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import shutil
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -14,7 +15,11 @@ from natslab.servers.config import server as config
 from natslab.servers.config.trust import Trust
 
 NAME = "natslab"
-_JETSTREAM = dict.fromkeys(("mem_storage", "disk_storage", "streams", "consumer"), -1)
+#: The field of an account's claims for each of its limits.
+_LIMITS = {
+    "connections": "conn", "subscriptions": "subs", "payload": "payload", "js_disk": "disk_storage",
+    "js_memory": "mem_storage", "js_streams": "streams", "js_consumers": "consumer",
+}  # fmt: skip
 
 
 class LabOperator:
@@ -29,9 +34,12 @@ class LabOperator:
     def __init__(self, home: Path, folder: Path, accounts: Sequence[config.Account]) -> None:
         self.home = home
         earlier = [one for one in Operator.all(home) if one.name == NAME]
-        self._operator = earlier[0] if earlier else _new(home, accounts)
+        self._operator = earlier[0] if earlier else Operator.new(NAME, home, system=config.SYS)
+        self._folder = folder
         self.credentials: dict[str, Path] = {}
         self.users: set[str] = set()
+        if not earlier:
+            self.update((), accounts)
         for wanted in accounts:
             account = self._operator.account(wanted.name)
             for source, targets in wanted.mappings.items():
@@ -39,8 +47,7 @@ class LabOperator:
                 account.save()
             for user in (account.user(one.name) for one in wanted.users):
                 self.users.add(user.subject)
-                self.credentials[user.name] = folder / f"{user.name}.creds"
-                store.write(self.credentials[user.name], user.credentials())
+                self._hand_out(user)
         # A server reads these again at each start and reload, and they replace what was pushed in the
         # second in which they were issued: so they are a second older than anything that follows.
         preloaded = self._operator.accounts()
@@ -58,26 +65,85 @@ class LabOperator:
             yield account
             yield from account.users()
 
+    def update(
+        self, before: Sequence[config.Account], now: Sequence[config.Account]
+    ) -> list[tuple[str, str]]:
+        """Sign what differs; returns the requests that tell a server, as subject and JWT.
 
-def _new(home: Path, accounts: Sequence[config.Account]) -> Operator:
-    operator = Operator.new(NAME, home, system=config.SYS)
-    made = {
-        one.name: operator.account(one.name) if one.name == config.SYS else operator.add(one.name)
-        for one in accounts
+        What was changed in other ways, as with `nats auth`, stays. Raises CommandError.
+        """
+        signed = {one.name: one for one in self._operator.accounts()}
+        signed |= {one.name: self._operator.add(one.name) for one in now if one.name not in signed}
+        had = {one.name: one for one in before}
+        requests = []
+        # An export comes before its import.
+        for wanted in sorted(now, key=lambda one: one.name == config.LAB):
+            old, account = had.pop(wanted.name, None), signed[wanted.name]
+            if old != wanted:
+                _sign(signed, old, wanted)
+                self._sign_users(account, old.users if old else (), wanted.users)
+                account.save()
+                requests.append((f"$SYS.REQ.ACCOUNT.{account.subject}.CLAIMS.UPDATE", account.token))
+        for gone in (signed[name] for name in had if name in signed):
+            own = self._operator.subject
+            deletion = {"sub": own, "nats": {"accounts": [gone.subject]}}
+            requests.append(("$SYS.REQ.CLAIMS.DELETE", claims.signed(deletion, store.seed(own, self.home))))
+            shutil.rmtree(gone.path.parent)
+        return requests
+
+    def _sign_users(
+        self, account: Account, before: Sequence[config.User], now: Sequence[config.User]
+    ) -> None:
+        signed = {one.name: one for one in account.users()}
+        for name in ({one.name for one in before} - {one.name for one in now}) & signed.keys():
+            account.nats.setdefault("revocations", {})[signed[name].subject] = int(time.time())
+            signed[name].remove()
+        for wanted in (one for one in now if one not in before):
+            user = signed.get(wanted.name) or account.add(wanted.name)
+            for part, way in (("pub", "publish"), ("sub", "subscribe")):
+                rules = {rule: list(getattr(wanted, f"{way}_{rule}")) for rule in ("allow", "deny")}
+                user.nats[part] = {rule: subjects for rule, subjects in rules.items() if subjects}
+            user.nats.pop("resp", None)
+            if wanted.allow_responses:
+                user.nats["resp"] = {"max": 1, "ttl": 0}
+            user.save()
+            self._hand_out(user)
+
+    def _hand_out(self, user: store.User) -> None:
+        self.credentials[user.name] = self._folder / f"{user.name}.creds"
+        store.write(self.credentials[user.name], user.credentials())
+
+
+def _sign(signed: dict[str, Account], old: config.Account | None, wanted: config.Account) -> None:
+    """Put limits, exports and imports into the account's claims, in place of those of `old`."""
+    account = signed[wanted.name]
+    if old is None or (old.limits, old.jetstream) != (wanted.limits, wanted.jetstream):
+        for name, most in dataclasses.asdict(wanted.limits).items():
+            account.nats["limits"].pop(_LIMITS[name], None)
+            if wanted.jetstream or not name.startswith("js_"):
+                account.nats["limits"][_LIMITS[name]] = most
+    old = old or wanted
+    exported = {one.subject for one in (*old.exports, *wanted.exports)}
+    account.nats["exports"] = [
+        *(one for one in account.nats.get("exports", []) if one["subject"] not in exported),
+        *map(_export, wanted.exports),
+    ]
+    imported = {(signed[one.account].subject, one.subject) for one in (*old.imports, *wanted.imports)}
+    account.nats["imports"] = [
+        *(one for one in account.nats.get("imports", []) if (one["account"], one["subject"]) not in imported),
+        *(_import(one, signed[one.account], account) for one in wanted.imports),
+    ]
+
+
+def _export(wanted: config.Export) -> dict[str, Any]:
+    return {
+        "name": wanted.subject,
+        "subject": wanted.subject,
+        "type": wanted.kind,
+        "token_req": bool(wanted.to),
+        **({"response_type": "Stream"} if wanted.many_responses else {}),
+        **({"allow_trace": True} if wanted.traced and wanted.kind == "service" else {}),
     }
-    for wanted in accounts:
-        account = made[wanted.name]
-        if wanted.jetstream:
-            account.nats["limits"] |= _JETSTREAM
-        account.nats["exports"] = [
-            {"name": one.subject, "subject": one.subject, "type": one.kind, "token_req": bool(one.to)}
-            for one in wanted.exports
-        ]
-        account.nats["imports"] = [_import(one, made[one.account], account) for one in wanted.imports]
-        account.save()
-        for user in wanted.users:
-            _add(account, user)
-    return operator
 
 
 def _import(wanted: config.Import, exporter: Account, importer: Account) -> dict[str, Any]:
@@ -92,14 +158,6 @@ def _import(wanted: config.Import, exporter: Account, importer: Account) -> dict
         "type": wanted.kind,
         "account": exporter.subject,
         "token": claims.signed(activation, store.seed(exporter.subject, exporter.home)),
-        **({"local_subject": f"{wanted.prefix}.{wanted.subject}"} if wanted.prefix else {}),
+        **({"local_subject": wanted.local_subject} if wanted.local_subject != wanted.subject else {}),
+        **({"allow_trace": True} if wanted.traced and wanted.kind == "stream" else {}),
     }
-
-
-def _add(account: Account, wanted: config.User) -> None:
-    user = account.add(wanted.name)
-    for part, way in (("pub", "publish"), ("sub", "subscribe")):
-        for rule in ("allow", "deny"):
-            if subjects := getattr(wanted, f"{way}_{rule}"):
-                user.nats[part][rule] = list(subjects)
-    user.save()

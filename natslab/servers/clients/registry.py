@@ -28,10 +28,10 @@ def _no_dollar(subject: str) -> bool:
     return not subject.startswith("$")
 
 
-def _identity(login: dict[str, Any]) -> list[object]:
+def _identity(login: dict[str, Any]) -> tuple[str, ...]:
     """What says who logs in, among the options of nats.connect."""
     options = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
-    return [login.get(option) or None for option in options]
+    return tuple(str(login.get(option) or "") for option in options)
 
 
 class ClientRegistry:
@@ -61,8 +61,7 @@ class ClientRegistry:
         self.ackers: dict[str, str] = {}
         #: Requests to JetStream's API that may change something: subject, client, body, time.time().
         self._requests: deque[tuple[str, str, bytes, float]] = deque(maxlen=ASKED)
-        self._login: list[object] | None = None
-        self._account = ""
+        self._logins: dict[tuple[str, ...], tuple[bool, str]] = {}  # whether it is traced, and its account
         # Bounded only for a lab that nobody watches; a source takes them 20 times a second.
         self._reports: deque[records.Report] = deque(maxlen=UNREAD)
         self.tell = self._reports.append
@@ -74,10 +73,9 @@ class ClientRegistry:
         self._past: dict[tuple[str, int], tuple[str, float]] = {}
         self._strangers: dict[tuple[str, int], tuple[str, str]] = {}
 
-    def trust(self, login: dict[str, Any], account: str) -> None:
-        """Clients with this login are in `account` and may ask for traces."""
-        self._login = _identity(login)
-        self._account = account
+    def trust(self, login: dict[str, Any], account: str, *, traced: bool = True) -> None:
+        """Clients with this login are in `account`; `traced`: they may ask for traces."""
+        self._logins[_identity(login)] = traced, account
 
     # --- clients ----------------------------------------------------------------------------
 
@@ -88,9 +86,9 @@ class ClientRegistry:
         ever. Raises ClientError when no server can be reached or the login is refused.
         """
         merged = {**login, **options}
-        known = self._login == _identity(merged)
+        traced, account = self._logins.get(_identity(merged), (False, ""))
         label = self._reserve(name)
-        client = Client(self, label, known, self._account if known else "")
+        client = Client(self, label, traced, account)
         try:
             await client.open(login, {**options, "name": name})
         except BaseException:

@@ -19,6 +19,7 @@ from nats.aio.client import Client
 from natslab.errors import LabError, ServerError
 from natslab.listeners import Listeners
 from natslab.servers.cluster import membership
+from natslab.servers.cluster.accounts import Accounts
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.readiness import ready
 from natslab.servers.cluster.system_connections import SystemConnections
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
     from natslab.servers.authority.lab_operator import LabOperator
     from natslab.servers.tls.certificates import Certificates
 
-_USERS = ("app", "sys", "watcher")
 _NSC = ".natslab.nsc"  # the folder of a lab's operator
 
 
@@ -52,8 +52,9 @@ class Fleet:
         self.store = store
         self._supervisor = supervisor
         self._logins = Logins.fresh()
+        self.accounts = Accounts(self, lab_accounts(self._logins, topology.mappings))
         self.operator = self._operator() if topology.auth == "jwt" else None
-        self.names = Names(self.operator)
+        self.names = Names(self.operator, self.accounts.credentials.nkeys)
         self._program = program
         self.certificates = self._certificates() if topology.tls else None
         self._hearers: Listeners[[Change]] = Listeners()
@@ -114,10 +115,8 @@ class Fleet:
 
         Without a name the servers of one cluster, so that a client fails over, and no leafnode.
 
-        `role` is app (the learner), sys (the system account) or watcher. Raises LabError.
+        `role` is app (the learner), sys (the system account), watcher, or an added user. Raises LabError.
         """
-        if role not in _USERS:
-            raise LabError(f"There is no user {role!r}.", f"The users are {', '.join(_USERS)}.")
         names = self.topology.home if name is None else [name]
         servers = [self.server(one) for one in names]
         # Those first that answer: clients go from one to the next.
@@ -127,7 +126,7 @@ class Fleet:
     def url(self, name: str | None = None) -> str:
         """One server (or the first) with the learner's password in it, if there is one. Raises LabError."""
         server = next(iter(self.servers.values())) if name is None else self.server(name)
-        login = "" if self.operator else f"app:{self._logins.app}@"
+        login = f"app:{self._logins.app}@" if "password" in self.accounts.login("app") else ""
         return f"nats://{login}127.0.0.1:{server.port}"
 
     def server(self, name: str) -> Server:
@@ -213,7 +212,9 @@ class Fleet:
     def configs(self) -> dict[str, Config]:
         """What the description says that the servers' configurations are."""
         trust = self.operator.trust if self.operator else None
-        made = self.topology.configs(self._logins, self.folder, self.store, self._dial, trust)
+        made = self.topology.configs(
+            self._logins, self.folder, self.store, self._dial, trust, self.accounts.served
+        )
         return (
             {name: self.certificates.secured(one) for name, one in made.items()}
             if self.certificates
@@ -269,17 +270,16 @@ class Fleet:
 
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
         urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
+        login = self.accounts.login(role)
         tls = self.certificates.login(role) if self.certificates else {}
-        if self.operator:
-            return {"servers": urls, **tls, "user_credentials": str(self.operator.credentials[role])}
-        return {"servers": urls, **tls, "user": role, "password": getattr(self._logins, role)}
+        return {"servers": urls, **tls, **login}
 
     def _operator(self) -> LabOperator:
         from natslab.servers.authority.lab_operator import LabOperator  # other labs need no cryptography
 
         # Streams are stored under the key of their account: a store that keeps them keeps the keys too.
         home = (self.store or self.folder) / _NSC
-        return LabOperator(home, self.folder, lab_accounts(self._logins, self.topology.mappings))
+        return LabOperator(home, self.folder, self.accounts.served)
 
     def _certificates(self) -> Certificates:
         from natslab.servers.tls.certificates import Certificates  # slow to load

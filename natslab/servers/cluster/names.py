@@ -19,9 +19,10 @@ _ANSWERED = {*_ASKED, "accounts", "approved_accounts", "authorized_user", "name"
 
 
 class Names:
-    """Translates between the two. What the operator has not signed stays as it is; without one, all does."""
+    """Translates between the two. What is neither signed by the operator nor in `nkeys` stays as it is."""
 
-    def __init__(self, operator: LabOperator | None = None) -> None:
+    def __init__(self, operator: LabOperator | None = None, nkeys: Mapping[str, str] | None = None) -> None:
+        self._nkeys = {} if nkeys is None else nkeys  # of users: public key -> name
         self._operator = operator
         self._names: dict[str, str] = {}
         self._keys: dict[tuple[str, str], str] = {}
@@ -35,7 +36,7 @@ class Names:
     def name(self, key: str) -> str:
         """What a person calls that account or user."""
         if self._operator is None or not _KEY.fullmatch(key):
-            return key
+            return self._nkeys.get(key, key)
         if key not in self._names:
             self._read()
         return self._names.setdefault(key, key)
@@ -49,7 +50,7 @@ class Names:
 
     def named(self, answer: Any, field: str = "") -> Any:
         """A server's decoded JSON, with names for keys."""
-        if self._operator is None or field == "decoded_jwt":
+        if not (self._operator or self._nkeys) or field == "decoded_jwt":
             return answer
         if isinstance(answer, dict):
             return {self.name(inner): self.named(value, inner) for inner, value in answer.items()}
@@ -58,6 +59,7 @@ class Names:
         return self.name(answer) if field in _ANSWERED and isinstance(answer, str) else answer
 
     def _read(self) -> None:
+        self._keys |= {("user", name): key for key, name in self._nkeys.items()}
         with contextlib.suppress(CommandError):  # a damaged file costs names, not the answer
             for one in self._operator.signed() if self._operator else ():
                 self._names[one.subject] = one.name

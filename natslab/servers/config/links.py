@@ -49,6 +49,7 @@ class Remote:
 
     ports: tuple[int, ...]
     password: str = field(repr=False)
+    added: tuple[str, ...] = ()  # further accounts, each with a connection of its own
 
 
 # Nobody listens there: what a server says of where it is leads nowhere, so that no other finds it so.
@@ -96,6 +97,11 @@ def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | No
     return [*lines, "  ]", "}"]
 
 
+def leaf_user(account: str, first: str) -> str:
+    """Who a leafnode logs in as for that account; `first` is the account that every lab has."""
+    return "leaf" if account == first else f"leaf-{account}"
+
+
 def leafnodes_text(
     leafs: Leafs | None, remote: Remote | None, account: str, tls: Tls | None = None
 ) -> list[str]:
@@ -107,14 +113,16 @@ def leafnodes_text(
         lines += [f'  listen: "127.0.0.1:{leafs.port}"', "  no_advertise: true", "  compression: off"]
         lines += tls_text(tls, "  ")
     if remote is not None:
-        urls = ", ".join(
-            quote(f"nats-leaf://leaf:{remote.password}@127.0.0.1:{port}") for port in remote.ports
-        )
         secure = "".join(f"\n{line}" for line in tls_text(tls, "    "))
+        remotes = []
+        for name in (account, *remote.added):
+            login = f"{leaf_user(name, account)}:{remote.password}"
+            urls = ", ".join(quote(f"nats-leaf://{login}@127.0.0.1:{port}") for port in remote.ports)
+            remotes.append(f"{{urls: [{urls}], account: {quote(name)}, compression: off{secure}}}")
         lines += [
             '  reconnect: "0.2s"',
             # Traces cross too and are told once: where they are denied, by a permission or by deny_imports,
             # servers drop the messages that carry the wish for one (measured).
-            f"  remotes: [{{urls: [{urls}], account: {quote(account)}, compression: off{secure}}}]",
+            f"  remotes: [{', '.join(remotes)}]",
         ]
     return [*lines, "}"]

@@ -25,6 +25,7 @@ MB = 1024 * 1024
 
 # What the accounts of every lab are called: the system's, the learner's, and natslab's own.
 SYS, LEARNER, LAB = "SYS", "A", "LAB"
+OWN = (SYS, LEARNER, LAB)
 # Where natslab's clients ask the servers to send message traces.
 TRACES = "_NATSLAB.>"
 
@@ -54,6 +55,8 @@ class User:
     publish_deny: tuple[str, ...] = ()
     subscribe_allow: tuple[str, ...] = ()
     subscribe_deny: tuple[str, ...] = ()
+    allow_responses: bool = False
+    nkey: str = ""  # its public key, in place of name and password
 
 
 @dataclass(frozen=True)
@@ -79,16 +82,38 @@ class Export:
     kind: Literal["stream", "service"]
     subject: str
     to: tuple[str, ...] = ()
+    traced: bool = False  # a trace follows a request into this account
+    many_responses: bool = False
 
 
 @dataclass(frozen=True)
 class Import:
-    """A subject taken from another account; a stream's subjects get the `prefix`."""
+    """A subject taken from another account; a stream's subjects get the `prefix`, or it is called `to`."""
 
     kind: Literal["stream", "service"]
     account: str
     subject: str
     prefix: str = ""
+    to: str = ""
+    traced: bool = False  # a trace follows a stream's message into this account
+
+    @property
+    def local_subject(self) -> str:
+        """What the importer calls it."""
+        return self.to or (f"{self.prefix}.{self.subject}" if self.prefix else self.subject)
+
+
+@dataclass(frozen=True)
+class Limits:
+    """The most that an account may use, as counts and bytes; -1 is no limit."""
+
+    connections: int = -1
+    subscriptions: int = -1
+    payload: int = -1
+    js_disk: int = -1
+    js_memory: int = -1
+    js_streams: int = -1
+    js_consumers: int = -1
 
 
 @dataclass(frozen=True)
@@ -101,6 +126,7 @@ class Account:
     imports: tuple[Import, ...] = ()
     mappings: Mappings = field(default_factory=dict)
     jetstream: bool = False
+    limits: Limits = Limits()
 
 
 @dataclass(frozen=True)
@@ -197,15 +223,12 @@ class Config:
         ]
 
 
-def lab_accounts(
-    logins: Logins, mappings: Mappings | None = None, *, leafs: bool = False
-) -> tuple[Account, ...]:
+def lab_accounts(logins: Logins, mappings: Mappings | None = None) -> tuple[Account, ...]:
     """The accounts of every lab: SYS, A (the learner's) and LAB, which watches A from outside.
 
     A watcher inside A would change what a learner sees (a subscription to `>` answers every
     request, so that nobody ever gets "no responders"); an import of these three subjects does not
     (measured). Learners may not subscribe to the traces, or their own `>` would be full of them.
-    `leafs`: leafnodes connect as the user `leaf`.
     """
     to = (LAB,)
     return (
@@ -213,10 +236,7 @@ def lab_accounts(
         Account(SYS, users=(User("sys", logins.sys, publish_deny=("$NRG.>",)),)),
         Account(
             LEARNER,
-            users=(
-                User("app", logins.app, subscribe_deny=(TRACES,)),
-                *([User("leaf", logins.peer)] if leafs else []),
-            ),
+            users=(User("app", logins.app, subscribe_deny=(TRACES,)),),
             exports=(
                 Export("stream", "$JS.EVENT.>", to),
                 Export("stream", "$JS.ACK.>", to),
@@ -273,8 +293,19 @@ _PASSWORD = re.compile(
 
 def _account(account: Account) -> list[str]:
     lines = [f"{key(account.name)}: {{"]
+    most = account.limits
     if account.jetstream:
-        lines.append("  jetstream: enabled")
+        quota = _limits(
+            max_file=most.js_disk,
+            max_mem=most.js_memory,
+            max_streams=most.js_streams,
+            max_consumers=most.js_consumers,
+        )
+        lines.append(f"  jetstream: {quota or 'enabled'}")
+    if limits := _limits(
+        max_connections=most.connections, max_subscriptions=most.subscriptions, max_payload=most.payload
+    ):
+        lines.append(f"  limits: {limits}")
     if account.users:
         lines += ["  users: [", *(f"    {_user(user)}" for user in account.users), "  ]"]
     if account.exports:
@@ -288,8 +319,14 @@ def _account(account: Account) -> list[str]:
     return [*lines, "}"]
 
 
+def _limits(**limits: int) -> str:
+    said = ", ".join(f"{name}: {most}" for name, most in limits.items() if most >= 0)
+    return f"{{{said}}}" if said else ""
+
+
 def _user(user: User) -> str:
-    parts = [f"user: {quote(user.name)}, password: {quote(user.password)}"]
+    named = f"user: {quote(user.name)}, password: {quote(user.password)}"
+    parts = [f"nkey: {quote(user.nkey)}" if user.nkey else named]
     rules = []
     for way in ("publish", "subscribe"):
         allow, deny = getattr(user, f"{way}_allow"), getattr(user, f"{way}_deny")
@@ -298,19 +335,30 @@ def _user(user: User) -> str:
         ]
         if rule:
             rules.append(f"{way}: {{{', '.join(rule)}}}")
+    if user.allow_responses:
+        rules.append("allow_responses: true")
     if rules:
         parts.append(f"permissions: {{{', '.join(rules)}}}")
     return "{" + ", ".join(parts) + "}"
 
 
 def _export(export: Export) -> str:
-    to = f", accounts: {listed(export.to)}" if export.to else ""
-    return f"{{{export.kind}: {quote(export.subject)}{to}}}"
+    parts = [f"{export.kind}: {quote(export.subject)}"]
+    if export.to:
+        parts.append(f"accounts: {listed(export.to)}")
+    if export.many_responses:
+        parts.append("response_type: stream")
+    if export.traced and export.kind == "service":
+        parts.append("allow_trace: true")
+    return "{" + ", ".join(parts) + "}"
 
 
 def _import(one: Import) -> str:
-    prefix = f", prefix: {quote(one.prefix)}" if one.prefix else ""
-    return f"{{{one.kind}: {{account: {quote(one.account)}, subject: {quote(one.subject)}}}{prefix}}}"
+    parts = [f"{one.kind}: {{account: {quote(one.account)}, subject: {quote(one.subject)}}}"]
+    parts += [f"{name}: {quote(value)}" for name, value in (("prefix", one.prefix), ("to", one.to)) if value]
+    if one.traced and one.kind == "stream":
+        parts.append("allow_trace: true")
+    return "{" + ", ".join(parts) + "}"
 
 
 def _targets(targets: Sequence[Target]) -> str:

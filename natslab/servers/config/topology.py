@@ -11,8 +11,9 @@ from typing import Literal, TypeAlias
 
 from natslab.errors import LabError
 from natslab.servers.config import server as server_config
+from natslab.servers.config import tenancy
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
-from natslab.servers.config.server import Config, Logins, Target
+from natslab.servers.config.server import OWN, Account, Config, Logins, Target
 from natslab.servers.config.trust import Trust
 from natslab.text import available
 
@@ -21,7 +22,7 @@ Ports: TypeAlias = Callable[[WireType, str, str], int]
 
 CLUSTER = "C1"  # what a lab's only cluster is called
 MOST = 9  # servers in one lab
-AUTH = ("jwt",)  # how clients log in, other than with passwords
+AUTH = ("users", "nkeys", "jwt")  # how clients log in, other than with plain passwords
 
 
 @dataclass(frozen=True)
@@ -60,7 +61,7 @@ class Topology:
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
         if self.auth is not None and self.auth not in AUTH:
             raise LabError(f"A lab has no authentication called {self.auth!r}.", available(AUTH))
-        if self.auth and self.hubs:
+        if self.auth == "jwt" and self.hubs:
             raise LabError(
                 "A lab with leafnodes cannot run in operator mode.",
                 "Leave out --auth, or take a cluster: %natslab up --servers 3 --auth jwt",
@@ -142,14 +143,16 @@ class Topology:
         store: Path | None,
         dial: Ports | None = None,
         trust: Trust | None = None,
+        accounts: tuple[Account, ...] = (),
     ) -> dict[str, Config]:
         """The configuration of each server; its files are in `folder`/NAME, its store in `store`/NAME.
 
         `dial(type, a, b)` is the port at which `a` finds `b`. Without wires that is where `b` listens.
         """
         dial = dial or _nowhere
-        accounts = server_config.lab_accounts(logins, self.mappings)
-        hub_accounts = server_config.lab_accounts(logins, self.mappings, leafs=True)
+        accounts = accounts or server_config.lab_accounts(logins, self.mappings)
+        added = tuple(one.name for one in accounts if one.name not in OWN)
+        at_hub, at_edge = tenancy.at_hub(accounts, logins.peer), tenancy.at_edge(accounts)
         made = {}
         for name in self.names:
             types = self.types_of(name)
@@ -157,7 +160,7 @@ class Topology:
             hubs = tuple(dial("leafnode", name, hub) for hub in self.hubs.get(name, ()))
             made[name] = Config(
                 name=name,
-                accounts=hub_accounts if "leafnode" in types else accounts,
+                accounts=at_hub if "leafnode" in types else at_edge if hubs else accounts,
                 store=(store / name) if store else (folder / name / "store"),
                 log=folder / name / "log",
                 port=self.port if self.port is not None and name == self.names[0] else RANDOM,
@@ -166,7 +169,7 @@ class Topology:
                 cluster=self._cluster(name, logins, dial, own["route"]) if "route" in own else None,
                 gateway=self._gateway(name, logins, dial, own["gateway"]) if "gateway" in own else None,
                 leafs=Leafs(own["leafnode"]) if "leafnode" in own else None,
-                remote=Remote(hubs, logins.peer) if hubs else None,
+                remote=Remote(hubs, logins.peer, added) if hubs else None,
                 domain=self.domain_of(name),
                 trust=trust,
             )

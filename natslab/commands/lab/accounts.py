@@ -1,0 +1,141 @@
+"""`%natslab account`: the tenants of the lab, their limits, and what they share."""
+
+from __future__ import annotations
+
+from dataclasses import asdict
+from typing import Any
+
+import click
+
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import MESSAGE_SIZE, SIZE, Number, flag, many, switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, Text
+from natslab.errors import CommandError
+from natslab.servers.config.server import Account, Export, Import
+from natslab.text import listed, size
+
+NATSLAB_ACCOUNT = NATSLAB.group(
+    "account",
+    help="Accounts of the lab: their users hear only each other, exports and imports apart.",
+    why="Every server reloads its configuration; with --auth jwt the account is signed and pushed.",
+)
+
+_MANY = Number(-1, 2**31 - 1)
+_BYTES = ("payload", "js_disk", "js_memory")
+
+
+@NATSLAB_ACCOUNT.verb("add", example="%natslab account add SHOP --js-streams 2")
+@click.argument("name")
+@flag("--connections", type=_MANY, default=-1, help="at most so many connections")
+@flag("--subscriptions", type=_MANY, default=-1, help="at most so many subscriptions of a connection")
+@flag("--payload", type=MESSAGE_SIZE, default=-1, help="the largest message")
+@switch("--jetstream", default=True, help="with JetStream (the default)")
+@flag("--js-disk", type=SIZE, default=-1, help="at most so much on disk")
+@flag("--js-memory", type=SIZE, default=-1, help="at most so much in memory")
+@flag("--js-streams", type=_MANY, default=-1, help="at most so many streams")
+@flag("--js-consumers", type=_MANY, default=-1, help="at most so many consumers of a stream")
+def add(context: Context, name: str, **options: Any) -> Text:
+    """Add an account, or replace the limits of one."""
+    context.lab.add_account(name, **options)
+    made = context.lab.fleet.accounts.tenants[name]
+    limits = _limits(made)
+    return Text(f"The lab has the account {name}{f': {limits}' if limits else ''}.", **_facts(made))
+
+
+@NATSLAB_ACCOUNT.verb("ls", "list", example="%natslab account ls", records="")
+def ls(context: Context) -> Rows:
+    """List the accounts with their users, exports, imports and limits."""
+    found = context.lab.fleet.accounts.tenants.values()
+    rows = [
+        [
+            one.name,
+            ", ".join(user.name for user in one.users),
+            ", ".join(map(_export, one.exports)),
+            ", ".join(map(_import, one.imports)),
+            _limits(one),
+        ]
+        for one in found
+    ]
+    return Rows("", ["Account", "Users", "Exports", "Imports", "Limits"], rows, list(map(_facts, found)))
+
+
+@NATSLAB_ACCOUNT.verb("rm", "remove", example="%natslab account rm SHOP")
+@click.argument("name")
+def rm(context: Context, name: str) -> Text:
+    """Remove an account that has no streams, and its users."""
+    context.lab.do(context.lab.fleet.accounts.remove(name))
+    return Text(f"The account {name} and its users are removed.", name=name)
+
+
+@NATSLAB_ACCOUNT.verb("export", example="%natslab account export SHOP 'orders.>' --to BILLING")
+@click.argument("account")
+@click.argument("subject")
+@switch("--service", help="others send requests to it; otherwise a stream: others hear what is published")
+@switch("--many-responses", help="a service may answer one request several times")
+@many("--to", help="a private export: only this account may import it")
+@switch("--rm", help="take the export back")
+def export(
+    context: Context,
+    account: str,
+    subject: str,
+    service: bool,
+    many_responses: bool,
+    to: tuple[str, ...],
+    rm: bool,
+) -> Text:
+    """Offer a subject to other accounts. Nothing crosses before one imports it."""
+    lab = context.lab
+    if rm:
+        lab.do(lab.fleet.accounts.remove_export(account, subject))
+        return Text(f"{account} no longer exports {subject}.")
+    if many_responses and not service:
+        raise CommandError("Only a service responds.", "Add --service, or leave out --many-responses.")
+    kind: Any = "service" if service else "stream"
+    made = Export(kind, subject, tuple(dict.fromkeys(to)), traced=True, many_responses=many_responses)
+    lab.do(lab.fleet.accounts.add_export(account, made))
+    return Text(f"{account} exports the {_export(made)}.", **asdict(made))
+
+
+@NATSLAB_ACCOUNT.verb(
+    "import", example="%natslab account import BILLING 'orders.>' --from SHOP --prefix shop"
+)
+@click.argument("account")
+@click.argument("subject")
+@flag("--from", "source", help="the account that exports it")
+@flag("--prefix", default="", help="here its subjects begin with this")
+@flag("--local", default="", help="here it has this subject")
+@switch("--rm", help="take the import back")
+def import_(
+    context: Context, account: str, subject: str, source: str | None, prefix: str, local: str, rm: bool
+) -> Text:
+    """Take a stream or a service that another account exports, or a part of it."""
+    lab = context.lab
+    if source is None:
+        raise CommandError("From which account?", "Name the one that exports it: --from SHOP")
+    if rm:
+        lab.do(lab.fleet.accounts.remove_import(account, subject, source))
+        return Text(f"{account} no longer imports {subject} from {source}.")
+    made = lab.do(lab.fleet.accounts.add_import(account, subject, source, prefix, local))
+    return Text(f"{account} imports the {_import(made)}.", **asdict(made))
+
+
+def _export(one: Export) -> str:
+    return f"{one.kind} {one.subject} to {listed(one.to) or 'all'}"
+
+
+def _import(one: Import) -> str:
+    return f"{one.kind} {one.subject} from {one.account}" + (f" as {one.to}" if one.to else "")
+
+
+def _limits(account: Account) -> str:
+    said = [
+        f"{name.replace('_', '-')} {size(most) if name in _BYTES else most}"
+        for name, most in asdict(account.limits).items()
+        if most >= 0
+    ]
+    return ", ".join(said if account.jetstream else [*said, "no JetStream"])
+
+
+def _facts(account: Account) -> dict[str, Any]:
+    return asdict(account) | {"users": [user.name for user in account.users]}

@@ -1,0 +1,67 @@
+"""`%natslab user`: who may log in to the lab, and with which permissions."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import click
+
+from natslab.commands.auth.common import RULES
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import flag, switch, together
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, Text
+from natslab.servers.config.server import TRACES, User
+
+NATSLAB_USER = NATSLAB.group(
+    "user",
+    help="Users of the lab. The lab makes and keeps their secrets: --user NAME is enough to log in.",
+    why="Every server reloads its configuration; with --auth jwt the user's account signs a JWT.",
+)
+
+
+@NATSLAB_USER.verb("add", example="%natslab user add ann --pub-allow 'orders.>'")
+@click.argument("name")
+@flag("--account", help="in this account; otherwise a new user is in A, as you are")
+@together(*RULES)
+@switch("--allow-responses", help="it may answer each request once, and else publish only what is allowed")
+def add(context: Context, name: str, account: str | None, **permissions: Any) -> Text:
+    """Add a user, or replace the permissions of one."""
+    context.lab.add_user(name, account, **permissions)
+    account, user = context.lab.fleet.accounts.user(name)
+    may = _permissions(user)
+    return Text(f"{name} is a user of {account}{f': {may}' if may else '.'}", **_facts(account, user))
+
+
+@NATSLAB_USER.verb("ls", "list", example="%natslab user ls", records="")
+def ls(context: Context) -> Rows:
+    """List the users with their accounts and permissions."""
+    found = [(one.name, user) for one in context.lab.fleet.accounts.tenants.values() for user in one.users]
+    rows = [[user.name, account, _permissions(user) or "everything"] for account, user in found]
+    return Rows("", ["User", "Account", "Permissions"], rows, [_facts(*one) for one in found])
+
+
+@NATSLAB_USER.verb("rm", "remove", example="%natslab user rm ann")
+@click.argument("name")
+def rm(context: Context, name: str) -> Text:
+    """Remove a user; the servers close its connections."""
+    context.lab.do(context.lab.fleet.accounts.remove_user(name))
+    return Text(f"The user {name} is removed.", name=name)
+
+
+def _rules(user: User) -> dict[str, list[str]]:
+    return {
+        "pub_allow": list(user.publish_allow),
+        "pub_deny": list(user.publish_deny),
+        "sub_allow": list(user.subscribe_allow),
+        "sub_deny": [subject for subject in user.subscribe_deny if subject != TRACES],
+    }
+
+
+def _permissions(user: User) -> str:
+    said = [f"{rule.replace('_', '-')} {', '.join(of)}" for rule, of in _rules(user).items() if of]
+    return "; ".join([*said, "allow-responses"] if user.allow_responses else said)
+
+
+def _facts(account: str, user: User) -> dict[str, Any]:
+    return {"name": user.name, "account": account, **_rules(user), "allow_responses": user.allow_responses}

@@ -1,0 +1,154 @@
+"""Accounts and users that are added to a running lab, in every shape and with every kind of login."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from natslab import Lab, labs
+from natslab.tape.event import Conn, Hop, Store
+from tests.kit.foreign import until
+from tests.kit.streams import go, refusal
+
+BOTH = pytest.mark.parametrize("up", ["up", "up --auth jwt"])
+
+
+@pytest.fixture(autouse=True)
+def down() -> Iterator[None]:
+    yield
+    go("%natslab down")
+
+
+def tenants(up: str) -> Lab:
+    go(f"%natslab {up}")
+    for account, user in (("SHOP", "ann"), ("BILLING", "bob")):
+        go(f"%natslab account add {account}")
+        go(f"%natslab user add {user} --account {account}")
+    return labs.current()
+
+
+def share() -> None:
+    go("%natslab account export SHOP 'orders.>' --to BILLING")
+    go("%natslab account import BILLING 'orders.*' --from SHOP --prefix shop")
+    go("%natslab account export BILLING 'tax.*' --service")
+    go("%natslab account import SHOP tax.de --from BILLING --local vat")
+
+
+def connected(lab: Lab) -> set[str]:
+    return {one.get("authorized_user") for one in lab.server("n1").report("connz", auth=True)["connections"]}
+
+
+@pytest.mark.parametrize("up", ["up", "up --auth users", "up --auth nkeys", "up --auth jwt"])
+def test_only_what_is_imported_crosses(up: str) -> None:
+    lab = tenants(up)
+    heard = go("sub '>' --user bob --as books")
+    go("pub orders.early x --user ann")
+    share()
+    go("pub orders.new x --user ann")
+    lab.settle()
+    assert [one.subject for one in heard.messages] == ["shop.orders.new"]
+    go("reply tax.de 19 --user bob")
+    assert "19" in repr(go("request vat x --user ann"))
+    lab.settle()
+    assert {("ann", "SHOP"), ("books", "BILLING")} <= {
+        (e.client, e.account) for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Conn)
+    }
+    steps = {(e.step, e.account) for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Hop)}
+    assert {("export", "BILLING"), ("import", "BILLING"), ("egress", "BILLING")} <= steps
+    assert "bob" in connected(lab)
+    go("bench pub x --msgs 10 --user ann")
+    go("pub x y --context natslab")
+    go(f"pub x y --server {lab.url}")
+    lab.server("n1").restart()
+    assert "19" in repr(go("request vat x --user ann"))
+
+
+@BOTH
+def test_permissions_are_replaced_and_users_removed(up: str) -> None:
+    lab = tenants(up)
+    lab.add_user("ann", pub_allow=["a"])
+    go("pub a x --user ann")
+    refusal("pub b x --user ann")
+    go("%natslab user add ann --pub-allow b")
+    go("pub b x --user ann")
+    for user in ("ann", "bob"):
+        lab.do(lab.connect(user, user=user))
+    assert {"ann", "bob"} <= connected(lab)
+    go("%natslab user rm ann")
+    go("%natslab account rm BILLING")
+    until(lambda: not {"ann", "bob"} & connected(lab))
+    go("%natslab account add BILLING")
+    go("%natslab user add ann --account BILLING")
+    assert "Account: BILLING" in repr(go("account info --user ann"))
+
+
+@BOTH
+def test_streams_and_quotas_are_a_tenants_own(up: str) -> None:
+    lab = tenants(up)
+    go("%natslab account add SHOP --js-streams 1")
+    for user in ("ann", "bob", "app"):
+        go(f"stream add ORDERS --subjects orders --defaults --user {user}")
+    assert "10027" in str(refusal("stream add MORE --subjects more --defaults --user ann"))
+    go("stream add MORE --subjects more --defaults --user bob")
+    go("pub orders x -J --user ann")
+    lab.settle()
+    assert not [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
+    assert "still has ORDERS" in refusal("%natslab account rm SHOP").what
+
+
+@pytest.mark.parametrize(
+    "up",
+    [
+        "up --servers 2 --auth jwt",
+        "leaf hub edge1 --auth nkeys",
+        pytest.param("up --servers 3", marks=pytest.mark.soak),
+        pytest.param("super EAST=2 WEST=1 --auth users", marks=pytest.mark.soak),
+    ],
+)
+def test_every_server_has_them_a_new_one_too(up: str) -> None:
+    lab = tenants(up)
+    share()
+    heard = go("sub 'shop.>' --user bob")
+    lab.add()
+    for name in lab.servers:
+        # Interest takes a moment to spread.
+        until(
+            lambda name=name: (
+                go(f"pub orders.probe {name} --user ann --on {name}")
+                and name.encode() in [one.data for one in heard.messages]
+            )
+        )
+        go(f"pub orders.new {name} --user ann --on {name}")
+    lab.settle()
+    until(lambda: [one.subject for one in heard.messages].count("shop.orders.new") == len(lab.servers))
+    go("stream add S --subjects s --defaults --user ann")
+
+
+@BOTH
+def test_what_makes_no_sense_changes_nothing(up: str) -> None:
+    tenants(up)
+    share()
+    for line in ("export SHOP ring", "export BILLING ring", "import SHOP ring --from BILLING"):
+        go(f"%natslab account {line}")
+    before = repr(go("%natslab account ls"))
+    for line, said in {
+        "account add SYS": "reserved",
+        "account rm A": "reserved",
+        "account add ../x": "cannot be",
+        "account add X --connections 0": "no limit",
+        "user add sys": "reserved",
+        "user add eve --account LAB": "reserved",
+        "user add eve --account NONE": "no account",
+        "user add ann --account BILLING": "one account",
+        "user add eve --pub-allow a..b": "two dots",
+        "account import BILLING stock --from SHOP": "does not export",
+        "account import A orders.new --from SHOP": "only to BILLING",
+        "account import BILLING ring --from SHOP": "cycle",
+        "account import BILLING 'orders.*' --from SHOP --local x": "wildcards",
+        "account export SHOP 'orders.>' --rm": "still imports",
+        "account export SHOP orders.new": "overlaps",
+        "account rm SHOP": "still imports",
+    }.items():
+        assert said in refusal(f"%natslab {line}").what
+    assert repr(go("%natslab account ls")) == before
