@@ -29,6 +29,7 @@ from natslab.sources.acks import Acks
 from natslab.sources.advisories import Advisories
 from natslab.sources.clients import Clients
 from natslab.sources.links import Links
+from natslab.sources.logins import Logins
 from natslab.sources.monitor import Monitor
 from natslab.sources.quiescence import settled
 from natslab.sources.raft.source import RaftWire
@@ -182,6 +183,7 @@ class Lab:
         self._reports = Clients(fleet, hub, tape)
         self._traces = Traces(fleet, hub, tape)
         self._monitor = Monitor(fleet, hub, tape)
+        self._logins = Logins(fleet, tape, self._monitor)
         self._raft = RaftWire(fleet, hub, tape, self._monitor)
         self._streams = Streams(fleet, hub, tape, self._monitor)
         self._acks = Acks(fleet, hub, tape, self._monitor)
@@ -303,6 +305,7 @@ class Lab:
         return lab
 
     async def _open(self) -> None:
+        await self._logins.start()  # refusals are explained in a lab that nobody watches, too
         if self._watch:
             clustered = bool(self.fleet.topology.clusters)
             sources: tuple[Any, ...] = (
@@ -326,6 +329,7 @@ class Lab:
         # Who follows the servers comes first and stays to the end: that they went down is on the tape.
         for source in reversed(self._started[1:]):
             await source.stop()
+        await self._logins.stop()
         await self.hub.close()
         await self.fleet.stop()
         for source in self._started[:1]:
@@ -604,7 +608,7 @@ class Lab:
     async def _look(self) -> None:
         await self._wires.poll()
         raft = [self._raft.poll()] if self._raft in self._started else []
-        await asyncio.gather(self._monitor.poll(), *raft)
+        await asyncio.gather(self._monitor.poll(), self._logins.poll(), *raft)
 
     def view(self, name: str, *of: str) -> View:
         """The view called `name`, e.g. "routing"; `of` narrows it, e.g. to a subject.
@@ -618,6 +622,8 @@ class Lab:
             settle = self._surveyed if name == "overview" else self._settled_look
             if name == "overview" and labs.lab is self:
                 loop().submit(self._surveying())
+            if name == "trust" and labs.lab is self:
+                loop().post(self._logins.follow)
             self._views[key] = View(
                 self.tape, name, of, settle=settle, act=labs.acting_on(None), watched=self._monitor.watch
             )

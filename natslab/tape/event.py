@@ -276,6 +276,9 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
     traffic: of an attached NATS, whose connz lists only connections that fell behind. `grown`: cid, sid,
     messages, cid, ... within `seconds` (0: since each began); `left_out`: subscriptions not followed.
+    login: an attempt that ended otherwise than that user's last: id, user, account, method, the server's
+    `answer` ("" when it was accepted), and the `fault` that natslab found: label, why, fix.
+    trust: whom `server` would let in: `users`; in operator mode `operator` and `accounts`, with faults.
     overview: the verdict on a whole NATS; see overview.py.
     stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,

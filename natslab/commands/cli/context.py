@@ -27,6 +27,7 @@ from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
+from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.tls.client import client_context
 from natslab.text import listed, without_userinfo
 
@@ -392,8 +393,9 @@ class Context:
                 if proxy := said.get("socks_proxy"):
                     url, settings["tls_hostname"] = await _through(str(proxy), url, limit)
                 spare = [u for u in urls if u != url] if options.get("allow_reconnect") and not proxy else []
-                async with asyncio.timeout(limit):
-                    return await _connect([url, *spare], name, settings, limit)
+                return await _connect([url, *spare], name, settings, limit)
+            except LoginRefused as e:
+                refusal = e  # the next server may take it
             except NatslabError:
                 raise
             except Exception as e:
@@ -402,8 +404,6 @@ class Context:
                     raise ClientError(
                         f"{where} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp"
                     ) from None
-                if "authorization violation" in str(e).lower():
-                    login_files.check_expiry(str(settings.get("user_credentials", "")))
                 # A certificate that is refused is a ValueError too.
                 if (isinstance(e, ValueError) and not isinstance(e, ssl.SSLError)) or "connect url" in str(e):
                     raise ClientError(
@@ -485,17 +485,20 @@ async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: 
             client.options["max_reconnect_attempts"] = 1
 
     try:
-        await client.connect(
-            servers=urls,
-            dont_randomize=True,
-            name=name,
-            connect_timeout=max(1, int(limit)),
-            error_cb=heard,
-            **{"allow_reconnect": False, **settings},
-        )
+        async with asyncio.timeout(limit):
+            await client.connect(
+                servers=urls,
+                dont_randomize=True,
+                name=name,
+                connect_timeout=max(1, int(limit)),
+                error_cb=heard,
+                **{"allow_reconnect": False, **settings},
+            )
     except BaseException as e:
         with contextlib.suppress(Exception):
             await asyncio.shield(client.close())
+        if client.refusal is not None and isinstance(e, Exception):
+            raise client.refusal from None
         if isinstance(e, _GiveUp | nats.errors.NoServersError) and problems:
             raise problems[-1] from None
         raise

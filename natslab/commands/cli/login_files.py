@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import base64
-import contextlib
-import json
 import re
-import time
 from pathlib import Path
 
 from nats.aio.client import RawCredentials
@@ -36,17 +32,6 @@ def credentials(source: Path | str) -> RawCredentials:
             "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
         )
     return written(token, found)
-
-
-def check_expiry(text: str) -> None:
-    """Raise ClientError if these credentials have expired; a server says only "authorization violation"."""
-    with contextlib.suppress(IndexError, ValueError, TypeError, AttributeError):
-        claims = json.loads(base64.urlsafe_b64decode(parts(text)[0].split(".")[1] + "=="))
-        if 0 < claims.get("exp", 0) <= time.time():
-            raise ClientError(
-                "The server refused the login: these credentials have expired.",
-                "Take new ones, for example: %nats auth user credential FILE USER",
-            )
 
 
 def parts(text: str) -> tuple[str, str]:

@@ -331,8 +331,13 @@ class Handle(Result):
         reader.go(self._read, ended)
 
     async def _connect(self, default: str) -> Client:
+        async def closed() -> None:
+            if refusal := getattr(self._client, "refusal", None):
+                self.broken = True
+                loop().spawn(self.finish(f"{refusal.what} {refusal.hint}".rstrip(".")))
+
         self.name = self._place.name(default or next_name(self.kind))
-        client = self._client = await self._place.open(self.name, **self._for_ever())
+        client = self._client = await self._place.open(self.name, closed_cb=closed, **self._for_ever())
         self.name = getattr(client, "label", self.name)
         return client
 

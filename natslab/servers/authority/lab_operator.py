@@ -59,6 +59,10 @@ class LabOperator:
             {one.subject: one.token for one in preloaded},
         )
 
+    def account(self, name: str) -> Account:
+        """The account of that name, as it is signed. Raises CommandError when there is none."""
+        return self._operator.account(name)
+
     def signed(self) -> Iterator[Holder]:
         """The accounts and users that there are now. Raises CommandError for one that cannot be read."""
         for account in self._operator.accounts():

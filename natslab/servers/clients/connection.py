@@ -16,6 +16,7 @@ from nats.aio.client import Client as NatsClient
 
 from natslab.errors import ClientError
 from natslab.servers.clients import records
+from natslab.servers.clients.authenticating import Authenticating
 from natslab.servers.clients.headers import read_lines
 from natslab.servers.tls.client import raise_alert
 from natslab.servers.tls.errors import handshake_error
@@ -39,7 +40,7 @@ async def _nothing() -> None:
     """What was to be done is done."""
 
 
-class Plain(NatsClient):
+class Plain(Authenticating):
     """nats-py's client, with less time for headers: they took most of what a message cost."""
 
     _parse_header_lines = staticmethod(read_lines)
@@ -114,7 +115,7 @@ class Connection(Plain):
 
     def __repr__(self) -> str:
         state = "closed" if self.is_closed else "open" if self.is_connected else "not connected"
-        return f"client {self.label}: {state}"
+        return f"client {self.label}: {state}" + (f"\n{self.refusal}" if self.refusal else "")
 
     # What a client knows more of.
 
@@ -152,10 +153,10 @@ class Connection(Plain):
             await self.connect(**merged)
         except _GiveUp as gave_up:
             await self._abandon()
-            raise self._refusal(gave_up.cause, merged) from None
+            raise self.refusal or self._refusal(gave_up.cause, merged) from None
         except (TimeoutError, OSError, nats.errors.Error) as e:
             await self._abandon()
-            raise self._refusal(e, merged) from None
+            raise self.refusal or self._refusal(e, merged) from None
         except BaseException:
             await self._abandon()
             raise

@@ -22,6 +22,7 @@ UNREAD = 100_000  # reports that are kept when nobody takes them
 ANSWERED = 20_000  # answers to deliveries of which it is known who sent them
 ASKED = 500  # requests that are remembered until they are announced
 ANNOUNCED = 10.0  # seconds in which one is; else nobody took it
+_WHO = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
 
 
 def _no_dollar(subject: str) -> bool:
@@ -30,8 +31,7 @@ def _no_dollar(subject: str) -> bool:
 
 def _identity(login: dict[str, Any]) -> tuple[str, ...]:
     """What says who logs in, among the options of nats.connect."""
-    options = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
-    return tuple(str(login.get(option) or "") for option in options)
+    return tuple(str(login.get(option) or "") for option in _WHO)
 
 
 class ClientRegistry:
@@ -85,6 +85,9 @@ class ClientRegistry:
         Its label is the name, or `name#2`, `name#3`, ... while that is in use. It reconnects for
         ever. Raises ClientError when no server can be reached or the login is refused.
         """
+        if options.keys() & _WHO[2:] or options.keys() >= {"user", "password"}:
+            # Of two logins nats-py picks one, and a wrong token would get in as the lab's own user.
+            login = {option: value for option, value in login.items() if option not in _WHO}
         merged = {**login, **options}
         traced, account = self._logins.get(_identity(merged), (False, ""))
         label = self._reserve(name)

@@ -1,0 +1,140 @@
+"""Each way in which a real server refuses a login is told apart, and the change that is named mends it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from natslab import Lab
+from natslab.servers.authority import claims, keys, store
+from natslab.servers.logins.refusal import LoginRefused
+from tests.kit.streams import go, refusal
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.chdir(tmp_path)
+    yield
+    go("%natslab down")
+
+
+def refused(flags: str = "--creds joe.creds") -> LoginRefused:
+    error = refusal(f"pub a hi {flags}")
+    assert isinstance(error, LoginRefused), error
+    return error
+
+
+def team(flags: str = "", *, push: bool = True) -> tuple[Lab, store.User]:
+    lab = Lab.up(auth="jwt")
+    go(f"auth account add TEAM {flags}")
+    go("auth user add joe TEAM --credential joe.creds")
+    if push:
+        go("auth account push TEAM")
+    assert lab.fleet.operator
+    return lab, lab.fleet.operator.account("TEAM").user("joe")
+
+
+def test_configured_users() -> None:
+    lab = Lab.up()
+    hashed = repr(go("server passwd --pass s3cret-s3cret-s3cret-s3cret --cost 4"))
+    lab.configure(f"""accounts: {{B: {{limits: {{max_connections: 1}}, users: [
+        {{user: anna, password: s3cret}}, {{user: ben, password: "{hashed}"}}
+        {{user: web, password: s3cret, allowed_connection_types: [WEBSOCKET]}}]}}}}""")
+    go("auth nkey gen user --output u.nk")
+    for flags, reason, words in [
+        (f"--server {lab.login['servers'][0]}", "no login", "no credentials"),
+        ("--user ana --password s3cret", "unknown user", "Did you mean anna?"),
+        ("--user anna --password s3cret2", "wrong password", "is wrong"),
+        ("--user anna --password 's3cret '", "wrong password", "a space"),
+        ("--user ben --password s3cret", "wrong password", "is wrong"),
+        (f"--user ben --password '{hashed}'", "wrong password", "hash was sent"),
+        ("--user web --password s3cret", "connection type", "add STANDARD"),
+        ("--token s3cret", "wrong method", "takes none"),
+        ("--nkey u.nk", "unknown nkey", "public key"),
+    ]:
+        error = refused(flags)
+        assert error.reason == reason and words in str(error) and "s3cret" not in str(error)
+    go("sub a --user anna --password s3cret")
+    assert refused("--user anna --password s3cret").reason == "connection limit"
+    with pytest.raises(LoginRefused, match="the password is wrong"):
+        asyncio.run(lab.connect("x", user="anna", password="s3cret2"))
+    with pytest.raises(LoginRefused, match="a token"):
+        asyncio.run(lab.connect("x", token="s3cret"))
+
+
+def test_an_account_that_was_not_pushed_also_when_the_client_gives_up_first() -> None:
+    team(push=False)
+    early, late = refused("--creds joe.creds --timeout 500ms"), refused()
+    assert (early.answer, early.reason, late.reason) == ("timeout", "not pushed", "not pushed")
+    go(late.hint.partition(": ")[2])
+    go("pub a hi --creds joe.creds")
+
+
+def test_what_a_users_jwt_says() -> None:
+    _, joe = team()
+    now, signer = int(time.time()), store.seed(joe.issuer(), joe.home)
+    start, end = (time.strftime("%H:%M:%S", time.gmtime(now + hours * 3600)) for hours in (1, 2))
+
+    def login(top: dict[str, Any] | None = None, by: str = signer, seed: str = "", **nats: Any) -> str:
+        said = joe.claims | (top or {}) | {"nats": joe.nats | nats}
+        token = claims.signed(said, by, said.get("nbf"))
+        return f"--jwt {token} --seed {seed or store.seed(joe.subject, joe.home)}"
+
+    for reason, flags in {
+        "expired": login({"exp": now - 5}),
+        "not yet valid": login({"nbf": now + 3600}),
+        "wrong issuer": login(by=keys.fresh("account"), issuer_account=joe.issuer()),
+        "wrong seed": login(seed=keys.fresh("user"), src=["127.0.0.0/8"]),
+        "bad signature": login().replace(".ey", ".ez"),
+        "source network": login(src=["10.0.0.0/8"]),
+        "time of day": login(times=[{"start": start, "end": end}], times_location="UTC"),
+        "bearer": login(bearer_token=True),
+        "connection type": login(allowed_connection_types=["MQTT"]),
+        "wrong method": "--user joe --password x",
+    }.items():
+        assert refused(flags).reason == reason
+    assert "clock" in refused(login({"nbf": now + 3600})).hint
+    go(f"pub a hi {login(src=['10.0.0.0/8', '127.0.0.1/32'])}")
+
+
+def test_what_an_accounts_jwt_says() -> None:
+    lab, _ = team()
+    assert lab.fleet.operator
+    go("auth account keys add TEAM sensor")
+    go("auth user add dev TEAM --key sensor --credential dev.creds")
+    assert refused("--creds dev.creds").reason == "key not pushed"
+    go("auth account push TEAM")
+    dev = lab.fleet.operator.account("TEAM").user("dev")
+    dev.nats["pub"] = {"allow": [">"]}
+    dev.save()
+    go("auth user credential dev.creds dev TEAM -f")
+    assert refused("--creds dev.creds").reason == "out of scope"
+    go("auth operator add OTHER")
+    go("auth account add FAR --operator OTHER")
+    go("auth user add far FAR --operator OTHER --credential far.creds")
+    go("auth account push FAR --operator OTHER")
+    assert refused("--creds far.creds").reason == "wrong issuer"
+
+
+def test_a_client_that_is_thrown_out_knows_why() -> None:
+    lab, _ = team()
+
+    listener = go("sub a --creds joe.creds")
+
+    async def thrown_out() -> str:
+        client = await lab.connect("joe", user_credentials="joe.creds")
+        go("auth user rm joe TEAM --revoke -f")
+        go("auth account push TEAM")
+        async with asyncio.timeout(10):
+            while not client.is_closed:
+                await asyncio.sleep(0.01)
+        return repr(client)
+
+    assert "(User Authentication Revoked): its account TEAM has revoked it" in asyncio.run(thrown_out())
+    assert refused().reason == "revoked"
+    assert "has revoked it" in listener.wait().why
