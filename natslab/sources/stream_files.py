@@ -119,7 +119,12 @@ class Blocks:
     @property
     def readable(self) -> bool:
         """Whether these files can be read as said above."""
-        return self._msgs.is_dir() and not (self.folder / "meta.key").exists()
+        return self._msgs.is_dir() and not self.encrypted
+
+    @property
+    def encrypted(self) -> bool:
+        """Whether the server encrypts them."""
+        return (self.folder / "meta.key").exists()
 
     def created(self) -> str:
         """When this stream was created, in the server's words; empty when it is not there."""

@@ -62,6 +62,10 @@ class _Stream:
         told = self.base if self.blocks is None else self.book.last
         return (told >= self.last or not self.last) and self.book.settles(self.held, self.last)
 
+    def without_files(self) -> None:
+        """From now on it is known from events only."""
+        self.blocks, self.base, self.book.blind = None, self.book.last, True
+
     def singles(self, wanted: int) -> int:
         """How many of so many messages may be told one by one now."""
         now = time.monotonic()
@@ -230,6 +234,8 @@ class Streams:
         one = self._streams.get(name) or self._open(told.place, name, told.made, data)
         if one.place != told.place:
             self._move(name, one, told.place, data)
+        if one.blocks is not None and one.blocks.encrypted:  # its server was started again, with a key
+            one.without_files()
         one.book.configure(data["config"])
         data["kept"] = "events" if one.blocks is None else "file"
         if "cluster" in told.said:
@@ -289,7 +295,7 @@ class Streams:
         if one.blocks is not None:
             one.blocks = self._blocks(server, data["config"])
             if one.blocks is None:
-                one.base, one.book.blind = one.book.last, True
+                one.without_files()
             else:
                 one.blocks.after(one.book.last)
 
@@ -441,8 +447,7 @@ class Streams:
         try:
             found = blocks.read(STEP)
         except ValueError:
-            one.blocks = None
-            one.base, one.book.blind = one.book.last, True
+            one.without_files()
             return
         if not found:
             return

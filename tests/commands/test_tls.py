@@ -9,7 +9,9 @@ import pytest
 
 from natslab import Lab, labs
 from natslab.errors import ClientError
-from natslab.tape.event import Raft
+from natslab.tape.event import Raft, Snap
+from tests.kit.agreeing import agree
+from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 
 
@@ -31,7 +33,9 @@ def refused(lab: Lab, **options: object) -> str:
     return raised.value.what
 
 
-@pytest.mark.parametrize("flags", ["--tls", "--tls --mutual --tls-first --auth jwt"])
+@pytest.mark.parametrize(
+    "flags", ["--tls --auth users", "--mutual --auth nkeys", "--tls --mutual --tls-first --auth jwt"]
+)
 def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
     lines = (
         "sub a --as ann", "pub a hi", "stream add S --subjects s --defaults", "pub s x -J",
@@ -42,7 +46,7 @@ def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
         plain = [repr(go(line)) for line in lines]
     with up(f"up {flags}") as lab:
         assert [repr(go(line)) for line in lines] == plain
-        go(f"bench pub s --msgs 10 {'' if 'jwt' in flags else '--nats-py'}")
+        go(f"bench pub s --msgs 10 {'--nats-py' if 'users' in flags else ''}")
         assert go("stream info S").json()["state"]["messages"] >= 12
         assert [node.up for node in lab.survey.overview.servers] == [True]
         assert {one["tls_version"] for one in lab.server("n1").report("connz")["connections"]} == {"1.3"}
@@ -87,9 +91,25 @@ def test_a_bad_server_certificate_stops_new_connections_only(flags: str, why: st
     assert int(go("account tls --as new").json()["chain"][0]["serial"], 16) == lab.certificates["n1"].serial
 
 
+def test_after_a_restart_with_an_expired_certificate_lines_say_so_until_it_is_mended() -> None:
+    lab = up("up --tls")
+    go("pub a hi")
+    go("%natslab cert issue old --age 2y")
+    go("%natslab cert rotate old")
+    lab.do(lab.fleet.server("n1").restart())
+    until(lambda: lab.hub.clients["you"].locked_out)
+    for line in ("pub a hi", "bench pub a --msgs 1"):
+        assert "its certificate has expired" in refusal(line).what
+    assert "has expired" in repr(go("server check server --name n1 --tls-cert-warn 1d"))
+    go("%natslab cert rotate n1")
+    go("stream ls")
+
+
 def test_a_bad_client_certificate() -> None:
     lab = up("up --mutual")
     own = lab.certificates
+    go(f"pub a hi --user app --tlscert {own['n1'].cert} --tlskey {own['n1'].key}")
+    assert "none was shown" in refusal(f"pub a hi --user app --tlsca {own.ca}").what
     assert "none was shown" in refusal(f"pub a hi --tlsca {own.ca}").what
     assert "none was shown" in refused(lab, tls=own.context())
     for bad, why in (
@@ -123,3 +143,38 @@ def test_bad_input() -> None:
     ):
         assert what in refusal(f"%natslab cert {words}").what
     assert go("%natslab cert ls").rows == [["n1", "127.0.0.1, localhost", "lab", "valid", "n1"]]
+
+
+def test_verify_and_map_takes_the_user_from_the_certificate() -> None:
+    lab = up("up --mutual")
+    lab.configure('tls {verify_and_map: true}\naccounts {A {users: [{user: "till@shop.example"}]}}')
+    till = lab.certificates.issue("till", ["till@shop.example"])
+    assert "till@shop.example" in repr(go(f"account info --tlscert {till.cert} --tlskey {till.key}"))
+    go("%natslab user add ann")
+    assert "User: ann" in repr(go("account info --user ann"))
+
+
+def test_a_client_that_waits_for_info_is_told_of_tls_first() -> None:
+    lab = up("up --tls-first")
+    line = f"pub a hi -s {lab.login['servers'][0]} --tlsca {lab.certificates.ca} --timeout 200ms"
+    assert "--tlsfirst" in refusal(line).hint
+
+
+def test_pictures_stay_true_when_the_store_gets_encrypted() -> None:
+    lab = up("up")
+    go("stream add S --subjects s --defaults")
+    go("consumer add S C --pull --defaults")
+    go("pub s before -J")
+    go("consumer next S C")
+    lab.settle()
+    lab.configure('jetstream {key: "only for this test", cipher: chachapoly}')
+    go("pub s afterwards -J")
+    go("consumer next S C")
+    slots = lab.view("stream").state.streams["S"].slots
+    assert [slot.text for slot in slots.values()] == ["before", "afterwards"]
+    agree(lab, "S", "C")
+    snaps = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Snap) and e.what == "stream"]
+    assert (snaps[0].data["kept"], snaps[-1].data["kept"]) == ("file", "events")
+    blocks = [path.read_bytes() for path in lab.fleet.folder.rglob("*.blk")]
+    assert blocks and not any(b"before" in block or b"afterwards" in block for block in blocks)
+    assert "only for this test" not in lab.server("n1").conf()

@@ -51,7 +51,7 @@ class Place:
                     login["user_credentials"] = login_files.credentials(Path(file))
                 if file := login.get("nkeys_seed"):
                     login["nkeys_seed_str"] = login_files.seed(Path(file))
-                self._read_login(login)
+                self._read_login(login | context.tls_options())
         parts = urlsplit(url if "://" in url else f"nats://{url}")
         try:
             self.host, self.port = parts.hostname or "", parts.port or 4222
@@ -160,6 +160,10 @@ class Job:
                 await run.start(self.spec, self.payload)
                 meters = await run.done()
             return meters, await self._counted(run.cids)
+        except ClientError as e:
+            if "_ssl.c" in e.what:  # an ordinary client fails alike, and says why
+                await (await self.context.open("bench")).close()
+            raise
         finally:
             run.end()
 

@@ -29,12 +29,14 @@ from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.tls.client import client_context
+from natslab.servers.tls.errors import SILENT
 from natslab.text import listed, without_userinfo
 
 if TYPE_CHECKING:
     from natslab.attached import Attached
     from natslab.lab import Lab
 
+_TLS_FILES = ("tlsca", "tlscert", "tlskey")
 _ELSEWHERE = (
     "server_url",
     "socks_proxy",
@@ -45,9 +47,7 @@ _ELSEWHERE = (
     "nkey",
     "jwt",
     "seed",
-    "tlscert",
-    "tlskey",
-    "tlsca",
+    *_TLS_FILES,
 )
 _ELECTION = 12.0  # seconds; measured 3 to 11
 _USERINFO = re.compile(r"(^|,\s*)(\w+://)?[^,]*@")  # of addresses, with a scheme or without
@@ -137,7 +137,7 @@ class Context:
     @property
     def lab_user(self) -> str:
         """The user of the lab that --user names, when the line says no more of its login; else ""."""
-        alone = [name for name in _ELSEWHERE if self.common.get(name)] == ["user"]
+        alone = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == ["user"]
         known = alone and labs.lab is not None and self.common["user"] in labs.lab.fleet.accounts.users
         return str(self.common["user"]) if known and self.path != "natslab attach" else ""
 
@@ -255,6 +255,10 @@ class Context:
             self.alive()
             async with asyncio.timeout(self.timeout):
                 kept = await self.lab.client(name)
+            if kept.locked_out:
+                await self.lab.reconnected(1.0)  # the certificate may have been mended just now
+            if error := kept.locked_out:
+                raise error
             yield self._at(kept)
 
     def _at(self, client: Client) -> Client:
@@ -307,7 +311,7 @@ class Context:
             return client
         self.alive()
         lab = self.lab
-        login = lab.fleet.login(self.lab_user or "app")
+        login = lab.fleet.login(self.lab_user or "app") | self.tls_options()
         on = self.common.get("on") or self._own_url(self.common.get("server_url") or "")
         if on:
             login = {**login, "servers": [f"nats://127.0.0.1:{lab.fleet.servers[on].port}"]}
@@ -412,6 +416,12 @@ class Context:
                 if isinstance(e, ssl.SSLError) and not said.get("server_url"):
                     where = self.where
                 refusal = client_errors.sentence(e, doing="Connecting", where=where, timeout=limit)
+                if (
+                    isinstance(e, TimeoutError)
+                    and "tls" in settings
+                    and "tls_handshake_first" not in settings
+                ):
+                    refusal = Timeout(refusal.what, SILENT)
         assert refusal is not None
         raise refusal
 
@@ -446,16 +456,16 @@ class Context:
             )
         elif said.get("password"):
             raise CommandError("--password is given without --user.", "Name the user too.")
-        return out | self._tls()
+        return out | self.tls_options()
 
-    def _tls(self) -> dict[str, Any]:
+    def tls_options(self) -> dict[str, Any]:
         """What the flags say about TLS. A line to the lab that names no files takes the lab's."""
         said = self.common
-        ca, cert, key = (said.get(f"tls{name}") for name in ("ca", "cert", "key"))
+        ca, cert, key = map(said.get, _TLS_FILES)
         out: dict[str, Any] = {}
         url = said.get("server_url")
         if labs.lab and (own := labs.lab.fleet.certificates) and (not url or self._own_url(url)):
-            out = own.login("app")
+            out = own.login(self.lab_user or "app")
             ca = ca or (own.ca if cert else None)
         if ca or cert or key:
             out["tls"] = client_context(ca, cert, key)

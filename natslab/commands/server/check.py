@@ -292,6 +292,9 @@ def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: f
         check.say("critical", "it has no TLS certificate")
         return
     left = moment(stamp).timestamp() - time.time()
+    if left < 0:
+        check.say("critical", "the TLS certificate has expired")
+        return
     for level, limit in (("critical", crit), ("warning", warn)):
         if limit and left <= limit:
             check.say(level, f"the TLS certificate expires in less than {span(limit)}")

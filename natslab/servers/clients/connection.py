@@ -117,6 +117,13 @@ class Connection(Plain):
         state = "closed" if self.is_closed else "open" if self.is_connected else "not connected"
         return f"client {self.label}: {state}" + (f"\n{self.refusal}" if self.refusal else "")
 
+    @property
+    def locked_out(self) -> ClientError | None:
+        """The failed TLS handshake that keeps it from reconnecting, if there is one."""
+        if self.is_connected or not self.mishaps:
+            return None
+        return handshake_error(self.mishaps[-1], self._server_info.get("server_name", self.server))
+
     # What a client knows more of.
 
     def _admit(self) -> None:

@@ -8,6 +8,7 @@ import nats.errors
 
 from natslab.errors import ClientError
 
+SILENT = "A server with handshake_first is silent until the client begins: try --tlsfirst. Or is it frozen?"
 _CLOCK = "If the dates are right, a clock is wrong: compare `date -u` on client, server and CA."
 _UNKNOWN_CA = (
     "its certificate is from a CA that this client does not trust",
