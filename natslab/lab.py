@@ -35,6 +35,7 @@ from natslab.sources.quiescence import settled
 from natslab.sources.raft.source import RaftWire
 from natslab.sources.servers import Servers
 from natslab.sources.streams import Streams
+from natslab.sources.tap.source import Taps
 from natslab.sources.trace import Traces
 from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
@@ -189,6 +190,7 @@ class Lab:
         self._acks = Acks(fleet, hub, tape, self._monitor)
         self._advisories = Advisories(fleet, hub, tape, self._acks, self._monitor)
         self._reports.delivering = (self._streams.delivering, self._acks.delivering)
+        self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
         self._watch = watch
         self._started: list[Any] = []
@@ -331,6 +333,7 @@ class Lab:
             await source.stop()
         await self._logins.stop()
         await self.hub.close()
+        await self._taps.stop()
         await self.fleet.stop()
         for source in self._started[:1]:
             await source.stop()
@@ -517,6 +520,10 @@ class Lab:
             if known is None or known.is_closed:
                 known = self._clients[name] = await self.hub.connect(name, self.fleet.login())
             return known
+
+    def tap(self, *clients: str) -> None:
+        """Let new connections of these names pass a relay; the view "wire" shows what it sees."""
+        self.do(self._taps.add(*clients))
 
     def kill_client(self, label: str) -> None:
         """Cut the connection of a client of this lab without a word, as if its program died.

@@ -274,6 +274,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     routez gatewayz leafz: what the server says of its links: `links`, each with `to` (a server's name),
     `type`, in_msgs, out_msgs, in_bytes, out_bytes, rtt (seconds); leafz also `account` and `subjects`.
     wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
+    frame: what a tap saw on `connection` (a number) of `client`, `sent` by it or to it: op, size, text, tls
+    and secret as in sources/tap/dissector.py; `last`: no more is told of that direction.
     traffic: of an attached NATS, whose connz lists only connections that fell behind. `grown`: cid, sid,
     messages, cid, ... within `seconds` (0: since each began); `left_out`: subscriptions not followed.
     login: an attempt that ended otherwise than that user's last: id, user, account, method, the server's

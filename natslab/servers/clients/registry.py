@@ -45,6 +45,8 @@ class ClientRegistry:
     def __init__(self, trace: bool = True) -> None:
         self.trace = trace
         self.clients: dict[str, Client] = {}
+        #: Name of a client -> URL of a server -> the tap that it dials in its place.
+        self.detours: dict[str, dict[str, str]] = {}
         self.backlogs = Backlogs()
         self.services = Services()
         #: Whether messages to this subject may be traced: not what a stream would store.
@@ -88,6 +90,8 @@ class ClientRegistry:
         if options.keys() & _WHO[2:] or options.keys() >= {"user", "password"}:
             # Of two logins nats-py picks one, and a wrong token would get in as the lab's own user.
             login = {option: value for option, value in login.items() if option not in _WHO}
+        if detours := self.detours.get(name):
+            login = {**login, "servers": [detours.get(url, url) for url in login["servers"]]}
         merged = {**login, **options}
         traced, account = self._logins.get(_identity(merged), (False, ""))
         label = self._reserve(name)

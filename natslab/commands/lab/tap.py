@@ -1,0 +1,25 @@
+"""`%natslab tap`: eavesdrops on clients of the lab."""
+
+from __future__ import annotations
+
+import click
+
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Text, one_line
+from natslab.errors import CommandError
+from natslab.text import command, listed
+
+
+@NATSLAB.verb("tap", example="%natslab tap ann")
+@click.argument("clients", nargs=-1)
+def tap(context: Context, clients: tuple[str, ...]) -> Text:
+    """Let clients of these names connect through a relay; the view wire shows what it sees."""
+    if not clients:
+        raise CommandError("Which client?", "For example: %natslab tap ann, then %nats pub a hi --as ann")
+    lab = context.lab
+    early = [name for name in clients if name in lab.hub.clients and name not in lab.hub.detours]
+    lab.tap(*clients)
+    result = Text(f"New connections of {one_line(listed(clients))} pass a tap.", clients=list(clients))
+    result.notes += [command(f"{name} is connected already. End that: %natslab kill", name) for name in early]
+    return result

@@ -1,0 +1,1 @@
+"""What an eavesdropper between a client and its server sees."""

@@ -1,0 +1,68 @@
+"""A protocol dissector: cuts bytes into NATS operations and TLS records, and masks the secrets in them.
+
+Only whole frames come out, so a secret that arrives in two pieces is masked too.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from natslab import secrecy
+
+TEXT, HEX = 400, 64  # characters of an operation, and bytes of a record, that are kept
+
+_RECORDS = {20: "handshake", 21: "alert", 22: "handshake", 23: "encrypted"}  # by TLS content type
+_OPERATION = re.compile(rb"(?i)(INFO|CONNECT|H?PUB|H?MSG|SUB|UNSUB|PING|PONG|\+OK|-ERR)\b")
+_PAYLOAD = re.compile(rb"(?i)H?(?:PUB|MSG)\s.*\s(\d{1,8})\r\n")
+_SECRETS = {"pass": "password", "auth_token": "token", "jwt": "JWT"}
+_FIELD = re.compile(r'(?i)("(pass|auth_token|jwt|sig)"\s*:\s*")(?:[^"\\]|\\.)+')
+
+
+class Frame(NamedTuple):
+    """A NATS operation, or with `tls` a record. `text` is how it begins; of a record in hex."""
+
+    op: str
+    size: int
+    text: str
+    tls: bool = False
+    secret: str = ""  # what was readable in it, and is masked: password, token or JWT
+
+
+class Dissector:
+    """Of one direction of one connection."""
+
+    def __init__(self) -> None:
+        self._buffer = bytearray()
+
+    def feed(self, data: bytes) -> Iterator[Frame]:
+        """The frames that are whole with these bytes."""
+        self._buffer += data
+        while 0 < (size := self._next_size()) <= len(self._buffer):
+            whole = bytes(self._buffer[:size])
+            del self._buffer[:size]
+            yield _frame(whole)
+
+    def _next_size(self) -> int:
+        buffer = self._buffer
+        if buffer and buffer[0] in _RECORDS:
+            return 5 + int.from_bytes(buffer[3:5])
+        line = buffer.find(b"\n") + 1
+        payload = _PAYLOAD.fullmatch(buffer[:line])
+        return line + int(payload[1]) + 2 if payload else line
+
+
+def _frame(data: bytes) -> Frame:
+    if data[0] in _RECORDS:
+        return Frame(_RECORDS[data[0]], len(data), data[:HEX].hex(" "), tls=True)
+    known = _OPERATION.match(data)
+    if known is None:
+        return Frame("unknown", len(data), "")  # nor is it known where its secrets are
+    op, secret = known[1].decode().upper(), ""
+    text = (data if op == "CONNECT" else data[: 10 * TEXT]).decode(errors="replace").removesuffix("\r\n")
+    if op == "CONNECT":
+        fields = {name.lower() for _, name in _FIELD.findall(text)}
+        secret = next((word for name, word in _SECRETS.items() if name in fields), "")
+    text = secrecy.hidden(_FIELD.sub(rf"\1{secrecy.MASK}", text))
+    return Frame(op, len(data), text[:TEXT], secret=secret)

@@ -1,0 +1,93 @@
+"""The wire view as a picture: for each connection its frames, as a packet capture lists them."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import WIDTH, Legend, Scene
+from natslab.drawing.shapes import placed
+from natslab.drawing.text import Run, fit, text_width
+from natslab.secrecy import MASK
+from natslab.text import size
+from natslab.views._contract import blank
+from natslab.views.wire import words
+from natslab.views.wire.state import Capture, Row, State
+
+TITLE = "Wire"
+SOURCES = "seen by a relay between client and server"
+
+TOP, LINE = 120, 16
+_BYTES = "t11 mono"
+_ARROWS = {True: "M0 0H16M12 -4L16 0L12 4", False: "M0 0H16M4 -4L0 0L4 4"}
+_MASKED = re.compile(rf'("\w+":\s*"{re.escape(MASK)}")')
+_PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
+
+
+def draw(state: State) -> Scene:
+    """The picture."""
+    scene = blank(state, "wire", TITLE, SOURCES, *words.describe(state))
+    scene.width = state.width
+    top = TOP
+    for one in state.shown:
+        pen = Pen(one.key)
+        y = _heading(pen, one, state.width)
+        for name, row in one.rows.items():
+            y = _row(pen, name, row, _paint(one, row), y, state.width)
+        if one.full:
+            pen.label("full", 24, y + 12, "The capture is full: later frames pass unseen.", "t12 ink3")
+            y += 20
+        scene.marks.append(pen.group(f"The tap could read {words.verdict(one)}.", y=top))
+        scene.height = top = top + y + 12
+    paints = {_paint(one, row) for one in state.shown for row in one.rows.values()}
+    entries = ((_PLAIN, "plain text"), (_SECRET, "a secret in plain text"), (_TLS, "TLS records, in hex"))
+    scene.legend = [Legend(paint, "square", word) for paint, word in entries if paint in paints]
+    return scene
+
+
+def _paint(one: Capture, row: Row) -> str:
+    return _TLS if row.tls else _SECRET if one.secret and row.op == "CONNECT" else _PLAIN
+
+
+def _heading(pen: Pen, one: Capture, width: int) -> int:
+    pen.path("rule", f"M24 0.5H{width - 24}", "edge hair")
+    ends = [(fit(one.client, 160, "t14 w6"), "t14 w6"), (f" → {fit(one.server, 100, 't13')}", "t13 ink2")]
+    pen.label("ends", 24, 24, ends)
+    pen.label("tls", width - 24, 24, "no TLS" if one.tls == "none" else f"TLS {one.tls}", "t13 w6 end")
+    return 36
+
+
+def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
+    """Draws it from `y` down; returns where the next one begins."""
+    wide = width == WIDTH
+    pen.path(f"{name}/way", placed(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
+    times = [(f" ×{row.count}", "t11 ink3")] if row.count > 1 else []
+    pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
+    pen.label(f"{name}/size", width - 24, y + 16, size(row.size), "t11 ink3 num end")
+    left, room, y = (176, 630, y) if wide else (24, width - 48, y + 23)
+    lines = _lines(row, int((room - 20) / text_width("0", _BYTES)), 2 if wide else 3)
+    height = LINE * max(1, len(lines)) + 8
+    pen.rect(f"{name}/bytes", left, y, room, height, "fill panel", 3)
+    pen.rect(f"{name}/kind", left, y, 4, height, paint)
+    for i, line in enumerate(lines):
+        pen.label(f"{name}/{i}", left + 12, y + 16 + i * LINE, _runs(line, row))
+    return y + height + 5
+
+
+def _lines(row: Row, columns: int, most: int) -> list[str]:
+    text = re.sub(r"[^ -~]", ".", row.text.replace("\r\n", r"\r\n"))  # as a hex dump shows them
+    if row.op == "CONNECT" and (secret := _MASKED.search(text)) and secret.end() > columns:
+        text = f"CONNECT {{… {text[secret.start() :]}"
+    if row.tls:
+        return textwrap.wrap(text, columns, max_lines=1, placeholder=" …")
+    if len(text) > columns * most:
+        text = text[: columns * most - 1] + "…"
+    return [text[at : at + columns] for at in range(0, len(text), columns)]
+
+
+def _runs(line: str, row: Row) -> list[Run]:
+    if row.tls:
+        return [(line, f"{_BYTES} ink3")]
+    parts = enumerate(_MASKED.split(line))
+    return [(part, f"{_BYTES} w6 under" if i % 2 else _BYTES) for i, part in parts if part]

@@ -1,0 +1,66 @@
+"""The wire view, of real connections through a tap."""
+
+from __future__ import annotations
+
+import socket
+from typing import Any
+
+import pytest
+
+from natslab import Lab
+from natslab.sources.tap.dissector import Dissector
+from natslab.sources.tap.source import FRAMES
+from natslab.views import wire
+from tests.kit.streams import go
+from tests.views.pictures import check
+
+
+def seen(lab: Lab, *of: str) -> Any:
+    state = lab.view("wire", *of).state
+    check(wire, state)
+    return state
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({}, ("none", ["INFO", "CONNECT", "HPUB"], "password")),
+        ({"auth": "jwt"}, ("none", ["INFO", "CONNECT", "HPUB"], "JWT")),
+        ({"tls": True}, ("after INFO", ["INFO"], "")),
+        ({"tls_first": True}, ("first", [], "")),
+    ],
+)
+def test_what_a_tap_reads(options: Any, expected: Any) -> None:
+    with Lab.up(**options) as lab:
+        go("%natslab tap ann")
+        heard = go("sub pay --as ben")
+        go("pub pay '<b>card 4111 é' --as ann")
+        heard.wait(count=1)
+        (ann,) = seen(lab).captures.values()
+        assert (ann.tls, ann.readable, ann.secret) == expected
+        assert ("card 4111" in ann.text) == (ann.tls == "none")
+        assert lab.login.get("password", "eyJ") not in repr(lab.tape.between(0, lab.tape.head))
+        (url,) = lab.hub.detours["ann"].values()
+    with pytest.raises(ConnectionRefusedError):
+        socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
+
+
+def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape() -> None:
+    with Lab.up() as lab:
+        names = [f"{'W' * 60}{n}" for n in range(4)]
+        lab.tap("ann", *names)
+        listeners = [go(f"sub a --as {name}") for name in names]
+        go(f"pub a {'x' * 500} --count {2 * FRAMES} --as ann")
+        for one in listeners:
+            one.wait(count=2 * FRAMES)
+        ann = seen(lab).capture("ann")
+        assert ann.full and sum(row.count for row in ann.rows.values() if row.sent) <= FRAMES
+        assert len(seen(lab, "ann").captures) == 1
+
+
+def test_a_secret_that_arrives_in_pieces_is_masked() -> None:
+    sent = b'CONNECT {"pass":"a\\"b","user":"ann"}\r\nPUB a 3\r\n\x17\r\n\r\n\x17\x03\x03\x00\x01\n'
+    dissector = Dissector()
+    frames = [frame for byte in sent for frame in dissector.feed(bytes([byte]))]
+    assert [frame.op for frame in frames] == ["CONNECT", "PUB", "encrypted"]
+    assert frames[0].text == 'CONNECT {"pass":"****","user":"ann"}'
