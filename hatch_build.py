@@ -20,6 +20,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 BUILT = (
     "natslab/drawing/static/stage.js",
     "natslab/drawing/static/card.js",
+    "natslab/drawing/static/chat.js",
     "natslab/drawing/static/page.js",
     "natslab/labextension/package.json",
 )

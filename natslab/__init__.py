@@ -24,6 +24,7 @@ from natslab.errors import (
 if TYPE_CHECKING:
     from natslab.commands.lab.attach import attach
     from natslab.lab import Lab, current, open
+    from natslab.servers.authority.grant import AuthRequest, Grant
     from natslab.servers.clients.jsapi import JetStreamError
     from natslab.servers.process.binary import version as server_version
     from natslab.tape import event as events
@@ -32,7 +33,8 @@ if TYPE_CHECKING:
 __version__ = "0.1.0"
 former_paths.install()
 __all__ = [
-    "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
+    "AuthRequest", "Cancelled", "ClientError", "CommandError", "Grant",
+    "HandlerError", "JetStreamError", "Lab", "LabError",
     "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "attach", "current", "events",
     "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
 ]  # fmt: skip
@@ -40,6 +42,8 @@ __all__ = [
 
 #: Other public names, each with its module and its name there.
 _LATER = {
+    "AuthRequest": ("natslab.servers.authority.grant", "AuthRequest"),
+    "Grant": ("natslab.servers.authority.grant", "Grant"),
     "JetStreamError": ("natslab.servers.clients.jsapi", "JetStreamError"),
     "events": ("natslab.tape.event", ""),
     "matches": ("natslab.tape.subject", "matches"),

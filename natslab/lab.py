@@ -20,6 +20,7 @@ from natslab.playback.recording import Block, Recording
 from natslab.servers.clients.client import Client
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster import configuring, leaders
+from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single, supercluster
 from natslab.servers.process.server import LogLine, Server
@@ -43,6 +44,7 @@ from natslab.text import available
 
 if TYPE_CHECKING:
     from natslab.playback.view import View
+    from natslab.servers.cluster.callout import Callout
     from natslab.servers.tls.certificates import Certificates
     from natslab.sources.survey.source import Survey
 
@@ -372,6 +374,23 @@ class Lab:
         """For `await nats.connect(**lab.login)`; such a client fails over to other servers."""
         return self.fleet.login()
 
+    @property
+    def callout(self) -> Callout:
+        """The auth callout service. Raises LabError unless the lab was started with auth="callout"."""
+        if self.fleet.callout is None:
+            raise LabError("This lab has no auth callout.", "%natslab down, then: %natslab up --auth callout")
+        return self.fleet.callout
+
+    @property
+    def websocket(self) -> WebSocket:
+        """The listener of a lab with websocket=True, or origins=[…]. Raises LabError."""
+        return WebSocket(self.fleet)
+
+    @property
+    def mqtt(self) -> Mqtt:
+        """The listener of a lab with mqtt=True. Raises LabError."""
+        return Mqtt(self.fleet)
+
     def login_of(self, user: str) -> dict[str, Any]:
         """As `login`, for a user that was added. Raises LabError when there is none."""
         return self.fleet.login(user)
@@ -555,6 +574,8 @@ class Lab:
 
     async def reconnected(self, timeout: float = 3.0) -> None:
         """Wait until the lab's own clients are connected again, at most `timeout` seconds."""
+        if self.fleet.callout:
+            await self.fleet.callout.serve()
         await self.hub.reconnected(timeout)
 
     def do(self, coro: Coroutine[Any, Any, T]) -> T:

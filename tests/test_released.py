@@ -38,6 +38,7 @@ def test_nothing_of_the_released_surface_is_gone() -> None:
 
 def test_public_names_are_there_and_meant() -> None:
     assert set(natslab.__all__) == {
+        "AuthRequest", "Grant",
         "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
         "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "attach", "current",
         "events", "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",

@@ -13,7 +13,8 @@ from natslab.drawing.svg import STATIC
 
 
 @cache
-def _stylesheets() -> str:
+def stylesheets() -> str:
+    """The CSS of a card."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "card.css"))
 
 
@@ -36,7 +37,7 @@ class CardWidget(anywidget.AnyWidget):
     html = traitlets.Unicode("").tag(sync=True)
 
     def __init__(self, html: str, say: Callable[[str], str], do: Callable[[str], str]) -> None:
-        super().__init__(html=html, _css=_stylesheets())
+        super().__init__(html=html, _css=stylesheets())
         self._heard = {"say": say, "line": do}
         self.on_msg(self._pressed)
 

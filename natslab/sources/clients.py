@@ -77,6 +77,8 @@ class Clients:
         self._read(counters=True)
 
     def _trust(self) -> None:
+        if self._fleet.callout:
+            self._hub.admitted = self._fleet.callout.admitted
         accounts = self._fleet.accounts
         for account in accounts.tenants.values():
             for user in account.users:

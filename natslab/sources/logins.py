@@ -21,6 +21,7 @@ from natslab.servers.logins.attempt import (
     Reason,
     Verdict,
 )
+from natslab.servers.logins.decision import UNANSWERED, UNREACHED
 from natslab.servers.process.server import Server
 from natslab.sources.monitor import Monitor
 from natslab.tape.event import Snap
@@ -83,6 +84,11 @@ class Logins:
 
             return chain.judge(attempt, self._chain(server))
         verdict = configured.judge(attempt, server.settings)
+        if callout := self._fleet.callout:
+            decision = callout.decision(server.id, attempt.info.get("client_id", 0))
+            # A configured user with a wrong password is asked about too: the password is the better reason.
+            if not verdict.account or (decision and decision.outcome == "granted"):
+                return decision.verdict(attempt.answer) if decision else Verdict(reason=UNREACHED)
         name = self._name(verdict.user)
         return dataclasses.replace(verdict, user="" if name == attempt.sent.get("nkey") else name)
 
@@ -153,6 +159,10 @@ class Logins:
             name = self._name(configured.identity(entry))
             user = "" if name == entry.get("nkey") else name
             users.append({"id": name, "user": user, "account": account, "method": configured.method(entry)})
+        decisions = self._fleet.callout.decisions if self._fleet.callout else ()
+        for user, account in {one.user: one.account for one in decisions if one.user}.items():
+            if all(one["id"] != user for one in users):
+                users.append({"id": user, "user": user, "account": account, "method": "callout"})
         return {"users": users}
 
     def _signed(self, server: Server) -> Data:
@@ -183,6 +193,8 @@ def _cause(attempt: Attempt, found: Reason | None) -> Reason | None:
     """What was found, if it can be why the server answered as it did."""
     if attempt.answer != TIMEOUT:
         return (refusal.limit(attempt) or found) if attempt.answer else None
+    if found and found.label in UNANSWERED:
+        return found
     if found is None or found.label not in (NOT_PUSHED, UNKNOWN_ACCOUNT):
         return None
     return dataclasses.replace(found, why=f"{found.why}, and a server looks for such an account for 1.9 s")

@@ -44,7 +44,7 @@ class Place:
             fleet = context.lab.fleet
             home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
             self.name = str(said.get("on") or "") or (home or fleet.topology.home)[0]
-            login = fleet.login(context.lab_user or "app", self.name)
+            login = context.lab_login(self.name)
             url = login["servers"][0]
             if not context.elsewhere:
                 if file := login.get("user_credentials"):

@@ -142,11 +142,23 @@ class Context:
         return str(self.common["user"]) if known and self.path != "natslab attach" else ""
 
     @property
+    def lab_token(self) -> str:
+        """The --token for the lab's auth callout, when the line says no more of its login; else ""."""
+        alone = [name for name in _ELSEWHERE if self.common.get(name)] == ["token"]
+        asked = alone and labs.lab is not None and labs.lab.fleet.callout is not None
+        return str(self.common["token"]) if asked and self.path != "natslab attach" else ""
+
+    def lab_login(self, server: str | None = None) -> dict[str, Any]:
+        """How the line logs in at the lab, as `Fleet.login`."""
+        login = self.lab.fleet.login(self.lab_user or "app", server)
+        return login | {"user": None, "password": None, "token": self.lab_token} if self.lab_token else login
+
+    @property
     def elsewhere(self) -> bool:
         """Whether the line is not about the lab: it says where to connect, as whom, or what file to read."""
         if self.values.get("archive") or self.attached is not None:
             return True
-        if self.lab_user or not any(self.common.get(name) for name in _ELSEWHERE):
+        if self.lab_user or self.lab_token or not any(self.common.get(name) for name in _ELSEWHERE):
             return False
         only_server = self.path != "natslab attach" and not any(
             self.common.get(name) for name in _ELSEWHERE[1:]
@@ -248,7 +260,7 @@ class Context:
         if self.attached is not None and self._shares:
             async with self._shared(self.attached.survey.observers[-1].client) as shared:
                 yield shared
-        elif self.elsewhere or self.lab_user or self.common.get("on") or self.common.get("inbox_prefix"):
+        elif self.elsewhere or self.lab_user or any(map(self.common.get, ("on", "inbox_prefix", "token"))):
             async with _closed_after(await self.open(name)) as made:
                 yield self._at(made)
         else:
@@ -311,7 +323,7 @@ class Context:
             return client
         self.alive()
         lab = self.lab
-        login = lab.fleet.login(self.lab_user or "app") | self.tls_options()
+        login = self.lab_login() | self.tls_options()
         on = self.common.get("on") or self._own_url(self.common.get("server_url") or "")
         if on:
             login = {**login, "servers": [f"nats://127.0.0.1:{lab.fleet.servers[on].port}"]}
@@ -329,7 +341,7 @@ class Context:
                 )
             async with self._shared(observer.client) as shared:
                 yield shared
-        elif self.elsewhere or self.lab_user not in ("", "sys"):
+        elif self.elsewhere or self.lab_token or self.lab_user not in ("", "sys"):
             async with _closed_after(await self.open("natslab")) as made:
                 yield made
         else:

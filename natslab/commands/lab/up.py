@@ -62,8 +62,12 @@ _ANY_SHAPE = together(
     flag(
         "--auth",
         type=click.Choice(AUTH),
-        help="users: bcrypt hashes; nkeys: public keys; jwt: operator mode, for %nats auth",
+        help="users: bcrypt hashes; nkeys: public keys; jwt: operator mode, for %nats auth; "
+        "callout: a Python function decides",
     ),
+    switch("--websocket", help="listen for WebSocket clients too, such as %natslab browser"),
+    flag("--origin", "origins", multiple=True, help="the same, only for pages of this origin; repeatable"),
+    switch("--mqtt", help="listen for MQTT clients too"),
 )
 _NAME = flag("--name", help="what the pictures call the lab")
 
@@ -189,6 +193,8 @@ def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
             result.notes.append(
                 "Wires between servers stay readable, for the pictures; --no-wires encrypts them."
             )
+        if lab.fleet.callout:
+            result.notes.append("The callout lets in who shows a token of lab.callout.issue('ann').")
         if lab.fleet.operator:
             result.notes.append("%nats auth now works on this lab's operator, not in your nsc folders.")
     return result

@@ -95,6 +95,8 @@ class Client(Connection):
         self._nothing.set_result(None)
 
     def _admit(self) -> None:
+        if granted := self.hub.admitted(self._server_info["server_id"], self._client_id or 0):
+            self.trace, self.account = granted
         self.hub.admit(self)
 
     def _dropped(self, e: nats.errors.SlowConsumerError) -> None:

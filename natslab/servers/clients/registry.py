@@ -55,6 +55,8 @@ class ClientRegistry:
         self.captured: Callable[[list[str]], None] = lambda subjects: None
         #: What the stream of a JetStream domain is called in reports; a source sets it.
         self.called: Callable[[str, str], str] = lambda domain, stream: stream
+        #: By server id and cid, what an auth callout granted, as in `trust`; a source sets it.
+        self.admitted: Callable[[str, int], tuple[bool, str] | None] = lambda server, cid: None
         #: Hands the reports over now; a source sets it.
         self.flush: Callable[[], None] = lambda: None
         #: Traced messages whose trace was not yet seen: id -> when published (time.time()).

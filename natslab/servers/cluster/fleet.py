@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 import functools
 import glob
 import itertools
@@ -23,6 +24,8 @@ from natslab.servers.cluster.accounts import Accounts
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.readiness import ready
 from natslab.servers.cluster.system_connections import SystemConnections
+from natslab.servers.config import callout
+from natslab.servers.config.endpoints import Endpoints
 from natslab.servers.config.server import LEARNER, Config, Logins, lab_accounts
 from natslab.servers.config.topology import Topology, WireType
 from natslab.servers.process import binary
@@ -36,6 +39,7 @@ from natslab.servers.proxy.wires import End, Wiring
 
 if TYPE_CHECKING:
     from natslab.servers.authority.lab_operator import LabOperator
+    from natslab.servers.cluster.callout import Callout
     from natslab.servers.tls.certificates import Certificates
 
 _NSC = ".natslab.nsc"  # the folder of a lab's operator
@@ -57,6 +61,8 @@ class Fleet:
         self.names = Names(self.operator, self.accounts.credentials.nkeys)
         self._program = program
         self.certificates = self._certificates() if topology.tls else None
+        self.callout = self._callout() if topology.auth == "callout" else None
+        self._endpoints: dict[str, Endpoints] = {}  # by server
         self._hearers: Listeners[[Change]] = Listeners()
         self.own = SystemConnections(self._login)
         self._stopped = False
@@ -102,6 +108,8 @@ class Fleet:
         """
         if len(self.topology.names) > 1:
             await ready(self, waits)
+        if self.callout:
+            await self.callout.serve()
 
     async def stop(self) -> None:
         """End every server and remove the folder of the lab; a store folder of the person stays."""
@@ -215,11 +223,7 @@ class Fleet:
         made = self.topology.configs(
             self._logins, self.folder, self.store, self._dial, trust, self.accounts.served
         )
-        return (
-            {name: self.certificates.secured(one) for name, one in made.items()}
-            if self.certificates
-            else made
-        )
+        return {name: self._completed(one) for name, one in made.items()}
 
     def make(self, name: str) -> Server:
         """A new server of the description; not started."""
@@ -268,9 +272,25 @@ class Fleet:
 
     # how
 
+    def _completed(self, config: Config) -> Config:
+        """With what a description cannot know: ports, keys and certificates."""
+        shape = self.topology
+        if config.name not in self._endpoints:
+            websocket, mqtt = (free_port() if wanted else None for wanted in (shape.websocket, shape.mqtt))
+            self._endpoints[config.name] = Endpoints(websocket, mqtt, shape.origins)
+        config = dataclasses.replace(config, endpoints=self._endpoints[config.name])
+        config = self.callout.configured(config) if self.callout else config
+        return self.certificates.secured(config) if self.certificates else config
+
+    def _callout(self) -> Callout:
+        from natslab.servers.cluster.callout import Callout  # other labs need no cryptography
+
+        return Callout(self)
+
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
         urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
-        login = self.accounts.login(role)
+        service = self.callout if role == callout.USER else None
+        login = service.login if service else self.accounts.login(role)
         tls = self.certificates.login(role) if self.certificates else {}
         return {"servers": urls, **tls, **login}
 

@@ -27,6 +27,7 @@ _ALIASES = {
     },
     "users": {"username": "user", "pass": "password", "permission": "permissions"},
     "permissions": {"pub": "publish", "sub": "subscribe"},
+    "default_permissions": {"pub": "publish", "sub": "subscribe"},
 }  # fmt: skip
 #: Blocks whose keys are names that a person chose, so that their case counts.
 _NAMED = {

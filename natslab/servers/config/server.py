@@ -16,6 +16,8 @@ from typing import Literal
 from natslab import secrecy
 from natslab.errors import LabError
 from natslab.servers.config import links as config_links
+from natslab.servers.config.callout import callout_text
+from natslab.servers.config.endpoints import Endpoints
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.quoting import key, listed, quote
 from natslab.servers.config.tls import Tls, tls_text
@@ -154,6 +156,8 @@ class Config:
     peer_tls: Tls | None = None  # for routes, gateways and leafnodes
     domain: str = ""  # JetStream's, in a lab with leafnodes
     trust: Trust | None = None  # operator mode: the accounts are JWTs, and not in the file
+    callout: str = ""  # the public key of an auth callout service
+    endpoints: Endpoints = field(default_factory=Endpoints)
 
     def account(self, name: str) -> Account:
         """The account of that name. Raises LabError when there is none."""
@@ -207,6 +211,8 @@ class Config:
             *config_links.cluster_text(self.cluster, self.peer_tls),
             *config_links.gateway_text(self.gateway, self.cluster, self.peer_tls),
             *config_links.leafnodes_text(self.leafs, self.remote, LEARNER, self.peer_tls),
+            *self.endpoints.lines(self.tls),
+            *callout_text(self.callout),
             *self._accounts(),
         ]
         return "\n".join(lines) + "\n"

@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Literal, TypeAlias
 
 from natslab.errors import LabError
+from natslab.servers.config import endpoints, tenancy
 from natslab.servers.config import server as server_config
-from natslab.servers.config import tenancy
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.server import OWN, Account, Config, Logins, Target
 from natslab.servers.config.trust import Trust
@@ -22,7 +22,7 @@ Ports: TypeAlias = Callable[[WireType, str, str], int]
 
 CLUSTER = "C1"  # what a lab's only cluster is called
 MOST = 9  # servers in one lab
-AUTH = ("users", "nkeys", "jwt")  # how clients log in, other than with plain passwords
+AUTH = ("users", "nkeys", "jwt", "callout")  # how clients log in, other than with plain passwords
 
 
 @dataclass(frozen=True)
@@ -56,15 +56,26 @@ class Topology:
     tls: bool = False  # clients must speak TLS; each of the next two implies it
     mutual: bool = False  # and show a certificate
     tls_first: bool = False  # the handshake comes before the server's INFO
+    websocket: bool = False  # a listener at each server; `origins` implies it
+    origins: tuple[str, ...] = ()  # of the only pages that may connect there
+    mqtt: bool = False
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
+        object.__setattr__(self, "origins", endpoints.origins(self.origins))
+        object.__setattr__(self, "websocket", self.websocket or bool(self.origins))
+        if self.mqtt and self.auth in ("nkeys", "jwt"):
+            raise LabError(
+                f"An MQTT client cannot sign a nonce, as the users of --auth {self.auth} do.",
+                "Leave out --auth, or take users or callout.",
+            )
         if self.auth is not None and self.auth not in AUTH:
             raise LabError(f"A lab has no authentication called {self.auth!r}.", available(AUTH))
-        if self.auth == "jwt" and self.hubs:
+        if self.auth in ("jwt", "callout") and self.hubs:
+            mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(
-                "A lab with leafnodes cannot run in operator mode.",
-                "Leave out --auth, or take a cluster: %natslab up --servers 3 --auth jwt",
+                f"A lab with leafnodes cannot run {mode}.",
+                f"Leave out --auth, or take a cluster: %natslab up --servers 3 --auth {self.auth}",
             )
 
     @property

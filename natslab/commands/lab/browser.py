@@ -1,0 +1,74 @@
+"""`%natslab browser`: the notebook's own page as a NATS client."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+from typing import Any
+
+from natslab import labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import flag
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Text
+from natslab.errors import ClientError, LabError
+from natslab.lab import Lab
+from natslab.servers.clients.subject import check_subject
+
+
+@NATSLAB.verb("browser", example="%natslab browser")
+@flag("--pub", default="chat.browser", show_default=True, help="the subject of what is typed")
+@flag("--sub", default="chat.>", show_default=True, help="the subject that it subscribes to")
+@flag("--user", default="app", show_default=True, help="the user of the lab that it logs in as")
+def browser(context: Context, pub: str, sub: str, user: str) -> Chat:
+    """Connect this browser to the lab's WebSocket, as a small chat.
+
+    In a lab with --websocket. Where the browser cannot reach the server (Binder, a hub) or does not trust
+    its certificate, the kernel passes the frames on.
+    """
+    check_subject(pub)
+    check_subject(sub, wildcards=True)
+    return Chat(labs.current(), pub, sub, user)
+
+
+class Chat(Text):
+    """A widget where there is a browser, a sentence elsewhere."""
+
+    def __init__(self, lab: Lab, pub: str, sub: str, user: str) -> None:
+        super().__init__(
+            f"With a kernel, the browser is a client here: it publishes to {pub} and subscribes to {sub}",
+            pub=pub,
+            sub=sub,
+        )
+        self._lab, self._endpoint, self._user = lab, lab.websocket, user
+        lab.fleet.login(user)  # raises for a user that the lab lacks
+
+    def _address(self) -> str:
+        if labs.lab is not self._lab:
+            raise LabError("The lab of this chat is down.", "Start one, and run the cell again.")
+        return self._endpoint.url
+
+    def _login(self, info: str) -> str:
+        from natslab.servers.clients.websocket import connect_line
+
+        fleet = self._lab.fleet
+        # Behind an SSH tunnel 127.0.0.1 is another machine, where anything may listen.
+        with contextlib.suppress(ValueError, LookupError, TypeError):
+            said = json.loads(info)
+            if said["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
+                return connect_line("browser", fleet.login(self._user), said.get("nonce", ""))
+        raise ClientError("What answered the browser is no server of this lab.", "Start the lab again.")
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        from natslab.playback.chat import ChatWidget
+        from natslab.servers.clients.websocket import handshake
+
+        widget = ChatWidget(
+            self.facts["pub"],
+            self.facts["sub"],
+            self._address,
+            self._login,
+            lambda origin: handshake(self._address(), origin, self._endpoint.tls),
+        )
+        data, meta = widget._repr_mimebundle_() or ({}, {})
+        return {**data, "text/plain": repr(self)}, meta

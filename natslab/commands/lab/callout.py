@@ -1,0 +1,41 @@
+"""`%natslab callout`: what the auth callout decided; stopping and starting it."""
+
+from __future__ import annotations
+
+import dataclasses
+
+import click
+
+from natslab import labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Result, Rows, Text, one_line
+
+_SHOWN = 20  # the newest decisions
+
+
+@NATSLAB.verb("callout", example="%natslab callout", records="")
+@click.argument("action", type=click.Choice(["stop", "start"]), required=False)
+def callout(context: Context, action: str | None) -> Result:
+    """Show the last decisions of the auth callout, or stop or start it.
+
+    In a lab with --auth callout. Give it your own function in Python: lab.callout.use(decide)
+    """
+    lab = labs.current()
+    service = lab.callout
+    if action:
+        (service.stop if action == "stop" else service.start)()
+        lab.mark("fault" if action == "stop" else "run", context.text)
+        return Text(repr(service), running=service.running)
+    decisions = list(service.decisions)
+    rows = [
+        [
+            one_line(one.client, 40),
+            one.outcome,
+            one_line(one.why or (one.user and f"as {one.user} in {one.account}")),
+        ]
+        for one in decisions[-_SHOWN:]
+    ]
+    facts = [dataclasses.asdict(one) for one in decisions]
+    empty = f"{service!r} Nobody has asked it yet: log in with a token of lab.callout.issue('ann')."
+    return Rows(repr(service), ["Client", "Outcome", "Detail"], rows, facts, empty)

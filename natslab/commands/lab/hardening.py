@@ -1,0 +1,89 @@
+"""`%natslab audit`: a configuration held against the hardening checklist."""
+
+from __future__ import annotations
+
+import dataclasses
+from pathlib import Path
+
+import click
+
+from natslab import labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import FILE, flag
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, one_line
+from natslab.commands.cli.server_names import only
+from natslab.errors import CommandError
+from natslab.files import decoded
+from natslab.servers.config import callout, hardening, overlay, syntax
+from natslab.servers.config.server import LAB, SYS
+from natslab.text import listed
+
+#: The users and accounts by which natslab itself works, which a learner cannot change.
+_OWN = ("app", "sys", "watcher", "leaf", callout.USER, SYS, LAB, callout.ACCOUNT)
+
+
+@NATSLAB.verb("audit", example="%natslab audit", records="", takes_body=True)
+@click.argument("server", required=False)
+@flag("--config", "-c", type=FILE, help="a configuration file, in place of the lab's servers")
+def audit(context: Context, server: str | None, config: Path | None) -> Rows:
+    """Hold the running configuration against a hardening checklist; it changes nothing.
+
+    A file or a cell body is checked without a lab. For the health of a NATS there is %nats audit.
+    """
+    if sum(one is not None for one in (server, config, context.body)) > 1:
+        raise CommandError("That names two configurations.", "Give a server, --config or a cell body.")
+    spared: tuple[str, ...] = ()
+    if config is not None:
+        configurations = [syntax.parse(_read(config), config.parent)]
+    elif context.body is not None:
+        configurations = [syntax.parse(context.body)]
+    else:
+        servers, spared = labs.current().fleet.servers, _OWN
+        configurations = [servers[name].settings for name in ([only(server).name] if server else servers)]
+    findings = _findings(configurations, spared)
+    failed = [one for one in findings if one.failing]
+    result = Rows(
+        f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
+        ["Check", "Wants", "Result"],
+        [[one.check, one.wants, _verdict(one.failing)] for one in findings],
+        [dataclasses.asdict(one) for one in findings],
+    )
+    result.notes += [f"{one.check}: {one.fix}" for one in failed]
+    unseen = ["natslab's own users, such as app"] if spared else []
+    if any("operator" in one for one in configurations):
+        unseen.append("what JWTs say")
+    if any(one.check == "callout" for one in findings):
+        unseen.append("what the callout grants")
+    result.notes += [f"Not checked: {'; '.join(unseen)}."] if unseen else []
+    result.exits(int(bool(failed)))
+    return result
+
+
+def _verdict(failing: list[str]) -> str:
+    return one_line(f"FAIL: {listed(failing)}", 80) if failing else "pass"
+
+
+def _findings(configurations: list[syntax.Settings], spared: tuple[str, ...]) -> list[hardening.Finding]:
+    """Of several servers, each check once."""
+    found: dict[str, hardening.Finding] = {}
+    try:
+        for settings in configurations:
+            for one in hardening.audit(overlay.canonical(settings), spared):
+                failing = found.setdefault(one.check, one).failing
+                failing += [who for who in one.failing if who not in failing]
+    except (TypeError, AttributeError):
+        raise CommandError(
+            "Users, permissions or exports in this configuration have a shape that no server takes.",
+            "`nats-server -t -c FILE` names the line.",
+        ) from None
+    return list(found.values())
+
+
+def _read(path: Path) -> str:
+    try:
+        if path.is_file():
+            return decoded(path.read_bytes())
+    except (OSError, ValueError):
+        pass
+    raise CommandError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")

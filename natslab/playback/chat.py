@@ -1,0 +1,78 @@
+"""The widget in which a page is a NATS client, and the kernel's half of its connections."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import anywidget
+import traitlets
+from tornado.websocket import WebSocketClientConnection, WebSocketError
+
+from natslab.drawing.svg import STATIC
+from natslab.errors import NatslabError
+from natslab.loop import loop
+from natslab.playback.card import stylesheets
+
+_PAUSE = 0.02  # seconds between relayed frames: Jupyter drops a kernel's messages above 1000 a second
+
+
+class ChatWidget(anywidget.AnyWidget):
+    """Publishes what is typed, and shows what it receives. Its state holds the two subjects, no more.
+
+    Parameters
+    ----------
+    address: gives the URL of the WebSocket.
+    login: gives the CONNECT that answers a server's INFO.
+    dial: opens the WebSocket, with a page's origin, for a page that cannot.
+    """
+
+    _esm = STATIC / "chat.js"
+    _css = traitlets.Unicode("").tag(sync=True)
+    publishes = traitlets.Unicode("").tag(sync=True)
+    subscribes = traitlets.Unicode("").tag(sync=True)
+
+    def __init__(
+        self,
+        publishes: str,
+        subscribes: str,
+        address: Callable[[], str],
+        login: Callable[[str], str],
+        dial: Callable[[str], Awaitable[WebSocketClientConnection]],
+    ) -> None:
+        super().__init__(publishes=publishes, subscribes=subscribes, _css=stylesheets())
+        self._address, self._login, self._dial = address, login, dial
+        self._relayed: dict[str, WebSocketClientConnection] = {}
+        self.on_msg(self._heard)
+
+    def _heard(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+        loop().submit(self._do(*(str(content.get(name, "")) for name in ("id", "op", "text"))))
+
+    async def _do(self, id: str, op: str, text: str) -> None:
+        try:
+            if op == "address":
+                self._tell(id, op, self._address())
+            elif op == "login":
+                self._tell(id, op, self._login(text))
+            elif op == "relay":
+                await self._relay(id, text)
+            elif op == "data" and id in self._relayed:
+                with contextlib.suppress(WebSocketError):  # `_relay` tells of the end
+                    await self._relayed[id].write_message(text.encode(errors="replace"), binary=True)
+            elif op == "close" and id in self._relayed:
+                self._relayed[id].close()
+        except NatslabError as e:
+            self._tell(id, "close", str(e))
+
+    async def _relay(self, id: str, origin: str) -> None:
+        socket = self._relayed[id] = await self._dial(origin)
+        while isinstance(frame := await socket.read_message(), bytes):
+            self._tell(id, "data", "", frame)
+            await asyncio.sleep(_PAUSE)
+        del self._relayed[id]
+        self._tell(id, "close", "")
+
+    def _tell(self, id: str, op: str, text: str, *buffers: bytes) -> None:
+        self.send({"id": id, "op": op, "text": text}, list(buffers))
