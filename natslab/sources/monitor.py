@@ -25,6 +25,7 @@ from natslab.listeners import Listeners
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LAB, LEARNER, SYS
+from natslab.sources.accounts import sharing
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.leader_reports import Answer, Domains, Key, Report
 from natslab.sources.server_links import Between
@@ -132,6 +133,7 @@ class Monitor:
         self._slow: dict[str, tuple[int, int]] = {}  # server -> its slow_consumers at the last two polls
         self._cut: dict[str, set[tuple[int, str]]] = {}  # server -> cid and end of those that were told
         self._mappings: dict[str, dict[str, list[str]]] = {}  # server -> source -> targets
+        self._shared: dict[str, Any] = {}  # the last Snap `accounts`
         self._streams: dict[str, set[str]] = {}  # server -> subjects of its streams
         self._details: dict[str, int] = {}  # server -> how many streams
         self._names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
@@ -161,6 +163,7 @@ class Monitor:
         self._stopped = False
         self._hub.traceable = self._traceable
         self._hub.captured = self._captured
+        self._fleet.accounts.look = self.poll
         self._hub.called = self._merger.told_as
         if self._fleet.store is not None:
             await self._listen()
@@ -350,6 +353,9 @@ class Monitor:
                 await self._slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
         if jsz is None:
             return None
+        if server == next((one for one in self._fleet.topology.home if self._is_up(one)), None):
+            seen = [one["account"] for heard in self.heard.values() for one in heard.connections]
+            await self._sharing(server, seen)
         # One that has just started does not know yet that it is in a cluster (measured).
         clustered = bool(self._fleet.topology.cluster_of(server)) or "meta_cluster" in jsz
         return Answer(details, clustered)
@@ -376,6 +382,23 @@ class Monitor:
         }
         self._learn()
 
+    def _is_up(self, server: str) -> bool:
+        return server in self._fleet.servers and self._fleet.servers[server].state == "up"
+
+    async def _sharing(self, server: str, seen: list[str]) -> None:
+        """`seen`: accounts with clients; so those of a person's own configuration or JWTs are found."""
+        names = [*self._fleet.accounts.tenants, *self._shared, *seen]
+        shared = await sharing(names, lambda name: self._ask(server, "accountz", account=name))
+        # Where the answer about an account of the lab is missing, the server is going or too busy.
+        if shared != self._shared and all(
+            name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
+        ):
+            self._shared = shared if len(shared) > 1 else {}
+            self._tape.append(
+                Snap(t=self._tape.now(), source="monitor", place=server, what="accounts", data=self._shared)
+            )
+            self._learn()
+
     def _jetstream(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
         every = [
             (account.get("name"), stream)
@@ -396,13 +419,20 @@ class Monitor:
             for stream in details
         ]
         self._snap(server, "jsz", {"streams": streams})
-        self._streams[server] = {subject for stream in streams for subject in stream["subjects"]}
+        self._streams[server] = {
+            subject for _, stream in every for subject in (stream.get("config") or {}).get("subjects") or []
+        }
         self._learn()
         return details
 
     def _learn(self) -> None:
-        """What a stream stores, directly or after a mapping, must not carry a trace header."""
+        """What a stream stores, directly or after a mapping or an import, must not carry a trace header."""
         stored = set(self._fresh).union(*self._streams.values())
+        for account in self._shared.values():
+            for kind, _, exported, local in account["imports"]:
+                sent, came = (exported, local) if kind == "stream" else (local, exported)
+                if any(overlaps(came, subject) for subject in stored):
+                    stored.add(sent)
         led = {
             source
             for mappings in self._mappings.values()

@@ -281,6 +281,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     login: an attempt that ended otherwise than that user's last: id, user, account, method, the server's
     `answer` ("" when it was accepted), and the `fault` that natslab found: label, why, fix.
     trust: whom `server` would let in: `users`; in operator mode `operator` and `accounts`, with faults.
+    accounts: where a lab has several, by name: `exports` ([type, subject], ...) and `imports` ([type,
+    exporter, its subject, local subject], ...).
     overview: the verdict on a whole NATS; see overview.py.
     stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,

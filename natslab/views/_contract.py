@@ -41,10 +41,11 @@ import msgspec
 from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import plain, short_name, shorten
 from natslab.errors import CommandError
-from natslab.tape.event import Event, Leader, Server, Snap
+from natslab.tape.event import Conn, Event, Leader, Server, Snap
 from natslab.text import command
 
 REPORTED = "seen in the servers' reports"  # the sources of a view of an attached NATS
+_TENANTS = 2_000  # clients whose account is remembered
 
 
 class ViewState(msgspec.Struct, kw_only=True):
@@ -58,6 +59,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     lab: str = "lab"
     foreign: bool = False  # an attached NATS: only reports are known of it
     servers: dict[str, str] = {}  # name -> state
+    tenants: dict[str, str] = {}  # client of a lab -> its account, unless that is the learner's
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> the server that leads it, "" when nobody does
 
@@ -70,6 +72,12 @@ def fold_common(state: ViewState, event: Event) -> None:
         state.servers.pop(event.name, None)
     elif isinstance(event, Server):
         state.servers[event.name] = event.state
+    elif isinstance(event, Conn) and event.state == "open" and not state.foreign:
+        state.tenants.pop(event.client, None)
+        if event.account not in ("", "A"):
+            state.tenants[event.client] = event.account
+            if len(state.tenants) > _TENANTS:
+                del state.tenants[next(iter(state.tenants))]
     elif isinstance(event, Leader):
         state.led_by[event.group] = event.leader
     elif isinstance(event, Snap) and event.what == "group":
@@ -77,6 +85,11 @@ def fold_common(state: ViewState, event: Event) -> None:
         before, state.raft_of[name] = state.raft_of.get(name), str(event.data["group"])
         if before is not None and before != state.raft_of[name]:
             state.led_by.pop(before, None)  # it was made anew
+
+
+def qualified(state: ViewState, name: str, client: str) -> str:
+    """The name of a client's queue group or service: the same name in another account is another thing."""
+    return f"{name}@{state.tenants[client]}" if name and client in state.tenants else name
 
 
 def unheard(state: ViewState) -> str:

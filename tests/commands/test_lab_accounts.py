@@ -6,10 +6,11 @@ from collections.abc import Iterator
 
 import pytest
 
-from natslab import Lab, labs
+from natslab import Lab
 from natslab.tape.event import Conn, Hop, Store
 from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
+from tests.kit.tenants import share, tenants
 
 BOTH = pytest.mark.parametrize("up", ["up", "up --auth jwt"])
 
@@ -18,21 +19,6 @@ BOTH = pytest.mark.parametrize("up", ["up", "up --auth jwt"])
 def down() -> Iterator[None]:
     yield
     go("%natslab down")
-
-
-def tenants(up: str) -> Lab:
-    go(f"%natslab {up}")
-    for account, user in (("SHOP", "ann"), ("BILLING", "bob")):
-        go(f"%natslab account add {account}")
-        go(f"%natslab user add {user} --account {account}")
-    return labs.current()
-
-
-def share() -> None:
-    go("%natslab account export SHOP 'orders.>' --to BILLING")
-    go("%natslab account import BILLING 'orders.*' --from SHOP --prefix shop")
-    go("%natslab account export BILLING 'tax.*' --service")
-    go("%natslab account import SHOP tax.de --from BILLING --local vat")
 
 
 def connected(lab: Lab) -> set[str]:

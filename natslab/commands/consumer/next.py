@@ -194,6 +194,10 @@ async def next_(
         raise CommandError("--nak, --term and --hold exclude each other.", "Use one of them.")
     if count > _MOST:
         raise CommandError(f"{count} messages at once are too many.", f"Fetch at most {_MOST:,}.")
+    if hold and context.lab_user:
+        raise CommandError(
+            "--hold keeps messages only for the lab's own login.", "Leave out --user, or use --no-ack."
+        )
     if hold and context.elsewhere:
         raise CommandError("Only the lab can hold messages.", "Leave out --server, or --hold.")
     say = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"

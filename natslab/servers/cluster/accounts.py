@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import secrets
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
@@ -36,6 +36,8 @@ class Accounts:
         self._busy = asyncio.Lock()
         self.credentials = Credentials(fleet.topology.auth, fleet.folder)
         self.changed: Listeners[[]] = Listeners()
+        #: Awaited after each change, so that it is on the tape before the next message; a source sets it.
+        self.look: Callable[[], Awaitable[object]] | None = None
         self._all = {
             one.name: replace(one, users=tuple(map(self.credentials.issue, one.users))) for one in first
         }
@@ -227,6 +229,8 @@ class Accounts:
                 del self.credentials.logins[name]
         for heard in self.changed:
             heard()
+        if self.look:
+            await self.look()
 
 
 def _rule(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:

@@ -30,6 +30,8 @@ SYS, LEARNER, LAB = "SYS", "A", "LAB"
 OWN = (SYS, LEARNER, LAB)
 # Where natslab's clients ask the servers to send message traces.
 TRACES = "_NATSLAB.>"
+# What the learner's account exports to natslab's.
+WATCHED = ("$JS.EVENT.>", "$JS.ACK.>", TRACES)
 
 
 @dataclass(frozen=True)
@@ -236,18 +238,13 @@ def lab_accounts(logins: Logins, mappings: Mappings | None = None) -> tuple[Acco
     request, so that nobody ever gets "no responders"); an import of these three subjects does not
     (measured). Learners may not subscribe to the traces, or their own `>` would be full of them.
     """
-    to = (LAB,)
     return (
         # RAFT's messages may be heard by who looks, never sent.
         Account(SYS, users=(User("sys", logins.sys, publish_deny=("$NRG.>",)),)),
         Account(
             LEARNER,
             users=(User("app", logins.app, subscribe_deny=(TRACES,)),),
-            exports=(
-                Export("stream", "$JS.EVENT.>", to),
-                Export("stream", "$JS.ACK.>", to),
-                Export("stream", TRACES, to),
-            ),
+            exports=tuple(Export("stream", subject, (LAB,)) for subject in WATCHED),
             mappings=dict(mappings or {}),
             jetstream=True,
         ),

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import matches, overlaps
-from natslab.views._contract import fold_common
+from natslab.views._contract import fold_common, qualified
 from natslab.views.queue.state import (
     BRICKS,
     CLIENTS,
@@ -79,7 +79,8 @@ def _sub(state: State, event: Sub) -> None:
     if not event.queue:
         lane = _home(state.copies, event.client, event.subject)
     elif _wanted(state, event.queue, event.subject):
-        group = state.groups.setdefault(event.queue, Group(name=event.queue))
+        name = qualified(state, event.queue, event.client)
+        group = state.groups.setdefault(name, Group(name, state.tenants.get(event.client, "")))
         known = len(group.lanes)
         lane = _home(group.lanes, event.client, event.subject)
         if len(group.lanes) > known:
@@ -177,7 +178,7 @@ def _pub(state: State, event: Pub) -> None:
     if _private(event.subject):
         return
     due = {}
-    for group in state.groups.values():
+    for group in _groups_of(state, event.client):
         among = _among(group, event.subject)
         if among:
             group.issued += 1
@@ -188,6 +189,11 @@ def _pub(state: State, event: Pub) -> None:
         _publisher(state, event.client, event.subject, 1)
         state.twice += len(due) > 1
         _remember(state, Message(event.id, event.client, event.subject, event.t, due))
+
+
+def _groups_of(state: State, client: str) -> list[Group]:
+    """Those in the client's account."""
+    return [group for group in state.groups.values() if group.account == state.tenants.get(client, "")]
 
 
 def _among(group: Group, subject: str) -> list[str]:
@@ -233,7 +239,7 @@ def _recv(state: State, event: Recv) -> None:
         _lay(state, lane, Brick(event.id or f"{lane.label}#{lane.count}", n, "here",
                                 message.t if message else event.t, event.t))  # fmt: skip
         return
-    group = state.groups.get(event.queue)
+    group = state.groups.get(qualified(state, event.queue, event.client))
     lane = _lane(group.lanes, event.client, event.sid) if group else None
     if group and lane:
         _land(state, group, lane, event.id, event.subject, event.t, "here")
@@ -242,7 +248,10 @@ def _recv(state: State, event: Recv) -> None:
 def _hop(state: State, event: Hop) -> None:
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
-    group, message = state.groups.get(event.queue), state.messages.get(event.id)
+    group, message = (
+        state.groups.get(qualified(state, event.queue, event.client)),
+        state.messages.get(event.id),
+    )
     if group is None or message is None:
         return
     who = event.client or f"cid {event.cid}"
@@ -330,7 +339,7 @@ def _many(state: State, event: Many) -> None:
         return
     if event.way == "pub":
         groups = 0
-        for group in state.groups.values():
+        for group in _groups_of(state, event.client):
             if _among(group, event.subject):
                 group.issued += event.count
                 groups += 1
@@ -340,7 +349,7 @@ def _many(state: State, event: Many) -> None:
             _publisher(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
     elif event.queue:
-        found = state.groups.get(event.queue)
+        found = state.groups.get(qualified(state, event.queue, event.client))
         lane = _lane(found.lanes, event.client, event.sid) if found else None
         if found and lane:
             if not found.mixed and not found.apart:
@@ -385,7 +394,7 @@ def _snap(state: State, event: Snap) -> None:
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for said in conn.get("subscriptions") or []:
-            group = state.groups.get(str(said.get("qgroup", "")))
+            group = state.groups.get(qualified(state, str(said.get("qgroup", "")), client))
             for lane in (group.lanes if group else state.copies).values():
                 if lane.client != client or not lane.foreign:
                     continue

@@ -68,6 +68,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     """One queue group: its members and what they shared."""
 
     name: str
+    account: str = ""  # unless it is the learner's
     lanes: dict[str, Lane] = {}
     issued: int = 0  # messages published for it while it had members
     total: int = 0  # messages that a member was chosen for

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
 from natslab.tape.event import Base, Conn, End, Event, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
@@ -194,6 +196,8 @@ def _hop(state: State, event: Hop) -> None:
         _finish(state, state.pending.pop(message.id))
     if event.step == "in" and not message.published_as:
         message.publisher, message.published_as = event.client, event.subject
+    if is_delivery(event) and message.hops and message.hops[-1].step == "export":
+        event = _as_subscribed(state, message, event)
     if len(message.hops) < state.most_hops:
         message.hops.append(event)
     if event.step == "store" and not event.error and not message.dry:
@@ -219,6 +223,22 @@ def _hop(state: State, event: Hop) -> None:
         if len(met) == 1 and not message.dry:
             # Of several alike, the server does not say which.
             _count(state, event.client, state.subs[met[0]], told=1)
+
+
+def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
+    """Behind a stream import a trace names the subscription in the exporter's terms; this in the client's."""
+    crossing = message.hops[-1]
+    if hop.account != crossing.account:
+        return hop
+    served = [one.sub for one in message.hops if one.client == hop.client]
+    patterns = [
+        sub.subject
+        for sub in state.subs.values()
+        if (sub.client, sub.queue) == (hop.client, hop.queue)
+        and sub.there(message.n)
+        and matches(sub.subject, crossing.to)
+    ]
+    return msgspec.structs.replace(hop, sub=min(patterns, key=served.count, default=hop.sub))
 
 
 def _unknown(subject: str, queue: str) -> int:

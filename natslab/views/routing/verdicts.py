@@ -174,9 +174,8 @@ def _elsewhere(v: Verdict, account: str) -> None:
 
 def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
     """Why each of these subscriptions got a traced message, or did not."""
-    subject = message.subject
     routed = not message.error and not message.lost
-    crossed = any(h.step in ("export", "import") for h in message.hops)
+    crossed = {h.account: h.to for h in message.hops if h.step in ("export", "import")}
     home = (message.hops[0].account if message.hops else "") or state.accounts.get(message.publisher, "")
     several = len(state.servers) > 1
     visited = {h.place for h in message.hops if h.place}
@@ -193,7 +192,10 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
         if not there and not sub.open and hop is None:
             continue
         away = state.account_of(sub)
-        same = crossed or not home or not away or away == home
+        same = away in crossed or not home or not away or away == home
+        subject = crossed.get(away) or message.subject
+        if crossed and away == home:
+            subject = next(h.subject for h in message.hops if h.step in ("export", "import"))
         # What the trace reached was there, even if its subscribe is on the tape later.
         there = there or hop is not None
         rule = routed and there and same and matches(sub.subject, subject)
@@ -226,10 +228,12 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
     onward = {h.hop for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error}
     told = {h.hop for h in message.hops if h.step == "in" and h.hop}
     whole = onward <= told and len(message.hops) < state.most_hops and not message.torn and not state.foreign
-    members: dict[tuple[str, str], list[Verdict]] = {}
+    members: dict[tuple[str, str, str], list[Verdict]] = {}
     for v in out:
         if v.sub.queue:
-            members.setdefault((v.sub.subject, v.sub.queue), []).append(v)
+            members.setdefault((v.sub.subject, v.sub.queue, state.tenants.get(v.sub.client, "")), []).append(
+                v
+            )
     for group in members.values():
         alive = sum(v.there for v in group)
         served = any(v.got or (v.why and v.matched) for v in group)

@@ -7,7 +7,7 @@ from typing import Annotated
 import msgspec
 
 from natslab.tape.event import Conn, Event, Many, Pub, Recv, Snap, Sub
-from natslab.views._contract import fold_common
+from natslab.views._contract import fold_common, qualified
 from natslab.views.services.state import Endpoint, Instance, State, endpoints
 
 ANSWERS, OPEN = 60, 1000  # that are kept of an endpoint
@@ -69,7 +69,7 @@ def _instance(state: State, service: str, id: str, client: str) -> Instance:
         state.instances[id] = Instance(key=f"instance/{state.seen}", service=service, name=id[-6:])
     one = state.instances[id]
     if client and id not in state.on.setdefault(client, []):
-        one.name = client
+        one.name, one.service = client, qualified(state, service, client)
         state.on[client].append(id)
     return one
 

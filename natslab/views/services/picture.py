@@ -154,7 +154,7 @@ def _instance(one: Instance, band: int, room: float, y: float, queues: bool) -> 
     actions = []
     if not one.gone and any(e.sid for e in endpoints([one])):
         actions = [Action(command("natslab kill", one.name), "Kill")]
-    elif not one.gone:
+    elif not one.gone and "@" not in one.service:  # the line cannot ask in another account
         actions = [Action(command("nats service stats", one.service), "Ask for its counters")]
         if not one.endpoints:
             pen.label("ask", room + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", room=250)

@@ -1,0 +1,14 @@
+"""Accounts: which messages cross the borders between them, and which stop there.
+
+For lessons:
+
+    state.crossed("BILLING", "shop.orders.>")   traced messages through that import, by its local subject
+    state.stayed("SHOP", "payments.new")        traced messages that never left their account
+"""
+
+from natslab.views.accounts.fold import fold
+from natslab.views.accounts.picture import SOURCES, TITLE, draw
+from natslab.views.accounts.state import State, start
+from natslab.views.accounts.words import describe, table
+
+__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

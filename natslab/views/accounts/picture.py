@@ -1,0 +1,138 @@
+"""The accounts view as a picture: a wall between two accounts, with a gap for each import."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from natslab.drawing.glyphs import port
+from natslab.drawing.pen import Pen, label
+from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
+from natslab.drawing.shapes import cross, placed
+from natslab.text import amount
+from natslab.views._contract import blank
+from natslab.views.accounts import words
+from natslab.views.accounts.state import Import, State, Stop, shown
+
+TITLE = "Accounts"
+SOURCES = "seen by the server's message trace"
+
+TOP, GAP = 136, 15  # baseline of the first names; half of a gap in the wall
+SIGN = "edge ink base-ground"
+
+
+class Side(NamedTuple):
+    """One side of the wall. `away` is -1 for the left and 1 for the right."""
+
+    away: int
+    port: float
+    text: float
+    anchor: str
+
+
+class Plan(NamedTuple):
+    """Where things are: words stand beside the ways, in a narrow place `lift` above them."""
+
+    left: Side
+    right: Side
+    wall: float
+    room: float
+    lift: float
+    pitch: float
+
+
+_WIDE = Plan(Side(-1, 272, 24, ""), Side(1, 628, 644, ""), 450, 232, 0, 54)
+_NARROW = Plan(Side(-1, 29, 24, ""), Side(1, 451, 456, " end"), 240, 200, 30, 84)
+
+
+def draw(state: State) -> Scene:
+    """The picture."""
+    scene = blank(state, "accounts", TITLE, SOURCES, *words.describe(state))
+    scene.width = state.width
+    plan, seen = _WIDE if state.width == WIDTH else _NARROW, shown(state)
+    y: float = TOP
+    for pair, rows in seen.borders.items():
+        y = _border(scene, state, plan, pair, rows, y) + 36
+    for key, note in words.footnotes(state).items():
+        scene.marks.append(label(key, 24, y - 8, note, "t12 ink3"))
+        y += 22
+    scene.height, scene.legend = max(scene.height, y - 18), _legend(seen.rows)
+    return scene
+
+
+def _border(
+    scene: Scene, state: State, plan: Plan, pair: tuple[str, str], rows: list[Import | Stop], top: float
+) -> float:
+    """Returns where it ends."""
+    sides = dict(zip(pair, (plan.left, plan.right), strict=True))
+    frame = Pen(f"border/{' '.join(pair)}")
+    if top > TOP:
+        frame.path("rule", f"M24 {top - 22.5}H{state.width - 24}", "edge hair")
+    for name, side in sides.items():
+        classes = ("t14 w6" if name else "t13 ink3") + side.anchor
+        frame.label(str(side.away), side.text, top, name or "other accounts", classes, room=plan.room - 20)
+    frame.label("word", plan.wall, top, "border", "t11 ink3 middle")
+    wall, y = f"M{plan.wall} {top + 10}", top - 14
+    for row in rows:
+        y += plan.pitch
+        pen = Pen(row.key)
+        if isinstance(row, Import):
+            wall += f"V{y - GAP}M{plan.wall} {y + GAP}"
+            source, target = (sides[name] for name in words.ends(row))
+            _end(pen, plan, sides[row.exporter], row.subject, f"{row.kind} export")
+            _end(pen, plan, sides[row.importer], row.local, f"{row.kind} import")
+            _crossing(pen, plan, row, source, target)
+            if row.count and state.now - row.last < RECENTLY:
+                key, way, x = f"{row.key}/{row.count}", f"M{source.port} {y}H{target.port}", target.port
+                scene.flights.append(Flight(key=key, d=way, x=x, y=y, t0=row.last, t1=row.last, r=6))
+        else:
+            _end(pen, plan, sides[row.account], row.subject, words.reason(state, row))
+            _stop(pen, plan, row, sides[row.account])
+        scene.marks.append(pen.group(words.fate(state, row), y=y))
+    frame.path("wall", f"{wall}V{y + 28}", "edge ink none", 3)
+    scene.marks += frame.marks
+    return y + 28
+
+
+def _end(pen: Pen, plan: Plan, side: Side, subject: str, what: str) -> None:
+    pen.label(
+        f"subject{side.away}", side.text, -1 - plan.lift, subject, f"t13 mono{side.anchor}", room=plan.room
+    )
+    pen.label(f"what{side.away}", side.text, 16 - plan.lift, what, f"t11 ink2{side.anchor}", room=plan.room)
+    pen.add(port(f"{pen.key}/port{side.away}", side.port, 0))
+
+
+def _crossing(pen: Pen, plan: Plan, one: Import, source: Side, target: Side) -> None:
+    _way(pen, source, target.port - 5 * target.away, one.count)
+    to = target.away
+    shape = f"M{-7 * to} -9L{9 * to} 0L{-7 * to} 9Z" if one.kind == "stream" else "M0 -10L10 0L0 10L-10 0Z"
+    pen.path("sign", placed(shape, plan.wall, 0), SIGN, 1.5)
+    if one.kind == "service":
+        _caption(pen, plan, source, "requests →" if to > 0 else "← requests", "t11 ink2")
+    _caption(pen, plan, target, f"{amount(one.count)} crossed", "t12 w6 num")
+
+
+def _stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
+    _way(pen, side, plan.wall + 23 * side.away, stop.count)
+    if stop.count:
+        pen.path("cross", cross(plan.wall + 13 * side.away, 0, 4.5), "edge dead round", 2)
+        _caption(pen, plan, side, f"{amount(stop.count)} stayed", "t12 ink2 num")
+
+
+def _way(pen: Pen, source: Side, to: float, count: int) -> None:
+    classes, width = ("edge flight", 2.5) if count else ("edge ink3", 1)
+    pen.path("way", f"M{source.port - 5 * source.away} 0H{to}", classes, width)
+
+
+def _caption(pen: Pen, plan: Plan, side: Side, text: str, classes: str) -> None:
+    x, y = plan.wall + 26 * side.away, 18 if plan.lift else -9
+    pen.label(f"caption{side.away}", x, y, text, classes + " end" * (side.away < 0))
+
+
+def _legend(rows: list[Import | Stop]) -> list[Legend]:
+    kinds = [row.kind for row in rows if isinstance(row, Import)]
+    entries = [
+        Legend(SIGN, "triangle", "stream import", kinds.count("stream")),
+        Legend(SIGN, "diamond", "service import", kinds.count("service")),
+        Legend("edge dead", "lost", "stayed", sum(row.count for row in rows if isinstance(row, Stop))),
+    ]
+    return [entry for entry in entries if entry.count]
