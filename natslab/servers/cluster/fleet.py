@@ -330,7 +330,8 @@ class Fleet:
 
     async def _request(self, server: str, subject: str, body: bytes) -> dict[str, Any]:
         connection = await self._connection("sys", server)
-        return await self.own.request(connection, subject, body, server)
+        async with self.own.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext():
+            return await self.own.request(connection, subject, body, server)
 
     async def _start(self) -> None:
         starts: list[asyncio.Future[None]] = []

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
-from collections.abc import Callable, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from typing import Any
 
 import nats.errors
 from nats.aio.client import Client
+from nats.aio.subscription import Subscription
 
 from natslab.errors import ServerError
 from natslab.servers.process.server import Server
@@ -18,6 +20,13 @@ ANSWER = 2.0  # seconds; monitoring answers take 1 ms, 26 ms with 1000 consumers
 
 class _Own(Client):
     """nats-py's client, whose flush may be given up."""
+
+    gate: asyncio.Lock | None = None  # while somebody holds it, subscribing waits
+
+    async def subscribe(self, *args: Any, **options: Any) -> Subscription:
+        """As nats-py's."""
+        async with self.gate or contextlib.nullcontext():
+            return await super().subscribe(*args, **options)
 
     async def _process_pong(self) -> None:
         # As in `Connection`: a waiter that gave up would end nats-py's reading for ever (measured).
@@ -44,6 +53,7 @@ class SystemConnections:
         self._login = login
         self._made: dict[tuple[str, str], Client] = {}
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
+        self._gate = asyncio.Lock()
         self._closed = False
 
     async def connection(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
@@ -65,6 +75,7 @@ class SystemConnections:
         # Those that can answer first: nats-py tries one after the other.
         ready = sorted(servers, key=lambda server: server.state not in ("up", "lame duck"))
         made = _Pinned() if pinned else _Own()
+        made.gate = self._gate if role == "watcher" else None
         try:
             async with asyncio.timeout(ANSWER):
                 await made.connect(
@@ -79,6 +90,23 @@ class SystemConnections:
         except (TimeoutError, OSError, nats.errors.Error) as e:
             raise _silent(servers[0].name if pinned else "", str(e) or "timeout") from None
         return made
+
+    @contextlib.asynccontextmanager
+    async def reloading(self, server: str) -> AsyncIterator[None]:
+        """Meanwhile no subscription of the watcher is on its way to that server.
+
+        nats-server 2.15.1 can crash when a client subscribes to an imported stream during a reload.
+        """
+        async with self._gate:
+            for (role, _), client in list(self._made.items()):
+                if role == "watcher" and client._server_info.get("server_name") == server:
+                    with contextlib.suppress(TimeoutError, nats.errors.Error):
+                        async with asyncio.timeout(ANSWER):
+                            while client.is_reconnecting or client.is_connecting:  # it subscribes anew
+                                await asyncio.sleep(0.01)
+                            for _round in range(2):  # the first PING overtakes what is buffered
+                                await client.flush()
+            yield
 
     async def request(
         self, connection: Client, subject: str, body: bytes, who: str, timeout: float = ANSWER
