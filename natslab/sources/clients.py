@@ -82,7 +82,12 @@ class Clients:
         accounts = self._fleet.accounts
         for account in accounts.tenants.values():
             for user in account.users:
-                self._hub.trust(accounts.login(user.name), account.name, traced=may_trace(user))
+                self._hub.trust(
+                    accounts.login(user.name),
+                    account.name,
+                    traced=may_trace(user),
+                    payload=account.limits.payload,
+                )
 
     async def _follow(self) -> None:
         for look in itertools.count():

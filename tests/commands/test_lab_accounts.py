@@ -81,6 +81,19 @@ def test_streams_and_quotas_are_a_tenants_own(up: str) -> None:
     lab.settle()
     assert not [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
     assert "still has ORDERS" in refusal("%natslab account rm SHOP").what
+    go("%natslab account add SMALL --no-jetstream --payload 100")
+    go("%natslab user add cem --account SMALL")
+    go(f"pub a {'x' * 100} --user cem")
+    assert "100" in refusal(f"pub a {'x' * 101} --user cem").what
+    go("%natslab account rm SMALL")
+
+
+@pytest.mark.soak
+def test_a_reload_right_after_the_start() -> None:
+    for _ in range(50):
+        go("%natslab up --tls")
+        go("%natslab account add SHOP")
+        go("%natslab down")
 
 
 @pytest.mark.parametrize(
@@ -123,6 +136,7 @@ def test_what_makes_no_sense_changes_nothing(up: str) -> None:
         "account rm A": "reserved",
         "account add ../x": "cannot be",
         "account add X --connections 0": "no limit",
+        "account add X --js-disk 1TB": "quotas add up",
         "user add sys": "reserved",
         "user add eve --account LAB": "reserved",
         "user add eve --account NONE": "no account",

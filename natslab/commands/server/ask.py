@@ -100,7 +100,7 @@ async def ask_all(
         raise Timeout(
             f"No server answered {subject}.",
             "Only users of the system account may ask; without --user the lab's own is used."
-            if context.elsewhere
+            if context.elsewhere or context.lab_user
             else "%natslab status shows the servers.",
         )
     return sorted(answers, key=lambda a: (a.name, a.id))

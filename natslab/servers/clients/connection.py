@@ -206,6 +206,9 @@ class Connection(Plain):
 
     async def _process_connect_init(self) -> None:
         await super()._process_connect_init()
+        # nats-py knows only the server's limit; a trace header must not take a message over the account's.
+        if (most := self.hub.payloads.get(self.account, -1)) > 0:
+            self._max_payload = min(self._max_payload, most)
         if not self.no:
             self._admit()
         self._tell_state("open")

@@ -66,6 +66,7 @@ class ClientRegistry:
         #: Requests to JetStream's API that may change something: subject, client, body, time.time().
         self._requests: deque[tuple[str, str, bytes, float]] = deque(maxlen=ASKED)
         self._logins: dict[tuple[str, ...], tuple[bool, str]] = {}  # whether it is traced, and its account
+        self.payloads: dict[str, int] = {}  # by account, as `trust` says
         # Bounded only for a lab that nobody watches; a source takes them 20 times a second.
         self._reports: deque[records.Report] = deque(maxlen=UNREAD)
         self.tell = self._reports.append
@@ -77,9 +78,13 @@ class ClientRegistry:
         self._past: dict[tuple[str, int], tuple[str, float]] = {}
         self._strangers: dict[tuple[str, int], tuple[str, str]] = {}
 
-    def trust(self, login: dict[str, Any], account: str, *, traced: bool = True) -> None:
-        """Clients with this login are in `account`; `traced`: they may ask for traces."""
+    def trust(self, login: dict[str, Any], account: str, *, traced: bool = True, payload: int = -1) -> None:
+        """Clients with this login are in `account`; `traced`: they may ask for traces.
+
+        `payload` is the account's largest message, -1 for the server's.
+        """
         self._logins[_identity(login)] = traced, account
+        self.payloads[account] = payload
 
     # --- clients ----------------------------------------------------------------------------
 

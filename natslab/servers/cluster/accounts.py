@@ -78,16 +78,14 @@ class Accounts:
                 raise LabError(f"{value!r} is no limit for {limit}.", "Give 1 or more, or -1 for no limit.")
         async with self._changing() as new:
             new[name] = replace(new.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits))
+            await rollout.check_quotas(self._fleet, list(new.values()))
 
     async def remove(self, name: str) -> None:
         """Remove an added account and its users."""
         tenancy.check_name(name, "account")
         async with self._changing() as new:
             del new[self._tenant(name).name]
-            found = [
-                await self._fleet.streams(one.name, account=name) for one in rollout.running(self._fleet)
-            ]
-            if streams := sorted({stream["name"] for part in found for stream in part}):
+            if streams := await self._streams(name):
                 raise LabError(
                     f"The account {name} still has {listed(streams)}.",
                     f"Remove its streams first, as its user: %js stream rm {streams[0]} -f --user NAME",
@@ -194,6 +192,15 @@ class Accounts:
     def login(self, name: str) -> dict[str, Any]:
         """What that user shows, as options of `nats.connect`. Raises LabError when there is none."""
         return self.credentials.logins[self.user(name)[1].name]
+
+    async def _streams(self, name: str) -> list[str]:
+        # Asked about an account without JetStream, a server lists the streams of all (measured).
+        reports = [
+            await self._fleet.ask(one.name, "jsz", accounts=True, streams=True)
+            for one in rollout.running(self._fleet)
+        ]
+        own = [one for said in reports for one in said.get("account_details") or [] if one["name"] == name]
+        return sorted({stream["name"] for one in own for stream in one.get("stream_detail") or []})
 
     def _tenant(self, name: str) -> Account:
         if name in (SYS, LAB):

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from natslab.errors import ServerError
 from natslab.servers.config.server import Account
+from natslab.text import size
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -38,6 +39,25 @@ def check(fleet: Fleet) -> None:
                 f"Server {server.name} runs a configuration that you wrote, which this would replace.",
                 "Make the change there, with %%natslab reload.",
             )
+
+
+async def check_quotas(fleet: Fleet, accounts: Sequence[Account]) -> None:
+    """Raise ServerError for more than a server outside a cluster has.
+
+    It would take the reload without an error, and leave accounts without JetStream (measured).
+    """
+    for server in (one for one in fleet.servers.values() if not one.config.cluster):
+        said = (await fleet.ask(server.name, "jsz")).get("config", {}) if server.state == "up" else {}
+        for what, has in (
+            ("disk", said.get("max_storage", server.config.max_file)),
+            ("memory", said.get("max_memory", server.config.max_mem)),
+        ):
+            wanted = sum(max(0, getattr(one.limits, f"js_{what}")) for one in accounts if one.jetstream)
+            if wanted > has:
+                raise ServerError(
+                    f"The quotas add up to {size(wanted)} of {what}, and {server.name} has {size(has)}.",
+                    f"Give a smaller --js-{what}.",
+                )
 
 
 async def apply(fleet: Fleet, before: Sequence[Account]) -> None:

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from natslab.drawing.text import plain, short_name
 from natslab.text import amount, count_of
-from natslab.views._contract import Table, silent
+from natslab.views._contract import Table, silent, unheard
 from natslab.views.accounts.fold import why
 from natslab.views.accounts.state import Import, State, Stop, shown
 
 
 def describe(state: State) -> tuple[str, str]:
     """What became of the newest message."""
+    if not state.exports and (said := unheard(state)):
+        return said, ""
     if state.foreign:
         return "Only a lab shows what crosses its accounts.", "Follow one message here: %nats trace SUBJECT"
     if not state.exports:
