@@ -465,7 +465,7 @@ class Monitor:
         there: set[_Cid] = set()
         rows, left, out = [], MOST, 0
         for one in sorted(found, key=lambda one: int(one["cid"])):
-            cid, name = int(one["cid"]), str(one.get("name", ""))
+            cid, name = int(one["cid"]), str(one.get("name") or one.get("mqtt_client", ""))
             # The server lists them in no order; a snap is to differ only when something did.
             subs = sorted(one.get("subscriptions_list_detail") or [], key=lambda sub: _sid(sub.get("sid", 0)))
             if not self._hub.is_own(server, cid):

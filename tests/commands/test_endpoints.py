@@ -51,6 +51,21 @@ def test_origins_and_signed_logins_hold_over_a_reload_and_a_restart(auth: str) -
         lab.do(lab.websocket.connect("page", origin="http://shop.example"))
 
 
+def test_routing_does_not_say_that_a_device_missed_what_it_got() -> None:
+    lab = Lab.up(mqtt=True)
+    sign = lab.do(lab.mqtt.connect("sign"))
+    lab.do(sign.subscribe("menu"))
+    lab.look()
+    go("pub menu mint")
+    assert lab.do(sign.received(1))
+    picture = repr(go("%natslab picture routing"))
+    assert "matches only MQTT clients" in picture
+    assert "\nsign " in picture
+    assert "gone" not in picture
+    assert "leaves out MQTT" in repr(go("%natslab picture journey"))
+    lab.do(sign.close())
+
+
 def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
     Lab.up(websocket=True)
     with pytest.raises(ClientError, match="no server of this lab"):

@@ -144,7 +144,7 @@ class Context:
     @property
     def lab_token(self) -> str:
         """The --token for the lab's auth callout, when the line says no more of its login; else ""."""
-        alone = [name for name in _ELSEWHERE if self.common.get(name)] == ["token"]
+        alone = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == ["token"]
         asked = alone and labs.lab is not None and labs.lab.fleet.callout is not None
         return str(self.common["token"]) if asked and self.path != "natslab attach" else ""
 

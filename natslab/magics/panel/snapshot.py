@@ -187,7 +187,7 @@ class Facts:
         rows = []
         for server, report in heard.items():
             for one in report.connections:
-                cid, given = int(one.get("cid", 0)), str(one.get("name", ""))
+                cid, given = int(one.get("cid", 0)), str(one.get("name") or one.get("mqtt_client", ""))
                 own = hub.is_own(server, cid)
                 rows.append(client_row(hub.name_of(server, cid, given), server, one, own=own))
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))

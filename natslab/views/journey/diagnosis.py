@@ -189,11 +189,15 @@ def _expected(state: State, case: Case, message: Message) -> None:
         _stand(state, case, Listener(v.sub.client, "lost" if unexplained else "passed", words))
         if unexplained:
             case.blame(loss, *finding)
-    if not case.copies and not case.losses:
+    if any(v.unknown for v in absent):
+        case.gap = "a trace leaves out MQTT clients"
+    elif not case.copies and not case.losses:
         _nobody(state, case, message, absent)
     for column in case.columns:
         if column.status == "told":
-            column.findings.setdefault("interest", Finding("unknown", "nobody else asks"))
+            column.findings.setdefault(
+                "interest", Finding("unknown", "not known" if case.gap else "nobody else asks")
+            )
 
 
 def _stand(state: State, case: Case, listener: Listener) -> None:

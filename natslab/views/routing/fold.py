@@ -140,6 +140,7 @@ def _conn(state: State, event: Conn) -> None:
         state.places.pop(event.client, None)
         if event.client in state.strangers:
             state.strangers.remove(event.client)
+            state.mqtt = [client for client in state.mqtt if client != event.client]
 
 
 def _publisher(state: State, client: str, subject: str, count: int) -> Publisher:
@@ -395,6 +396,8 @@ def _snap(state: State, event: Snap) -> None:
                 # A client with a login of its own does not know its account; the report leaves out A.
                 state.accounts[client] = str(conn.get("account", "A"))
             if client in state.strangers:
+                if conn.get("type") == "mqtt" and client not in state.mqtt:
+                    state.mqtt.append(client)
                 if conn.get("in_msgs") and (client in state.sent or len(state.sent) < PENDING):
                     state.sent[client] = int(conn["in_msgs"])
                 _told(state, client, conn.get("subscriptions") or [])

@@ -302,10 +302,10 @@ def _publishers(
         who = state.publishers.get(name, Publisher())
         on = _on(shown, pubs, name)
         points = _into(state, shown, plan, name, y)
-        if message is not None and on and _stop(plan, message) is not None:
+        if message is not None and on and _stop(plan, shown, message) is not None:
             if plan.leaves:
                 layers.way(f"way/in/{name}", [*points, (plan.entry + 10, plan.root.y)], False)
-            layers.way(f"way/in/{name}/part", _cut(points, _stop(plan, message) or 0), True)
+            layers.way(f"way/in/{name}/part", _cut(points, _stop(plan, shown, message) or 0), True)
         elif on:
             own = points[-2][1]
             before = [p for p in points if p[0] < plan.entry]
@@ -337,13 +337,13 @@ def _publishers(
         layers.things.append(pen.group(told, x=24, y=y, state=facts, light=light))
 
 
-def _stop(plan: Plan, message: Message) -> float | None:
+def _stop(plan: Plan, shown: Shown, message: Message) -> float | None:
     """Where on its way into the tree a message ended that nobody got; None if somebody or a stream did."""
     if message.outcome == "refused":
         return plan.at.box
     if message.outcome == "lost" and plan.card:
         return CARD_R
-    if message.deliveries or message.captured:
+    if message.deliveries or message.captured or shown.unknown:
         return None
     return plan.entry - 6 if plan.card else max(plan.entry - 34, plan.at.box + 16)
 
@@ -438,7 +438,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     way = _into(state, shown, plan, message.publisher, y)
     t0, t1 = message.t, message.t + message.took
     also = _followed(state, message)
-    end = _stop(plan, message)
+    end = _stop(plan, shown, message)
     if end is not None:
         way = straight(_cut(way, end))
         word = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
@@ -523,7 +523,7 @@ def _legend(shown: Shown) -> list[Legend]:
             out.append(Legend("edge flight", glyph, via if ways == 1 else f"{via}s", ways))
     if message is not None and message.stored_in:
         out.append(Legend("stored fill", "square", "stored", len(message.stored_in)))
-    if message is not None and not message.deliveries and not message.stored_in:
+    if message is not None and not message.deliveries and not message.stored_in and not shown.unknown:
         out.append(
             Legend("dead fill", "circle", message.outcome if message.outcome != "nobody" else "gone", 1)
         )

@@ -218,6 +218,7 @@ class State(ViewState, kw_only=True):
     accounts: dict[str, str] = {}  # client -> account
     places: dict[str, str] = {}  # client -> the server that it is connected to
     strangers: list[str] = []  # clients that are not the lab's own
+    mqtt: list[str] = []  # those of them that speak MQTT: a trace leaves them out
     sent: dict[str, int] = {}  # of these -> messages that came from them, as their server counts
 
     @property

@@ -216,6 +216,8 @@ def verdicts_of(state: State, message: Message, subs: list[Subscription]) -> lis
             v.why = [("is in another account", "")]
         elif routed and not rule:
             _why_not(v, subject)
+        elif rule and sub.client in state.mqtt:
+            v.unknown, v.why = True, [("MQTT is not traced", "")]
         elif state.foreign and rule and not sub.queue:
             v.why = [("not in the trace", "")]  # it may have left since the last report
         elif several and rule and not sub.queue and state.places.get(sub.client, "") not in ("", *visited):

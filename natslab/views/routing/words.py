@@ -94,6 +94,8 @@ def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
         return [subject, (f" {verb} nobody: there is no subscription.", "")]
     unknown = shown.unknown
     if not shown.reached:
+        if unknown and shown.message:
+            return [subject, (" matches only MQTT clients, which a trace leaves out.", "")]
         if unknown:
             return [subject, (" was not traced, and it is not known who got it.", "")]
         if shown.there == 1:
@@ -226,7 +228,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
         pieces.append([*piece, (f", mapped on the way in{', and ' + copy if copy else ''}.", "")])
     pieces += shares
-    if not shown.reached:
+    if not shown.reached and not shown.unknown:
         if copy:
             if not message.mapped_to:
                 pieces.append([(f"Nobody was listening, but {copy}.", "")])
