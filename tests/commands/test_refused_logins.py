@@ -137,4 +137,5 @@ def test_a_client_that_is_thrown_out_knows_why() -> None:
 
     assert "(User Authentication Revoked): its account TEAM has revoked it" in asyncio.run(thrown_out())
     assert refused().reason == "revoked"
+    assert "has revoked it" in refusal("bench pub a --msgs 1 --creds joe.creds").what
     assert "has revoked it" in listener.wait().why

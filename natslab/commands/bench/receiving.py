@@ -35,7 +35,7 @@ class Receiving(Handle):
     async def go(self) -> None:
         """Begin; the server knows every subscription when this returns."""
         try:
-            await self._run.start(self._job.spec, self._job.payload)
+            await self._job.start(self._run)
         except BaseException:
             self._run.end()
             raise

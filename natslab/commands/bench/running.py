@@ -10,12 +10,13 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from natslab.bench.meter import Meter
-from natslab.bench.processes import Run
+from natslab.bench.processes import Refused, Run
 from natslab.commands.cli import client_errors, login_files
 from natslab.commands.cli.context import Context
 from natslab.commands.core.message import header_of
 from natslab.errors import ClientError, CommandError
 from natslab.servers.clients.subject import check_subject
+from natslab.servers.logins.attempt import REFUSED
 from natslab.text import duration
 
 _LONGEST = 3600.0  # seconds that a run may plan to take
@@ -152,12 +153,21 @@ class Job:
         ends = [i * self.msgs // self.clients for i in range(self.clients + 1)]
         return [{"first": begin, "msgs": end - begin} for begin, end in itertools.pairwise(ends)]
 
+    async def start(self, run: Run) -> None:
+        """Start its processes. They know only the server's words, so a refused login is tried here again."""
+        try:
+            await run.start(self.spec, self.payload)
+        except Refused as e:
+            if REFUSED.search(str(e)):
+                await (await self.context.open("bench")).close()
+            raise
+
     async def measure(self) -> tuple[list[Meter], int | None]:
         """Run it: what each client measured, and how many messages the lab's server counts from them."""
         run = Run(self._progress)
         try:
             with self.context.lab.measured() if self.place.name else contextlib.nullcontext():
-                await run.start(self.spec, self.payload)
+                await self.start(run)
                 meters = await run.done()
             return meters, await self._counted(run.cids)
         except ClientError as e:
