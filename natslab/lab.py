@@ -22,6 +22,7 @@ from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster import configuring, leaders
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.cluster.token_server import TokenServer
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single, supercluster
 from natslab.servers.process.server import LogLine, Server
 from natslab.servers.proxy.link import Link
@@ -394,6 +395,10 @@ class Lab:
     def login_of(self, user: str) -> dict[str, Any]:
         """As `login`, for a user that was added. Raises LabError when there is none."""
         return self.fleet.login(user)
+
+    def token_server(self) -> TokenServer:
+        """A small server beside the lab that takes a token, which one with users cannot: `.url`, `.token`."""
+        return self.do(self.fleet.token_server())
 
     def add_account(self, name: str, **limits: Any) -> None:
         """Add an account; `limits` are the flags of `%natslab account add`: js_streams=2. Raises LabError."""

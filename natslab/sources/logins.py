@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import dataclasses
-from collections import Counter
+from collections import Counter, deque
 from typing import TYPE_CHECKING, Any
 
 from natslab.errors import NatslabError
@@ -46,6 +46,7 @@ class Logins:
         self._monitor = monitor
         self._presented: dict[str, Data] = {}  # a server keeps no users, and credentials outlive the store's
         self._told: dict[tuple[str, str], Data] = {}
+        self._recent: deque[Attempt] = deque(maxlen=10)
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
@@ -62,11 +63,19 @@ class Logins:
             await asyncio.wait([self._task])
 
     def _judge(self, attempt: Attempt) -> Verdict | None:
-        servers = tuple(self._fleet.servers.values())
+        servers = self._fleet.processes
         server = next((one for one in servers if one.id == attempt.info.get("server_id")), None)
         if server is None:
             return None
-        if not attempt.answer and attempt.sent.get("user") in _OWN:
+        again = bool(self._recent) and attempt.repeats(self._recent[-1])
+        self._recent.append(attempt)
+        if again and not attempt.answer:
+            return Verdict()  # a verdict takes milliseconds, and one user may have a thousand clients
+        if (
+            not attempt.answer
+            and attempt.sent.get("user") in _OWN
+            and not self._refused(attempt.sent["user"])
+        ):
             return Verdict()
         if attempt.info.get("tls_verify") and server.settings.get("tls", {}).get("verify_and_map"):
             return Verdict()  # the certificate says who it is, whatever was sent
@@ -74,6 +83,8 @@ class Logins:
         reason = _cause(attempt, verdict.reason)
         if reason or attempt.answer not in (TIMEOUT, CLOSED):
             said = {"user": verdict.user[:100], "account": verdict.account, "method": attempt.method}
+            if server not in self._fleet.servers.values():
+                said["account"] += f" of {server.name}"
             said |= {"answer": attempt.answer, **_fault(reason)}
             self._loop.call_soon_threadsafe(self._attempted, server.name, attempt, said)
         return dataclasses.replace(verdict, reason=reason)
@@ -90,6 +101,8 @@ class Logins:
             if not verdict.account or (decision and decision.outcome == "granted"):
                 return decision.verdict(attempt.answer) if decision else Verdict(reason=UNREACHED)
         name = self._name(verdict.user)
+        if attempt.method == "password" and name in self._fleet.accounts.credentials.nkeys.values():
+            return Verdict(name, verdict.account, configured.HAS_AN_NKEY)
         return dataclasses.replace(verdict, user="" if name == attempt.sent.get("nkey") else name)
 
     def _name(self, identity: str) -> str:
@@ -112,8 +125,13 @@ class Logins:
                 self._presented[user["sub"]] = user
                 if len(self._presented) > REMEMBERED:
                     del self._presented[next(iter(self._presented))]
-        if attempt.answer or said["user"] not in _OWN or said["account"] not in (LEARNER, SYS, LAB):
+        own = said["user"] in _OWN and said["account"] in (LEARNER, SYS, LAB)
+        if attempt.answer or not own or self._refused(said["id"]):
             self._tell(place, "login", said)
+
+    def _refused(self, user: str) -> bool:
+        """Whether the last that the tape has of a user is a refusal."""
+        return bool(self._told.get(("login", user), {}).get("answer"))
 
     def _tell(self, place: str, what: str, data: Data) -> None:
         """Only what is new: a client that is refused tries again and again."""
@@ -139,10 +157,17 @@ class Logins:
             return
         with contextlib.suppress(NatslabError):  # a server went down, or a file is being removed
             reports = [await self._fleet.ask(server.name, "connz", auth=True) for server in servers]
+            # A server may still list a client that closed a moment ago.
+            gone = {
+                (one.info["server_id"], one.info.get("client_id"))
+                for one in tuple(self._recent)
+                if one.closed()
+            }
             connected = Counter(
                 (one.get("account", configured.GLOBAL), self._name(one.get("authorized_user", "")))
                 for report in reports
                 for one in report.get("connections") or []
+                if (report["server_id"], one["cid"]) not in gone
             )
             first = servers[0]
             data = self._signed(first) if first.config.trust else self._configured(first)

@@ -54,4 +54,5 @@ class Authenticating(Client):
 
     def _answered(self, answer: str) -> None:
         if self._attempt is not None:
-            self.refusal = review(dataclasses.replace(self._attempt, answer=answer))
+            attempt = dataclasses.replace(self._attempt, answer=answer, closed=lambda: self.is_closed)
+            self.refusal = review(attempt)

@@ -24,6 +24,7 @@ from natslab.servers.cluster.accounts import Accounts
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.readiness import ready
 from natslab.servers.cluster.system_connections import SystemConnections
+from natslab.servers.cluster.token_server import TokenServer
 from natslab.servers.config import callout
 from natslab.servers.config.endpoints import Endpoints
 from natslab.servers.config.server import LEARNER, Config, Logins, lab_accounts
@@ -66,6 +67,7 @@ class Fleet:
         self._hearers: Listeners[[Change]] = Listeners()
         self.own = SystemConnections(self._login)
         self._stopped = False
+        self.gate: TokenServer | None = None
         self.wiring = Wiring(Carrier(self._where, supervisor, folder))
         self.wiring.lay(topology.links)
         self._fixed: dict[tuple[WireType, str], int] = {}  # where servers listen that no wire leads to
@@ -235,6 +237,20 @@ class Fleet:
         self.servers[name] = made
         return made
 
+    async def token_server(self) -> TokenServer:
+        """The server that takes a token, started when it is first asked for. Raises LabError."""
+        if self._stopped:
+            raise LabError("This lab is down.", "Start one: %natslab up")
+        self.gate = self.gate or TokenServer(self._program, self._supervisor, self.folder / ".gate")
+        if self.gate.server.state == "down":
+            await self.gate.server.start()
+        return self.gate
+
+    @property
+    def processes(self) -> list[Server]:
+        """The servers, and the token server beside them."""
+        return [*self.servers.values(), *([self.gate.server] if self.gate else [])]
+
     def fresh_name(self, cluster: str) -> str:
         """A name that no server of this lab ever had: n4, WEST-n4, edge2."""
         stem = "edge" if not cluster else f"{cluster}-n" if len(self.topology.clusters) > 1 else "n"
@@ -350,7 +366,7 @@ class Fleet:
     async def _stop(self) -> None:
         closing = self.own.close()
         await self.wiring.remove()  # before the servers see each other go
-        await asyncio.gather(*(self._end(server) for server in self.servers.values()))
+        await asyncio.gather(*(self._end(server) for server in self.processes))
         await asyncio.gather(*closing, return_exceptions=True)
         await _clear(self._supervisor, self.folder, self.store)
 

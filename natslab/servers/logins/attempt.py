@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import re
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -36,11 +37,18 @@ class Attempt:
     sent: dict[str, Any] = field(repr=False)
     connection_type: str = "STANDARD"
     answer: str = ""
+    closed: Callable[[], bool] = bool  # whether the client has closed since
 
     @property
     def method(self) -> str:
         """JWT, nkey, password, token, or none."""
         return next((method for key, method in _METHODS.items() if self.sent.get(key)), "none")
+
+    def repeats(self, other: Attempt) -> bool:
+        """Whether the same user got the same answer."""
+        return self.answer == other.answer and all(
+            self.sent.get(key) == other.sent.get(key) for key in _METHODS
+        )
 
     def signed_by(self, public: str) -> bool:
         """Whether the client signed the server's nonce with the seed of that key."""

@@ -11,6 +11,9 @@ from natslab.text import command
 
 Settings = dict[str, Any]
 GLOBAL = "$G"  # the account of users that stand in none
+HAS_AN_NKEY = Reason(
+    "wrong method", "it has an nkey, and no password", "Leave out the password: the lab signs with its seed."
+)
 
 
 def users(settings: Settings) -> Iterator[tuple[str, Settings]]:

@@ -31,7 +31,8 @@ def review(attempt: Attempt) -> LoginRefused | None:
     if verdict is None or verdict.reason is None:
         return None
     who = f" of user {verdict.user[:60]}" if verdict.user and verdict.user.isprintable() else ""
-    what = f"{server} refused the login{who} ({attempt.answer}): {verdict.reason.why}."
+    did = "ended" if "Authentication" in attempt.answer else "refused"  # said only to who was in
+    what = f"{server} {did} the login{who} ({attempt.answer}): {verdict.reason.why}."
     if attempt.answer == TIMEOUT:
         what = f"The login{who} timed out before {server} refused it: {verdict.reason.why}."
     error = LoginRefused(what, verdict.reason.fix)

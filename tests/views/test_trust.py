@@ -1,0 +1,82 @@
+"""The trust view says of real logins what the server made of them."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from pathlib import Path
+
+import pytest
+
+from natslab import Lab
+from natslab.errors import ClientError
+from natslab.tape.event import Snap
+from natslab.views import trust
+from tests.kit.streams import go
+from tests.views.pictures import check
+
+
+def after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
+    """Each user's last login and fault, once the lines have run or were refused."""
+    for line in lines:
+        with contextlib.suppress(ClientError):
+            go(line)
+    return {
+        row.name: (row.outcome, row.fault.label if row.fault else "")
+        for row in lab.view("trust").state.rows()
+    }
+
+
+def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    with Lab.up(auth="jwt") as lab:
+        go("auth account add TEAM")
+        assert not [event for event in lab.tape.between(0, lab.tape.head) if event.source == "logins"]
+        assert after(lab, "auth user add joe TEAM --credential j")["joe"] == ("none seen", "not pushed")
+        assert after(lab, "pub a b --creds j --timeout 500ms")["joe"] == ("timeout", "not pushed")
+        (push,) = trust.draw(lab.view("trust").state).controls
+        assert after(lab, push.line)["joe"] == ("refused earlier", "")
+        listener = go("sub a --creds j")
+        assert after(lab, "auth user rm joe TEAM --revoke -f")["joe"] == ("connected", "")
+        assert "TEAM was changed but not pushed" in lab.view("trust").describe()
+        go(push.line)
+        listener.wait()
+        assert after(lab)["joe"] == ("User Authentication Revoked", "revoked")
+
+
+def test_passwords_and_a_token() -> None:
+    with Lab.up() as lab:
+        gate = lab.token_server()
+        assert after(lab, "pub a b --user ann --password s3cret")["ann"][1] == "unknown user"
+        assert after(lab, "natslab user add ann", "sub a --user ann")["ann"] == ("connected", "")
+        assert after(lab, f"pub a b -s {gate.url} --token s3cret")["(no name)"][1] == "wrong token"
+        assert after(lab, f"pub a b -s {gate.url} --token {gate.token}")["(no name)"] == ("accepted", "")
+        assert not re.search(f"s3cret|{gate.token}", repr(lab.tape.between(0, lab.tape.head)))
+    assert gate.server.state == "down"
+
+
+@pytest.mark.parametrize("operator", [{"id": "O" * 56, "name": "W" * 60}, None])
+def test_of_a_crowd_the_broken_are_shown(operator: dict[str, str] | None) -> None:
+    names = [f"{'W' * 50}<{letter}>" for letter in "abcdefghi"]
+    users = [
+        {
+            "id": a + u,
+            "user": u,
+            "account": a,
+            "method": "nkey",
+            "issuer": f"A{a}" if operator else "",
+            "valid": [0, 90],
+        }
+        for a in names
+        for u in names
+    ]
+    broken = {**users.pop(), "fault": {"label": "revoked", "why": "it is revoked", "fix": "Make another."}}
+    accounts = [{"id": f"A{name}", "name": name} for name in names if operator]
+    state = trust.start(())
+    trust.fold(
+        state,
+        Snap(what="trust", data={"operator": operator, "accounts": accounts, "users": [*users, broken]}),
+    )
+    check(trust, state)
+    assert "it is revoked" in trust.describe(state)[0]
+    assert trust.table(state).rows[-1][-1] == "3 accounts and 39 users not shown"
