@@ -89,6 +89,7 @@ def test_what_a_users_jwt_says() -> None:
         "expired": login({"exp": now - 5}),
         "not yet valid": login({"nbf": now + 3600}),
         "wrong issuer": login(by=keys.fresh("account"), issuer_account=joe.issuer()),
+        "unknown account": login(by=keys.fresh("account")) + " --timeout 500ms",
         "wrong seed": login(seed=keys.fresh("user"), src=["127.0.0.0/8"]),
         "bad signature": login().replace(".ey", ".ez"),
         "source network": login(src=["10.0.0.0/8"]),
@@ -114,6 +115,14 @@ def test_what_an_accounts_jwt_says() -> None:
     dev.save()
     go("auth user credential dev.creds dev TEAM -f")
     assert refused("--creds dev.creds").reason == "out of scope"
+    dev.account.claims["exp"] = int(time.time()) + 2
+    dev.account.save()
+    listener = go("sub a --creds joe.creds")
+    go("auth account push TEAM")
+    assert "its account TEAM has expired" in listener.wait(20).why
+    go(refused().hint.partition(": ")[2])
+    go("auth account push TEAM")
+    go("pub a hi --creds joe.creds")
     go("auth operator add OTHER")
     go("auth account add FAR --operator OTHER")
     go("auth user add far FAR --operator OTHER --credential far.creds")

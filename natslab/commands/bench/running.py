@@ -154,11 +154,11 @@ class Job:
         return [{"first": begin, "msgs": end - begin} for begin, end in itertools.pairwise(ends)]
 
     async def start(self, run: Run) -> None:
-        """Start its processes. They know only the server's words, so a refused login is tried here again."""
+        """Start its processes. Where login or TLS fails, an ordinary client fails alike, and says why."""
         try:
             await run.start(self.spec, self.payload)
-        except Refused as e:
-            if REFUSED.search(str(e)):
+        except (Refused, ClientError) as e:
+            if REFUSED.search(str(e)) or "_ssl.c" in str(e):
                 await (await self.context.open("bench")).close()
             raise
 
@@ -170,10 +170,6 @@ class Job:
                 await self.start(run)
                 meters = await run.done()
             return meters, await self._counted(run.cids)
-        except ClientError as e:
-            if "_ssl.c" in e.what:  # an ordinary client fails alike, and says why
-                await (await self.context.open("bench")).close()
-            raise
         finally:
             run.end()
 
