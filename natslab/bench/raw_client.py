@@ -96,6 +96,8 @@ class RawClient:
     def _secure(self, host: str, files: dict[str, Any]) -> None:
         from natslab.bench.login import tls_context
 
+        # Under TLS Python tries again for ever when the kernel's limit ends a read.
+        self._socket.settimeout(self._patience)
         try:
             self._socket = tls_context(files).wrap_socket(self._socket, server_hostname=host)
         except OSError as e:
@@ -105,6 +107,9 @@ class RawClient:
 
     def patience(self, seconds: float) -> None:
         """How long a read or a write may take from now on."""
+        self._patience = seconds
+        if self._socket.gettimeout() is not None:
+            self._socket.settimeout(seconds)
         whole = int(seconds)
         limit = struct.pack("@ll", whole, int((seconds - whole) * 1e6))
         for option in (socket.SO_RCVTIMEO, socket.SO_SNDTIMEO):
@@ -129,7 +134,7 @@ class RawClient:
         """Hand over whole frames."""
         try:
             self._socket.sendall(frames)
-        except BlockingIOError:
+        except (BlockingIOError, TimeoutError):
             raise Trouble(
                 "The server takes no more messages.", "Is it frozen? %natslab status shows."
             ) from None
@@ -158,11 +163,9 @@ class RawClient:
         """Read; what is not whole yet stays in front."""
         try:
             size = self._socket.recv_into(self._buffer)
-        except BlockingIOError:
+        except (BlockingIOError, TimeoutError):
             raise Silence from None
         except OSError as e:
-            if type(e).__name__ == "SSLWantReadError":  # the same under TLS
-                raise Silence from None
             raise _closed(e) from None
         if not size:
             raise _closed(None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -128,6 +129,16 @@ def test_a_key_that_does_not_match() -> None:
     assert "does not match" in refusal("%natslab cert rotate new --key n1").what
     go("%natslab restart n1")
     assert go("account tls").json()["chain"][0]["subject"] == "CN=n1"
+
+
+def test_nobody_waits_for_ever_for_silence() -> None:
+    lab = up("up --tls")
+    go("sub q")
+    assert "answer" in refusal("bench service request q --msgs 1 --timeout 200ms").what
+    client = lab.do(lab.connect("ann"))
+    go("%natslab freeze n1")
+    lab.do(asyncio.wait_for(client.close(), 20))
+    go("%natslab thaw n1")
 
 
 def test_bad_input() -> None:

@@ -18,7 +18,7 @@ from natslab.errors import ClientError
 from natslab.servers.clients import records
 from natslab.servers.clients.authenticating import Authenticating
 from natslab.servers.clients.headers import read_lines
-from natslab.servers.tls.client import raise_alert
+from natslab.servers.tls.client import limit_shutdown, raise_alert
 from natslab.servers.tls.errors import handshake_error
 
 if TYPE_CHECKING:
@@ -74,6 +74,7 @@ class Plain(Authenticating):
                 name = self.options.get("tls_hostname") or server.tls_name or host
                 await asyncio.to_thread(raise_alert, host, port, self.ssl_context, name)
             raise
+        limit_shutdown(self._transport)
 
     async def _process_pong(self) -> None:
         # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the

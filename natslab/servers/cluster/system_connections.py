@@ -14,6 +14,7 @@ from nats.aio.subscription import Subscription
 
 from natslab.errors import ServerError
 from natslab.servers.process.server import Server
+from natslab.servers.tls.client import limit_shutdown
 
 ANSWER = 2.0  # seconds; monitoring answers take 1 ms, 26 ms with 1000 consumers
 
@@ -27,6 +28,10 @@ class _Own(Client):
         """As nats-py's."""
         async with self.gate or contextlib.nullcontext():
             return await super().subscribe(*args, **options)
+
+    async def _process_connect_init(self) -> None:
+        await super()._process_connect_init()
+        limit_shutdown(self._transport)
 
     async def _process_pong(self) -> None:
         # As in `Connection`: a waiter that gave up would end nats-py's reading for ever (measured).

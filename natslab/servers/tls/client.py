@@ -7,6 +7,7 @@ import logging
 import socket
 import ssl
 from pathlib import Path
+from typing import Any
 
 from natslab.errors import ClientError
 
@@ -57,6 +58,12 @@ def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) ->
             contextlib.suppress(TimeoutError),
         ):
             secure.recv(1)
+
+
+def limit_shutdown(transport: Any) -> None:
+    """Let closing nats-py's transport wait a second for a frozen server's close_notify, and not 30."""
+    with contextlib.suppress(AttributeError):  # no TLS; nats-py has no option for it
+        transport._io_writer.transport._ssl_protocol._ssl_shutdown_timeout = 1.0
 
 
 def _worth_logging(record: logging.LogRecord) -> bool:
