@@ -54,6 +54,7 @@ def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
     assert not lab.certificates.ca.exists()
 
 
+@pytest.mark.soak
 def test_raft_is_still_read_from_the_wires_and_a_new_server_has_tls() -> None:
     lab = up("up --servers 2 --mutual")
     assert lab.add().report("varz")["tls_verify"]

@@ -522,7 +522,7 @@ async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: 
         if client.refusal is not None and isinstance(e, Exception):
             raise client.refusal from None
         if isinstance(e, _GiveUp | nats.errors.NoServersError) and problems:
-            raise problems[-1] from None
+            raise problems[0] from None  # later ones are of closing
         raise
     connecting = False
     return client
