@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
 import threading
 import time
@@ -47,6 +48,7 @@ if TYPE_CHECKING:
     from natslab.playback.view import View
     from natslab.servers.cluster.callout import Callout
     from natslab.servers.tls.certificates import Certificates
+    from natslab.sources.permissions.source import Authorization
     from natslab.sources.survey.source import Survey
 
 T = TypeVar("T")
@@ -195,6 +197,7 @@ class Lab:
         self._reports.delivering = (self._streams.delivering, self._acks.delivering)
         self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
+        hub.explain = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
         self._started: list[Any] = []
 
@@ -686,6 +689,13 @@ class Lab:
             self.settle()
             with contextlib.suppress(LabError):  # no server answers, as the picture says
                 run(self.survey.poll())
+
+    @functools.cached_property
+    def permissions(self) -> Authorization:
+        """Violations with their rules, the permission matrix, and what a client needs."""
+        from natslab.sources.permissions.source import Authorization
+
+        return Authorization(self.fleet, self.hub, self.tape, front.looked_at)
 
     @property
     def monitor(self) -> Monitor:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab import front, labs
 from natslab.commands.catalogue import seek
-from natslab.commands.cli import client_errors, registry, shell_words
+from natslab.commands.cli import client_errors, registry, shell_words, violations
 from natslab.commands.cli.context import Context, masked
 from natslab.commands.cli.guard import guard
 from natslab.commands.cli.registry import NATSLAB, ROOTS, Parsed, read
@@ -75,6 +75,8 @@ class Command:
         try:
             result = parsed.verb.run(context, **self.values)
             if inspect.iscoroutine(result):
+                if parsed.root is not NATSLAB:
+                    result = violations.explained(context, result)
                 waiting = front.Waiting()
                 context.waits = waiting.waits
                 result = waiting.run(labs.on(labs.remote(), _watched(context, result)))

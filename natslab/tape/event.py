@@ -283,6 +283,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     trust: whom `server` would let in: `users`; in operator mode `operator` and `accounts`, with faults.
     accounts: where a lab has several, by name: `exports` ([type, subject], ...) and `imports` ([type,
     exporter, its subject, local subject], ...).
+    permissions, violation: a trial of users on subjects; what a client was refused. See permissions.py.
     overview: the verdict on a whole NATS; see overview.py.
     stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,

@@ -87,6 +87,7 @@ def test_a_publish_is_refused(lab: Lab) -> None:
     client(lab, "till", "guest", pub="Secret")
     words = says(lab, "Secret")
     assert words.startswith("Secret was lost: till may not publish it.") and "cleared" not in words
+    assert 'publish denies ["Secret"]' in str(journey.case_of(lab.view("journey", "Secret").state))
 
 
 def test_a_subscription_is_refused(lab: Lab) -> None:

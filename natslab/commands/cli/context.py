@@ -22,6 +22,7 @@ from natslab.commands.cli import client_errors, login_files, shell_words, stored
 from natslab.commands.cli.results import one_line
 from natslab.commands.cli.server_names import place
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
+from natslab.listeners import Listeners
 from natslab.servers.clients.connection import Plain
 from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.servers.clients.socks import port_to
@@ -97,6 +98,8 @@ class Context:
         self._same_login = False  # as that which watches there
         self._shares = False  # it can use the connections that watch there
         self.place = ""  # the server that its connection was with, once there was one
+        #: Told of each connection that the line takes, but not of those that watch an attached NATS.
+        self.connected: Listeners[[Plain]] = Listeners()
         #: What had come so far, in a sentence, for the error when the server goes away.
         self.came: Callable[[], str] = str
         #: Told what a long line waits for, again and again; a person who looks on sees it.
@@ -271,6 +274,7 @@ class Context:
                 await self.lab.reconnected(1.0)  # the certificate may have been mended just now
             if error := kept.locked_out:
                 raise error
+            self.connected.tell(kept)
             yield self._at(kept)
 
     def _at(self, client: Client) -> Client:
@@ -314,6 +318,11 @@ class Context:
 
     async def open(self, name: str, **options: Any) -> Client:
         """A connection of its own called `name`."""
+        client = await self._open(name, **options)
+        self.connected.tell(client)
+        return client
+
+    async def _open(self, name: str, **options: Any) -> Plain:
         if self.common.get("inbox_prefix"):
             options["inbox_prefix"] = _inbox_prefix(self.common["inbox_prefix"])
         if self.elsewhere:

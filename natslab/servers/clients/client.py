@@ -54,6 +54,7 @@ KEPT = 256  # bytes of a payload that are reported
 REQUEST = 4_000  # bytes of a request to JetStream's API that are remembered
 RECENT, RECENT_SIZE = 64, 16 * 1024  # traced messages that could be sent again, and bytes of each
 QUIET = 8192  # reply subjects of requests to JetStream itself whose answers are known as such
+EXPLAINED = 20  # permissions violations a second
 STALLED = 5.0  # seconds without progress after which publish_many gives up
 
 _REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d+)"', re.IGNORECASE)
@@ -93,6 +94,28 @@ class Client(Connection):
         self._fast_in = self._in.fast
         self._nothing: asyncio.Future[None] = self.loop.create_future()
         self._nothing.set_result(None)
+        # The last permissions violations: when, the server's words, and ours.
+        self._violations: deque[tuple[float, str, str]] = deque(maxlen=EXPLAINED)
+        self.refused.add(self._explain)
+
+    def _explain(self, _: object, said: str) -> None:
+        now, known = time.monotonic(), self._violations
+        if len(known) < EXPLAINED or now - known[0][0] > 1:
+            with contextlib.suppress(Exception):  # it would end nats-py's reading for good
+                known.append((now, said, self.hub.explain(self, said, "error_cb" not in self._user)))
+
+    async def _on_error(self, e: Exception) -> None:
+        if self._violations and self._violations[-1][1].lower() in str(e):
+            e.add_note(self._violations[-1][2])
+        await super()._on_error(e)
+
+    def _note_violation(self, timeout: Exception, subject: str, since: float) -> None:
+        """Say why a request had no answer, if it or the inbox was refused."""
+        inbox = f'"{(self._resp_sub_prefix or b"").decode()}*"'
+        for at, said, why in reversed(self._violations):
+            if inbox in said or (at >= since and f'Publish to "{subject}"' in said):
+                timeout.add_note(why)
+                return
 
     def _admit(self) -> None:
         if granted := self.hub.admitted(self._server_info["server_id"], self._client_id or 0):
@@ -130,6 +153,7 @@ class Client(Connection):
 
     async def _send_subscribe(self, sub: NatsSubscription) -> None:
         self.hub.services.subscribed(self, sub)
+        self.usage.subscribe(sub._subject, sub._queue or "", self.inbox_prefix)
         self._tell_sub(sub, limit=sub._max_msgs)
         await super()._send_subscribe(sub)
 
@@ -199,6 +223,8 @@ class Client(Connection):
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Coroutine[Any, Any, None]:
         message = status = ""
+        if reply and not reply.startswith(b"$JS."):
+            self.usage.asked(reply.decode(errors="replace"))
         if headers is not None:
             status = headers[9:12].decode("ascii", "replace") if headers[8:9] == b" " else ""
             headers, message = without_trace(headers)
@@ -272,6 +298,7 @@ class Client(Connection):
                 tally.bytes += size
             else:
                 self.hub.acked(subject, self.label)
+                self.usage.ack(subject)
             stats = self.stats
             stats["out_msgs"] += 1
             stats["out_bytes"] += size
@@ -301,6 +328,9 @@ class Client(Connection):
             elif payload_size + block > self._max_payload:
                 # The server counts the headers too, and would end the connection (measured).
                 raise too_large(payload_size, block, self._max_payload)
+        self.usage.publish(subject)
+        if reply:
+            self.usage.request, self.last_reply = subject, reply
         if subject.startswith("$JS."):
             if subject.startswith("$JS.ACK."):
                 self.hub.acked(subject, self.label)
@@ -408,6 +438,7 @@ class Client(Connection):
                 raise self._lost_after(done)
             self.push()  # what was published before goes first
             self._out.add(subject, subject, size, count=messages, fast=False)
+            self.usage.publish(subject, messages)
             self.stats["out_msgs"] += messages
             self.stats["out_bytes"] += size
             self._transport.write(chunk)
@@ -472,13 +503,15 @@ class Client(Connection):
         token = asking.set(ask)
         task = asyncio.current_task()
         cancelled = task.cancelling() if task is not None else 0
+        began = time.monotonic()
         try:
             answer = await super().request(subject, payload, timeout, old_style, headers)
         except nats.errors.NoRespondersError:
             self._tell_outcome(ask, "no responders", 0)
             raise
-        except nats.errors.TimeoutError:
+        except nats.errors.TimeoutError as e:
             self._tell_outcome(ask, "timeout", 0)
+            self._note_violation(e, subject, began)
             raise
         finally:
             asking.reset(token)

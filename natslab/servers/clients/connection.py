@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 import socket
 import threading
 import time
@@ -15,9 +16,11 @@ import nats.errors
 from nats.aio.client import Client as NatsClient
 
 from natslab.errors import ClientError
+from natslab.listeners import Listeners
 from natslab.servers.clients import records
 from natslab.servers.clients.authenticating import Authenticating
 from natslab.servers.clients.headers import read_lines
+from natslab.servers.clients.usage import Usage
 from natslab.servers.tls.client import limit_shutdown, raise_alert
 from natslab.servers.tls.errors import handshake_error
 
@@ -35,6 +38,11 @@ class _GiveUp(Exception):
 
 Raw = Callable[[bytes, bytes], None]
 
+# Not that of a trace: the lab's client sends its message again without one.
+_VIOLATION = re.compile(
+    rb"-ERR '(Permissions Violation for (?:Publish(?! to ._NATSLAB\.\d)|Subscription) to .*)'"
+)
+
 
 async def _nothing() -> None:
     """What was to be done is done."""
@@ -49,6 +57,27 @@ class Plain(Authenticating):
         super().__init__()
         self._raw: dict[bytes, Raw] = {}
         self.dropped = 0  # messages that came faster than they were taken
+        self.usage = Usage()  # only the clients of a lab fill it
+        self.last_reply = ""  # likewise: the reply subject of its last request
+        #: Told the server's words for each permissions violation.
+        self.refused: Listeners[[Plain, str]] = Listeners()
+
+    @property
+    def inbox_prefix(self) -> str:
+        """What its inboxes begin with."""
+        return self._inbox_prefix.decode()
+
+    @property
+    def identity(self) -> dict[str, str]:
+        """Who it said it was, without the proof: user, nkey or jwt."""
+        sent = self._attempt.sent if self._attempt else {}
+        return {name: sent[name] for name in ("user", "nkey", "jwt") if sent.get(name)}
+
+    async def _process_err(self, err_msg: str) -> None:
+        # nats-py hands it on in lower case, which is another subject; its parser still has the line.
+        if found := _VIOLATION.match(self._ps.buf):
+            self.refused.tell(self, found[1].decode(errors="replace"))
+        await super()._process_err(err_msg)
 
     @contextlib.asynccontextmanager
     async def answered(self, came: Raw) -> AsyncIterator[str]:

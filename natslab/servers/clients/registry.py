@@ -16,10 +16,12 @@ from natslab.servers.clients.client import Client
 from natslab.servers.clients.connection import Connection
 from natslab.servers.clients.meter import Meter, Stores
 from natslab.servers.clients.readings import Backlogs, Services
+from natslab.servers.clients.usage import Usage
 
 GRACE = 2.0  # seconds in which a closed connection is still known as ours
 UNREAD = 100_000  # reports that are kept when nobody takes them
 ANSWERED = 20_000  # answers to deliveries of which it is known who sent them
+RECORDED = 2000  # names of clients whose usage is kept
 ASKED = 500  # requests that are remembered until they are announced
 ANNOUNCED = 10.0  # seconds in which one is; else nobody took it
 _WHO = ("user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str")
@@ -57,6 +59,10 @@ class ClientRegistry:
         self.called: Callable[[str, str], str] = lambda domain, stream: stream
         #: By server id and cid, what an auth callout granted, as in `trust`; a source sets it.
         self.admitted: Callable[[str, int], tuple[bool, str] | None] = lambda server, cid: None
+        #: Explains a permissions violation: client, the server's words, whether no error_cb hears of it.
+        self.explain: Callable[[Client, str, bool], str] = lambda client, said, unheard: said
+        #: The subjects that clients have used, by their name.
+        self.usage: dict[str, Usage] = {}
         #: Hands the reports over now; a source sets it.
         self.flush: Callable[[], None] = lambda: None
         #: Traced messages whose trace was not yet seen: id -> when published (time.time()).
@@ -126,6 +132,9 @@ class ClientRegistry:
         """A client connected for the first time; gives it its number."""
         with self._lock:
             client.no = next(self._numbers)
+            client.usage = self.usage.setdefault(client.options["name"], client.usage)
+            if len(self.usage) > RECORDED:
+                del self.usage[next(iter(self.usage))]
             self.clients[client.label] = client
             self._meters[client.no] = (client._out, client._in, client._lost, client._stores)
 

@@ -22,7 +22,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError
-from natslab.tape.subject import matches
+from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
 INBOX = "_INBOX.natslab"
 USER_INFO = "$SYS.REQ.USER.INFO"
@@ -43,7 +43,7 @@ class Observer:
         #: What each server that has answered says of itself, however late: name, cluster, domain, ver, time.
         self.servers: dict[str, Json] = {}
         self.lame_ducks: dict[str, float] = {}  # server id -> when it said that it leaves
-        self._permissions: Json = {}
+        self._permissions = Permissions()
         self._inbox = client.new_inbox()
         self._numbers = itertools.count(1)
         self._open: dict[str, asyncio.Queue[Json | None]] = {}
@@ -86,7 +86,7 @@ class Observer:
         said = (await self.ask(USER_INFO) or {}).get("data") or {}
         self.account = str(said.get("account", self.account))
         if said:
-            self._permissions = said.get("permissions") or {}
+            self._permissions = Permissions.read(said.get("permissions"))
 
     async def _refused(self) -> bool:
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered
@@ -102,22 +102,20 @@ class Observer:
         if self._violated():
             await self._identify()
             if self._violated():
-                self._permissions = {"publish": {"deny": [">"]}}
+                self._permissions = Permissions(publish=Rules(deny=(">",)))
 
-    def may(self, subject: str, verb: str = "publish") -> bool:
+    def may(self, subject: str, verb: Operation = "publish") -> bool:
         """Whether its permissions allow to publish, or to subscribe, there."""
-        rules = self._permissions.get(verb) or {}
-        allowed = not rules.get("allow") or any(matches(one, subject) for one in rules["allow"])
-        return allowed and not any(matches(one, subject) for one in rules.get("deny") or ())
+        return self._permissions.allows(Right(verb, subject))
 
     async def permit(self, subject: str) -> None:
         """Raise ClientError where the server would refuse a publish: to a request that looks like silence."""
-        if self.may(subject) or self._permissions.get("responses"):  # these come and go with each request
+        if self.may(subject) or self._permissions.responses:  # these come and go with each request
             return
         await self._identify()  # a reload may have allowed it
-        if not self.may(subject):
+        if rule := self._permissions.rule(Right("publish", subject)):
             raise ClientError(
-                f"This login may not publish to {subject}.",
+                f"This login may not publish to {subject}: {rule}.",
                 "Nothing was sent there. Attach with one that may, or name it in the line: --context NAME",
             )
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import difflib
 
-from natslab.drawing.text import short_name
+from natslab.drawing.text import plain, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
 from natslab.text import listed, natural
@@ -28,16 +28,16 @@ def case_of(state: State) -> Case | None:
         begun = [m for m in state.pending.values() if state.wants(m.published_as, m.subject)]
         message = max((m for m in (*state.messages, *begun) if m.hops), key=lambda m: m.n, default=None)
         if state.untraced is not None and (message is None or state.untraced.pub.n > message.n):
-            return _untraced(state.untraced)
+            return _untraced(state, state.untraced)
     return _traced(state, message) if message is not None and message.hops else None
 
 
-def _untraced(known: Untraced) -> Case:
+def _untraced(state: State, known: Untraced) -> Case:
     pub, ack = known.pub, known.ack
     column = Column(pub.place or "server")
     case = Case(pub.id, pub.client, pub.subject, pub.dry, [column], traced=False)
     if known.refusal:
-        _refused(case, column, pub.client, known.refusal)
+        _refused(state, case, column, pub.client, known.refusal)
     elif ack is not None:
         column.findings["permission"] = Finding("cleared", "may publish", "a stream answered")
         column.findings["interest"] = Finding("cleared", "a stream takes it", ack.stream)
@@ -58,7 +58,7 @@ def _traced(state: State, message: Message) -> Case:
             after = max(0.0, hops[0].t - message.hops[0].t)
             column = Column(part.place, "told", way.place if way else "", part.via, after)
             case.columns.append(column)
-        _read(case, column, hops)
+        _read(state, case, column, hops)
     for way in sent.values():
         if case.column(way.client) is None:
             case.columns.append(Column(way.client, "silent", way.place, way.via))
@@ -85,7 +85,7 @@ def _in_order(case: Case, column: Column) -> list[Column]:
     return [*cluster, *(one for child in behind for one in _in_order(case, child))]
 
 
-def _read(case: Case, column: Column, hops: list[Hop]) -> None:
+def _read(state: State, case: Case, column: Column, hops: list[Hop]) -> None:
     """What one server's own trace says."""
     came, found = hops[0], column.findings
     found["mapping"] = Finding("cleared", "not mapped", came.subject)
@@ -96,7 +96,7 @@ def _read(case: Case, column: Column, hops: list[Hop]) -> None:
         who = f"{listed(names) if len(names) < 3 else len(names)} {'ask' if names[1:] else 'asks'}"
         found["interest"] = Finding("cleared", who, ", ".join(sorted({h.sub for h in out if h.sub})))
     if came.error:
-        _refused(case, column, came.client, came.error)
+        _refused(state, case, column, came.client, came.error)
     for hop in hops:
         if hop.step == "map" and hop.to:
             found["mapping"] = Finding("cleared", "kept as" if hop.to == hop.subject else "mapped to", hop.to)
@@ -119,10 +119,18 @@ def _read(case: Case, column: Column, hops: list[Hop]) -> None:
             column.listeners.append(Listener(hop.client, "delivered", words))
 
 
-def _refused(case: Case, column: Column, sender: str, error: str) -> None:
+def _rule(state: State, client: str, refusal: str) -> str:
+    """Which rule it was, and the smallest change; that is known of the lab's own clients."""
+    for one in reversed(state.violations):
+        if one.client == client and one.rule and one.said.lower() == refusal.lower():
+            return plain(f"The rule of {one.user}: {one.rule}. Smallest change: {one.change}.")
+    return "See the permissions of its user."
+
+
+def _refused(state: State, case: Case, column: Column, sender: str, error: str) -> None:
     denied = "permission" in error.lower()
     why = f"{short_name(sender)} may not publish it" if denied else "the server refused it"
-    advice = "See the publish permissions of its user." if denied else "See the server's log."
+    advice = _rule(state, sender, error) if denied else "See the server's log."
     case.blame(Loss(column.server, "permission", why, error, advice, True), "refused", case.subject)
     if not column.parent:
         case.told = "was told, but only in its error callback"
@@ -212,7 +220,7 @@ def _stand(state: State, case: Case, listener: Listener) -> None:
 def _not_subscribed(state: State, case: Case, client: str, refusal: str) -> None:
     """A client takes itself for subscribed, and its server had refused that."""
     column = case.column(state.places.get(client, "")) or case.columns[-1]
-    why, advice = f"{short_name(client)} may not subscribe", "See the subscribe permissions of its user."
+    why, advice = f"{short_name(client)} may not subscribe", _rule(state, client, refusal)
     _stand(state, case, Listener(client, "lost", "waits"))
     evidence = f"{client} had been told: {refusal}"
     case.blame(Loss(column.server, "permission", why, evidence, advice), "kept from", client)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from natslab.tape.event import Conn, Event, Link, Pub, Store, Sub
+from natslab.tape.event import Conn, Event, Link, Pub, Snap, Store, Sub
+from natslab.tape.permissions import Violation
 from natslab.views import routing
 
 KEPT = 200  # changes of wires, and subscriptions that ended
@@ -33,6 +34,7 @@ class State(routing.State, kw_only=True):
     wires: list[Link] = []
     left: list[Left] = []
     refusals: dict[str, str] = {}  # key of a subscription -> the words with which it was refused
+    violations: list[Violation] = []
     untraced: Untraced | None = None  # the newest
 
 
@@ -57,6 +59,8 @@ def fold(state: State, event: Event) -> None:
         state.refusals.pop(f"sub/{event.client}/{event.sid}", None)
     elif isinstance(event, Link):
         state.wires = [*state.wires[-KEPT:], event]
+    elif isinstance(event, Snap) and event.what == "violation":
+        state.violations = [*state.violations[-KEPT:], msgspec.convert(event.data, Violation)]
     routing.fold(state, event)
 
 

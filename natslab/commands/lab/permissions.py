@@ -1,0 +1,81 @@
+"""`%natslab permissions`: who may do what, why not, and what a client needs."""
+
+from __future__ import annotations
+
+import click
+import msgspec
+
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import many, switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, Text, plain
+from natslab.errors import CommandError
+
+PERMISSIONS = NATSLAB.group("permissions", help="Who may do what, why not, and what a client needs.")
+
+_PUBLISH = {"allowed": "pub", "answer": "answer", "refused": ""}
+
+
+@PERMISSIONS.verb("try", example="%natslab permissions try orders.new '_INBOX.>'")
+@click.argument("subjects", nargs=-1)
+@many("--user", help="only this user")
+@switch("--again", help="the subjects and users of the last time")
+def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], again: bool) -> Rows:
+    """Let each user publish and subscribe to each subject; the view `permissions` shows it.
+
+    It happens on a server of its own with the same rules, so nothing reaches the lab's subscribers or
+    streams. Without subjects: those that the rules name or a client was refused, as many as fit.
+    """
+    if again and (subjects or user):
+        raise CommandError("--again takes subjects and users from the last time.", "Leave it out, or them.")
+    found = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
+
+    def cell(name: str, subject: str) -> str:
+        publish, subscribe = found.outcomes[name][subject]
+        return f"{_PUBLISH[publish]} {'sub' if subscribe == 'allowed' else ''}".strip() or "no"
+
+    rows = [[subject, *(cell(name, subject) for name in found.users)] for subject in found.subjects]
+    return Rows("What the server allowed", ["Subject", *found.users], rows, found.outcomes)
+
+
+@PERMISSIONS.verb("why", example="%natslab permissions why", records="")
+@click.argument("name", required=False)
+def why(context: Context, name: str | None) -> Text:
+    """Explain the last permissions violations, or those of one user or client."""
+    found = [one for one in context.lab.permissions.violations if name in (None, one.user, one.client)]
+    last = list(dict.fromkeys(map(repr, reversed(found))))[:5]
+    nothing = f"No user or client called {name!r} was refused anything." if name else "Nothing was refused."
+    return Text(plain("\n\n".join(reversed(last)) or nothing), violations=msgspec.to_builtins(found))
+
+
+@PERMISSIONS.verb("allow", example="%natslab permissions allow shop")
+@click.argument("user")
+def allow(context: Context, user: str) -> Text:
+    """Make the smallest change that allows what a user was refused last, and try all again."""
+    found, now = context.lab.permissions.allow(user)
+    done = Text(plain(f"{user} now has these {now.config()}"), permissions=now.settings())
+    if found.wanted != found.right:
+        done.warn(f"Its clients have to connect with the inbox prefix {found.wanted.subject[:-2]}.")
+    elif found.right.operation == "subscribe":
+        done.warn("A subscription that was refused has to be made again.")
+    return done
+
+
+@PERMISSIONS.verb("needs", example="%natslab permissions needs billing", records="")
+@click.argument("client")
+def needs(context: Context, client: str) -> Text:
+    """Least privilege: the permissions for all that a client of this lab has done, and no more.
+
+    CLIENT is the name of `--as` or of `lab.connect`. Its publishes and subscriptions are sent again to a
+    server of its own: with all of the permissions, and without each.
+    """
+    found = context.lab.permissions.needs(client)
+    return Text(plain(repr(found)), permissions=found.permissions.settings(), line=found.line)
+
+
+@PERMISSIONS.verb("forget", example="%natslab permissions forget billing", records="")
+@click.argument("client")
+def forget(context: Context, client: str) -> Text:
+    """Begin the record of a client anew, so that `needs` leaves out what it did so far."""
+    context.lab.permissions.forget(client)
+    return Text(plain(f"The record of {client} begins anew."))

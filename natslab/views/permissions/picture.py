@@ -1,0 +1,169 @@
+"""The permission matrix: a row for each subject, two columns for each user, and a card that says why."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+
+from natslab.drawing import glyphs
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import WIDTH, Action, Legend, Scene
+from natslab.drawing.shapes import cross, placed, points_path
+from natslab.drawing.text import Run, fit, plain, text_width, wrapped
+from natslab.tape.permissions import INBOX, Violation
+from natslab.text import command
+from natslab.views._contract import blank
+from natslab.views.permissions.state import Cell, State, cells, focus, users
+from natslab.views.permissions.words import OUTCOMES, TRY, describe, headline, reasons
+
+TITLE = "Permissions"
+SOURCES = "tried with real connections"
+
+ROW, HEAD, APART = 33, 56, 20  # a row; the head of a block; from a column's middle to its cells
+_PURPOSES = {INBOX: "answers", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
+
+Places = dict[str, tuple[float, float]]
+
+
+def draw(state: State) -> Scene:
+    """Users for whom there is no room beside the others get a block below."""
+    shown = cells(state)
+    scene = blank(
+        state, "permissions", TITLE, SOURCES if shown else "told by the lab's clients", *describe(state)
+    )
+    scene.width = state.width
+    cell, violation = focus(state, shown)
+    pen, y, names = Pen(), 120.0, users(state)
+    places: Places = {}
+    abreast = 6 if state.width == WIDTH else 3
+    for first in range(0, len(names), abreast):
+        places |= _block(pen, state, shown, names[first : first + abreast], y, cell)
+        y += HEAD + ROW * len(state.matrix.subjects) + 14
+    if cell is not None and violation is not None:
+        _request(pen, shown, places, cell, violation)
+    for one in shown:
+        _cell(pen, one, *places[one.key], ring=one == cell and state.selection != one.key)
+    tip = places[cell.key][0] if cell is not None and len(names) <= abreast else 0
+    if violation is not None:
+        rows = [
+            ("the server", violation.said),
+            ("the rule", violation.rule or "cannot be read"),
+            ("smallest change", violation.change),
+            ("not", violation.avoid),
+        ]
+        y = _card(pen, state, plain(violation.headline), rows, y + 8, tip)
+    elif cell is not None:
+        y = _card(pen, state, headline(cell), reasons(state, cell), y + 8, tip)
+    scene.height = y + 10
+    scene.marks, scene.legend = pen.marks, _legend(shown)
+    scene.controls = [
+        Action(command(TRY, flags="--again"), "Try all again") if shown else Action(TRY, "Try all")
+    ]
+    newest = {one.user: one for one in state.violations}  # what the line mends
+    if violation is not None and violation.line and violation == newest[violation.user]:
+        scene.controls.append(Action(violation.line, "Apply and try all again"))
+    return scene
+
+
+def _block(
+    pen: Pen, state: State, shown: list[Cell], names: list[str], top: float, lit: Cell | None
+) -> Places:
+    """Heads and rows; gives back where the cells of these users go."""
+    right, subjects, wide = state.width - 24, state.matrix.subjects, state.width == WIDTH
+    pitch = 109 if wide else 84
+    longest = max(text_width(plain(one), "t12 mono") for one in subjects)
+    left = min(max(222, longest + 100), right - pitch * min(len(users(state)), 6 if wide else 3))
+    middles = {user: left + pitch * (i + 0.5) for i, user in enumerate(names)}
+    again = "" if names[0] == users(state)[0] else f"@{names[0]}"
+    for user, x in middles.items():
+        if lit is not None and lit.user == user:
+            pen.rect("lit", x - pitch / 2 + 4, top, pitch - 8, HEAD + ROW * len(subjects), "fill panel", 8)
+        head = Pen(f"user/{user}")
+        head.label("name", x, top + 24, user, "t13 w6 middle", room=pitch - 10)
+        head.label("pub", x - APART, top + 45, "pub", "t11 ink3 middle")
+        head.label("sub", x + APART, top + 45, "sub", "t11 ink3 middle")
+        pen.add(head.group(plain(f"The user {user}.")))
+    pen.label(f"subjects{again}", 24, top + 24, "subject", "t11 ink3")
+    pen.path(f"line{again}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
+    rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
+    for subject, y in rows.items():
+        purpose = next((word for start, word in _PURPOSES.items() if wide and subject.startswith(start)), "")
+        row, room = Pen(f"subject/{subject}{again}"), left - 40 - text_width(purpose, "t11")
+        row.label("name", 24, y + 4, fit(subject, room, "t12 mono", tail=8), "t12 mono")
+        if purpose:
+            row.label("purpose", left - 8, y + 4, purpose, "t11 ink3 end")
+        pen.path(f"line/{subject}{again}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
+        pen.add(row.group(plain(f"The subject {subject}.")))
+    return {
+        one.key: (middles[one.user] + (-APART if one.operation == "publish" else APART), rows[one.subject])
+        for one in shown
+        if one.user in middles
+    }
+
+
+def _request(pen: Pen, shown: list[Cell], places: Places, inbox: Cell, violation: Violation) -> None:
+    """Joins the two rights of a request, of which the user has only the first."""
+    for one in shown:
+        if one[:4] == (inbox.user, "publish", violation.request, "allowed"):
+            (x0, y0), (x1, y1) = places[one.key], places[inbox.key]
+            way = [(x0 + 9, y0), (x0 + APART, y0), (x0 + APART, y1), (x1 - 12, y1)]
+            pen.path("request", points_path(way, 7), "edge ink way", 2)
+
+
+def _cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
+    sign = Pen(cell.key)
+    if ring or cell.opened:
+        sign.circle("ring", 0, 0, 12.5, "edge ink base-ground" if ring else "edge ink dots none", 2)
+    if cell.outcome == "allowed":
+        sign.circle("disc", 0, 0, 7.5, "fill done")
+        sign.path("tick", "M-3.6 0.2L-1 2.9L3.6 -2.6", glyphs.ON, 1.75)
+    elif cell.outcome == "answer":
+        sign.circle("hoop", 0, 0, 7.5, "edge done base-ground", 1.5)
+        sign.path(
+            "back", "M-1 -3.8L-3.6 -1.2L-1 1.4M-3.6 -1.2H0.6A3 3 0 0 1 3.6 1.8V3", "edge ink round none", 1.3
+        )
+    elif cell.outcome == "needed":
+        sign.add(*glyphs.message(f"{cell.key}/sign", "terminated", 0, 0, 7))
+    else:
+        sign.circle("area", 0, 0, 8, "fill ground", opacity=0.01)  # a cross alone is hard to hit
+        sign.path("cross", cross(0, 0, 3), "edge dead round", 1.75)
+    pen.add(sign.group(f"{headline(cell)}.", x=x, y=y, classes="card", state={"outcome": cell.outcome}))
+
+
+def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: float, tip: float) -> float:
+    text, y = Pen("card"), 52
+    text.label("head", 42, 27, head, "t14 w6", room=state.width - 84)
+    for name, words in rows:
+        if words:
+            text.label(name, 42, y, name, "t12 ink3")
+            for i, line in enumerate(wrapped(_runs(name, plain(words)), state.width - 196, 4)):
+                text.label(f"{name}/{i}", 156, y, line)
+                y += 18
+            y += 5
+    card = Pen("card")
+    card.rect("box", 24, 0, state.width - 48, y - 5, "edge line base-raised", 10)
+    if tip:
+        card.path("tip", placed("M-8 0.8L0 -8L8 0.8", tip, 0), "edge line base-raised")
+    card.add(*text.marks)
+    pen.add(card.group(f"{head}.", y=top))
+    return top + y
+
+
+def _runs(row: str, words: str) -> list[Run]:
+    """Quoted subjects stand out."""
+    if row == "the server":
+        return [(words, "t12 mono")]
+    quoted = {"smallest change": "t12 mono w6", "not": "t12 mono strike"}.get(row, "t12 mono")
+    return [(part, quoted if part[0] == '"' else "t12") for part in re.split(r'("[^"]*")', words) if part]
+
+
+def _legend(shown: list[Cell]) -> list[Legend]:
+    counts = Counter(cell.outcome for cell in shown)
+    entries = [
+        Legend("done fill", "tick", OUTCOMES["allowed"], counts["allowed"]),
+        Legend("done edge base-ground", "ring", OUTCOMES["answer"], counts["answer"]),
+        Legend("dead edge", "lost", OUTCOMES["refused"], counts["refused"]),
+        Legend("dead fill", "cross", OUTCOMES["needed"], counts["needed"]),
+        Legend("ink edge dots none", "ring", "newly allowed", sum(cell.opened for cell in shown)),
+    ]
+    return [entry for entry in entries if entry.count]

@@ -1,0 +1,128 @@
+"""A line that is refused says by which rule, and its smallest change works; in each kind of lab."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from natslab.errors import NatslabError
+from natslab.lab import Lab
+from natslab.servers.authority.grant import Grant
+from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.streams import Bench
+
+pytestmark = pytest.mark.lab(fresh=True)
+
+
+def refusal(go: Bench, line: str) -> str:
+    with pytest.raises(NatslabError) as caught:
+        go(line)
+    return str(caught.value)
+
+
+def test_each_verb_works_after_the_changes_that_it_names(lab: Lab, go: Bench) -> None:
+    go("stream add JOBS --subjects Jobs --defaults")
+    go("consumer add JOBS crew --pull --defaults")
+    go("pub Jobs x --count 9 -J")
+    go("kv add STOCK")
+    go("object add FILES")
+    go("reply prices 4")
+    for line, subject in {
+        "pub News x": "News",
+        "sub News --queue q": "News in the queue q",
+        "request prices x": "prices",
+        "pub Jobs x -J": "Jobs",
+        "stream info JOBS": "$JS.API.STREAM.INFO.JOBS",
+        "consumer next JOBS crew": "$JS.ACK.JOBS.crew.>",
+        "kv put STOCK tea 1": "$KV.STOCK.tea",
+        "kv watch STOCK": "$JS.API.STREAM.INFO.KV_STOCK",
+        "object info FILES": "$JS.API.STREAM.INFO.OBJ_FILES",
+    }.items():
+        lab.add_user("ann", pub_deny=">", sub_allow="_INBOX.>")
+        said: list[str] = []
+        while True:
+            try:
+                go(f"{line} --user ann --timeout 10m")
+                break
+            except NatslabError as e:
+                said.append(e.what)
+            assert said[-1].startswith("ann may not") and len(said) < 6, (line, said)
+            go("natslab permissions allow ann")
+        assert f" to {subject}: " in str(said), line
+
+
+@pytest.mark.parametrize("lab", [{"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
+def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., float]) -> None:
+    lab.add_user("shop", sub_allow="orders.*")
+    lab.add_user("pricer", pub_deny=">")
+    pricer = go("reply prices 4 --user pricer")
+    assert refusal(go, "request prices tea --user shop") == (
+        'shop may not subscribe to its inbox _INBOX.>: subscribe allows only ["orders.*"].\n'
+        'Smallest change: add "_INBOX_shop.>" to the subscribe allow list and connect with '
+        "--inbox-prefix _INBOX_shop. In this lab: %natslab permissions allow shop"
+    )
+    go("natslab permissions allow shop")
+    ask = "request prices tea --user shop --inbox-prefix _INBOX_shop"
+    wait_for(lambda: "pricer may not publish its answer" in refusal(go, f"{ask} --timeout 200ms"))
+    assert "set allow_responses" in repr(go("natslab permissions why pricer"))
+    pricer.stop()
+    go("natslab permissions allow pricer")
+    go("reply prices 4 --user pricer")
+    assert "4" in repr(go(ask))
+
+
+@pytest.mark.parametrize("lab", [{"auth": "jwt"}], indirect=True)
+def test_a_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path) -> None:
+    go("auth account keys add A sensor --pub-allow 'heat.{{tag(room)}}.{{name()}}'")
+    go("auth account push A")
+    go(f"auth user add s1 A --key sensor --tags room:hall --credential {tmp_path}/s1")
+    go(f"pub heat.hall.s1 20 --creds {tmp_path}/s1")
+    said = refusal(go, f"pub heat.hall.s2 20 --creds {tmp_path}/s1")
+    assert 'allows only ["heat.hall.s1"] (in the scoped signing key sensor)' in said and "%" not in said
+    assert lab.permissions.matrix().outcome("s1", "publish", "heat.hall.s1") == "allowed"
+
+
+@pytest.mark.parametrize("lab", [{"auth": "callout"}], indirect=True)
+def test_the_grant_of_an_auth_callout(lab: Lab, go: Bench) -> None:
+    lab.callout.use(lambda request: Grant("cook", pub_allow=["tea"]))
+    for verb in ("pub Pay x", "bench pub Pay --msgs 10"):
+        said = refusal(go, f"{verb} --token open-sesame")
+        assert 'cook may not publish to Pay: publish allows only ["tea"] (in the auth callout' in said
+    assert list(lab.permissions.matrix().users) == ["cook"]
+
+
+def test_default_permissions_of_a_configuration(lab: Lab, go: Bench) -> None:
+    lab.configure(
+        "accounts { B { default_permissions: {pub: 'a.*'}, users: [{user: bo, password: open-sesame}] } }"
+    )
+    said = refusal(go, "pub a.b.c x --user bo --password open-sesame")
+    assert '["a.*"], and * is one token (in default_permissions)' in said
+    assert "not those of %natslab user add" in refusal(go, "natslab permissions allow bo")
+
+
+def test_an_empty_allow_list_allows_everything(lab: Lab, go: Bench) -> None:
+    lab.configure("accounts { B { users: [{user: bo, password: open-sesame, permissions: {pub: []}}] } }")
+    go("pub a x --user bo --password open-sesame")
+    assert lab.permissions.matrix("a").outcome("bo", "publish", "a") == "allowed"
+
+
+def test_a_server_elsewhere_is_asked_for_the_rules(go: Bench, tmp_path: Path) -> None:
+    user = "{{user: {}, password: {}, permissions: {{publish: {{deny: '{}'}}}}}}"
+    users = f"{user.format('bo', PASSWORD, 'Pay')}, {user.format('mute', PASSWORD, '>')}"
+    with Foreign(tmp_path, users=users) as shop:
+        assert 'publish denies ["Pay"]' in refusal(go, f"request Pay x --server {shop.url('bo')}")
+        assert "cannot read the rule" in refusal(go, f"pub Pay x --server {shop.url('mute')}")
+
+
+def test_bad_input(go: Bench) -> None:
+    for words, said in {
+        "try a..b": "two dots",
+        "try --user nobody": "no user 'nobody'",
+        "try a --again": "from the last time",
+        f"try {' '.join(map(str, range(201)))}": "more than the 200",
+        "allow app": "was refused nothing",
+        "needs nobody": "No client called",
+    }.items():
+        assert said in refusal(go, f"natslab permissions {words}")

@@ -1,0 +1,61 @@
+"""The permission matrix shows what a server answered, and trying it disturbs nobody."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from natslab.errors import ClientError
+from natslab.lab import Lab
+from natslab.views import permissions
+from natslab.views.permissions.state import cells
+from tests.views.pictures import check, keyed
+
+pytestmark = pytest.mark.lab(fresh=True)
+
+
+def test_a_closed_inbox_is_found_and_opened(lab: Lab, go: Any) -> None:
+    view = lab.view("permissions")
+    check(permissions, view.state)
+    lab.add_user("shop", pub_allow=["orders.>", "prices"], sub_allow="orders.>", sub_deny="orders.paid")
+    lab.add_user("pricer", sub_allow="prices", allow_responses=True)
+    with pytest.raises(ClientError):
+        go("request prices tea --user shop")
+    assert "card" in keyed(check(permissions, view.state))
+
+    go("natslab permissions try")
+    state = view.state
+    assert permissions.table(state).rows == [
+        ["orders.>", "allowed", "allowed", "refused", "refused"],
+        ["orders.paid", "allowed", "refused", "refused", "refused"],
+        ["prices", "allowed", "refused", "refused", "allowed"],
+        ["_INBOX.>", "refused", "refused, but needed", "only as an answer", "refused"],
+    ]
+    scene = check(permissions, state)
+    assert scene.servers == [("n1", "up")]
+    assert "request" in keyed(scene) and "its inbox is closed" in permissions.describe(state)[0]
+    for cell in cells(state):
+        state.selection = cell.key
+        assert "card" in keyed(check(permissions, state))
+
+    go(scene.controls[-1].line)
+    assert not view.state.violations
+    assert view.state.matrix.outcomes["shop"]["_INBOX_shop.>"] == ("refused", "allowed")
+    assert view.state.matrix.outcomes["shop"]["_INBOX.>"] == ("refused", "refused")
+
+
+def test_trying_reaches_nobody(lab: Lab, go: Any) -> None:
+    go("stream add ORDERS --subjects orders --defaults")
+    heard = go("sub orders")
+    tried = lab.permissions.matrix(["orders", "$JS.API.STREAM.DELETE.ORDERS"])
+    assert set(tried.outcomes["app"].values()) == {("allowed", "allowed")}
+    assert (go("stream info ORDERS").state.messages, heard.count) == (0, 0)
+
+
+def test_the_largest_matrix_fits_a_scene(lab: Lab) -> None:
+    for n in range(8):
+        lab.add_user(f"a-user-with-a-long-name-{n}")
+    lab.permissions.matrix([f"<b.{'long.' * 12}{n}" for n in range(25)])
+    assert len(msgspec.json.encode(check(permissions, lab.view("permissions").state))) < 256_000
