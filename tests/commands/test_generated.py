@@ -99,6 +99,7 @@ _NOT_RUN = {
     "attach",  # any word with a dot would be a host
     "sample",
     "tap",  # opens listeners
+    "browser",  # dials a WebSocket
     "view",
     "picture",
 }
