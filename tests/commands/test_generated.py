@@ -98,6 +98,7 @@ _NOT_RUN = {
     "doctor",
     "attach",  # any word with a dot would be a host
     "sample",
+    "permissions",  # starts servers
     "tap",  # opens listeners
     "browser",  # dials a WebSocket
     "view",

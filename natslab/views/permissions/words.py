@@ -6,7 +6,7 @@ from natslab.drawing.text import fitting, note_of, plain, short_name
 from natslab.subjects import overlaps
 from natslab.tape.permissions import INBOX, Right
 from natslab.text import listed
-from natslab.views._contract import Table
+from natslab.views._contract import Table, unheard
 from natslab.views.permissions.state import Cell, State, cells, focus, users
 
 OUTCOMES = {
@@ -25,7 +25,7 @@ def describe(state: State) -> tuple[str, str]:
     tried = "Every right was really tried." if shown else f"%{TRY} tries each user on each subject."
     if violation is None:
         if not shown:
-            return "No permissions were tried yet.", tried
+            return unheard(state) or "No permissions were tried yet.", tried
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
         risk = [f"{listed(readers)} can read all answers that come to {INBOX}."] if readers else []
