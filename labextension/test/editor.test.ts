@@ -53,6 +53,7 @@ test('the body has the language of its line', () => {
   assert.equal(language('%%nats script'), 'script');
   assert.equal(language('%%nats server config'), 'conf');
   assert.equal(language('%%natslab reload n1'), 'conf');
+  assert.equal(language('%%natslab conf'), 'conf');
   assert.equal(language("%%natslab proves It doesn't lie."), 'python');
   assert.equal(language('%%js'), null);
   assert.equal(language('%nats pub a'), null);

@@ -19,7 +19,7 @@ export function languageOf(line: string, { tree, cell, start }: Magic): Language
     return null; // %%js alone is JavaScript
   }
   if (tree === 'natslab') {
-    return first === 'reload' ? 'conf' : ['check', 'proves'].includes(first) ? 'python' : 'payload';
+    return ['reload', 'conf', 'config', 'audit'].includes(first) ? 'conf' : ['check', 'proves'].includes(first) ? 'python' : 'payload';
   }
   if (first === 'script') {
     return 'script';
