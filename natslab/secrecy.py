@@ -11,6 +11,7 @@ _SHORTEST = 12  # a password such as "till" is a word too, and would vanish from
 
 _BY_SHAPE = re.compile(
     r"S[OAUNCX][A-Z2-7]{56}\b"  # an nkey's seed
+    r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"  # a JWT: it may be a bearer's, or a callout's request with a password
     r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
 )
 _MOST = 1000  # of the newest: each costs a search in each text
@@ -26,8 +27,13 @@ def keep(secret: str) -> str:
     return secret
 
 
-def hidden(text: str) -> str:
-    """`text` without the secrets that were kept, seeds, private keys and logins in URLs."""
+def without_kept(text: str) -> str:
+    """`text` without the secrets that were kept."""
     for secret in tuple(_kept):
         text = text.replace(secret, MASK)
-    return _BY_SHAPE.sub(MASK, without_userinfo(text))
+    return text
+
+
+def hidden(text: str) -> str:
+    """Also without seeds, JWTs, private keys and logins in URLs."""
+    return _BY_SHAPE.sub(MASK, without_userinfo(without_kept(text)))

@@ -173,6 +173,7 @@ class Loaded:
 
     def __init__(self, ip: Any) -> None:
         self.ip = ip
+        self._show_text = ip.display_formatter.formatters["text/plain"].lookup_by_type(str)
         self.raw = Raw()
         self.each = ShowEach()
         self.proofs = Proofs()
@@ -193,6 +194,7 @@ class Loaded:
             ip.register_magic_function(needs_local_scope(no_var_expand(run)), "line_cell", name)
         ip.input_transformers_cleanup.insert(0, self.raw)
         ip.ast_transformers += self._trees()
+        ip.display_formatter.formatters["text/plain"].for_type(str, _without_secrets)
         self._interrupts = interrupts.take_on(ip)
         completer = getattr(ip, "Completer", None)
         if completer is not None and hasattr(completer, "custom_matchers"):
@@ -291,6 +293,7 @@ class Loaded:
         matchers = getattr(getattr(ip, "Completer", None), "custom_matchers", [])
         if self._complete in matchers:
             matchers.remove(self._complete)
+        ip.display_formatter.formatters["text/plain"].for_type(str, self._show_text)
         if self._interrupts is not None:
             self._interrupts()
         if self._tick is not None:
@@ -301,6 +304,13 @@ class Loaded:
             sys.modules["natslab.front"].use(None)
         if self._door is not None:
             self._door.close()
+
+
+def _without_secrets(text: str, printer: Any, cycle: bool) -> None:
+    """A cell's value is saved with the notebook: `lab.url` and `lab.login` must not take a password there."""
+    from natslab.secrecy import without_kept
+
+    printer.text(without_kept(repr(text)))
 
 
 _loaded: Loaded | None = None

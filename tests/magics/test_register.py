@@ -267,3 +267,9 @@ def test_names_reach_parse(shell: Shell) -> None:
 
 def test_the_lab_of_the_shell(shell: Shell) -> None:
     assert natslab.current() is current()
+
+
+def test_the_value_of_a_cell_shows_no_password(made: Shell) -> None:
+    lab = natslab.Lab.up()
+    shown = made.ip.display_formatter.format([lab.url, lab.login])[0]["text/plain"]
+    assert "app:****@127.0.0.1" in shown and lab.login["password"] not in shown
