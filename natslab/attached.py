@@ -12,6 +12,7 @@ from natslab.errors import ClientError
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.sources.diagnosis.reports import Sample
+from natslab.sources.load import Load
 from natslab.sources.survey.clients import Clients
 from natslab.sources.survey.counters import Counters
 from natslab.sources.survey.sample import COUNT, SECONDS
@@ -46,6 +47,8 @@ class Attached(Recording):
         clients = Clients(tape)
         self.traces = Traces(tape, clients)
         survey.polled.add(Servers(tape).heard)
+        self._load = Load(tape)
+        survey.polled.add(lambda now: self._load.heard(now.varz))
         survey.polled.add(clients.heard)
         survey.polled.add(Services(tape).heard)
         survey.polled.add(Counters(tape).heard)
@@ -110,6 +113,8 @@ class Attached(Recording):
 
         key = (name, *of)
         if key not in self._views:
+            if name == "servers":
+                loop().post(self._load.follow)
             self._views[key] = View(self.tape, name, of, settle=self.settle, act=labs.acting_on(self))
         return self._views[key]
 

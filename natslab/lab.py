@@ -658,6 +658,8 @@ class Lab:
             settle = self._surveyed if name == "overview" else self._settled_look
             if name == "overview" and labs.lab is self:
                 loop().submit(self._surveying())
+            if name == "servers" and labs.lab is self:
+                loop().post(self._monitor.load.follow)
             if name == "trust" and labs.lab is self:
                 loop().post(self._logins.follow)
             self._views[key] = View(

@@ -28,6 +28,7 @@ from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.sources.accounts import sharing
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.leader_reports import Answer, Domains, Key, Report
+from natslab.sources.load import Load
 from natslab.sources.server_links import Between
 from natslab.tape.event import Conn, How, Snap, Sub
 from natslab.tape.subject import matches, overlaps
@@ -128,6 +129,7 @@ class Monitor:
         self.listed: tuple[float, frozenset[str]] = 0.0, frozenset()
         #: Told after each poll.
         self.polled: Listeners[[]] = Listeners()
+        self.load = Load(tape)
         self._told: dict[tuple[str, str], dict[str, Any]] = {}
         self._strangers: dict[_Cid, _Stranger] = {}
         self._slow: dict[str, tuple[int, int]] = {}  # server -> its slow_consumers at the last two polls
@@ -338,6 +340,7 @@ class Monitor:
         ]
         if varz is not None:
             self.heard[server] = Heard(time.monotonic(), varz, clients)
+            self.load.heard({server: varz})
             told = {key: varz[key] for key in _VARZ if key in varz}
             if name := str((varz.get("cluster") or {}).get("name", "")):
                 told["cluster"] = {"name": name}

@@ -286,6 +286,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     permissions, violation: a trial of users on subjects; what a client was refused. See permissions.py.
     overview: the verdict on a whole NATS; see overview.py.
     stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
+    load, bench: `readings` of what a server uses; one run of a benchmark. See measurements.py.
     backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,
     each with its _limit; received and dropped so far; `name` identifies it, gone=True is its last reading.
     services: `instances`, the answers of all to $SRV.STATS; with `name` only of the instance of that id. Of a

@@ -9,7 +9,9 @@ from pathlib import Path
 from typing import Any
 
 from natslab.bench.latency import measure
+from natslab.bench.meter import Meter
 from natslab.bench.raw_client import RawClient, Trouble
+from natslab.commands.bench import history
 from natslab.commands.bench.running import Place
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import DURATION, FILE, Number, flag
@@ -122,6 +124,9 @@ async def latency(
             "Is the way between them cut? %natslab status",
         )
     made = Latency(took, size, where)
+    meter = Meter()
+    await asyncio.to_thread(meter.answered, 0, took, 0)
+    history.record(context, where, meter, 0, "one way")  # its rate is asked for, not measured
     if histogram is not None:
         made.write(histogram)
         made.notes.append(f"the times are in {histogram}.raw and {histogram}.histogram.")

@@ -6,8 +6,8 @@ import os
 from collections.abc import Callable
 from typing import Any
 
-from natslab.bench.meter import Meter
-from natslab.commands.bench import csv_file, picture
+from natslab.bench.meter import Meter, step
+from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import Job
 from natslab.commands.cli.results import Result
 from natslab.drawing.svg import to_svg
@@ -52,6 +52,8 @@ class Measured(Result):
         self.where = f"{size(len(job.payload))} each, {os.cpu_count()} processors"
         #: What others do with the same line, by name: messages a second.
         self.beside = beside or {}
+        loop = "open loop" if job.spec["rate"] else "closed loop"
+        history.record(job.context, job.flags.get("subject", ""), meter, self.rate, loop)
         if job.flags["csv"] is not None:
             csv_file.write(job.flags["csv"], meters)
             self.notes.append(f"what each client measured is in {job.flags['csv']}.")
@@ -64,6 +66,11 @@ class Measured(Result):
     def byte_rate(self) -> float:
         """Bytes of payload a second."""
         return self.rate * self.bytes / max(1, self.count)
+
+    def slower_than(self, seconds: float) -> int:
+        """How many answers took longer, to within 1.2 % of that time."""
+        limit = step(round(seconds * 1e9))
+        return sum(count for at, count in self.meter.waits.items() if at > limit)
 
     def measured(self) -> str:
         """How fast, in words."""

@@ -1,0 +1,47 @@
+"""A finished run goes on the tape, where the view `latency` compares it with others."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import msgspec
+
+from natslab.bench.meter import DECADE, Meter
+from natslab.commands.cli.context import Context
+from natslab.tape.event import Snap
+from natslab.tape.measurements import BINS, Benchmark
+from natslab.text import duration
+
+#: Flags that shape the load. Others, such as a header or an address, may hold a secret.
+_SHAPING = (
+    "size", "clients", "batch", "replicas", "storage", "persistasync", "dedup", "multisubject", "acks",
+    "doubleack", "max_outstanding_acks", "throughput", "rate", "sleep", "stream", "bucket",
+)  # fmt: skip
+
+
+def record(context: Context, about: str, meter: Meter, rate: float, loop: str) -> None:
+    """Append the Snap "bench" to the tape of the NATS that was measured, if it has one."""
+    if context.elsewhere and context.attached is None:
+        return
+    words = [context.path.removeprefix("nats ").removeprefix("bench "), about, *_flags(context)]
+    run = Benchmark(list(filter(None, words)), meter.count, rate, loop)
+    if meter.waits:
+        run.percentiles = {f"p{p}": meter.percentile(p / 100) for p in (50, 90, 99)} | {"max": meter.longest}
+        bins: Counter[int] = Counter()
+        for at, count in meter.waits.items():
+            bins[at * BINS // DECADE] += count
+        run.histogram = sorted(bins.items())
+    tape = (context.attached or context.lab).tape
+    if not tape.over:
+        tape.append(Snap(t=tape.now(), source="bench", what="bench", data=msgspec.to_builtins(run)))
+
+
+def _flags(context: Context) -> list[str]:
+    """From the values and not the text, which in a loop is the same for every run."""
+    flags = []
+    for name in _SHAPING:
+        if name in context.given and (value := context.values.get(name)):
+            flag = f"--{name.replace('_', '-')}"
+            shown = duration(round(value * 1e9)) if name == "sleep" else value
+            flags.append(flag if value is True else f"{flag} {shown}")
+    return flags

@@ -1,0 +1,91 @@
+"""The latency view as a picture: a histogram of each run over one logarithmic axis, and its throughput."""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import WIDTH, Legend, Scene
+from natslab.drawing.text import fit
+from natslab.tape.measurements import BINS, Benchmark
+from natslab.text import count_of, waited
+from natslab.views._contract import blank
+from natslab.views.latency import words
+from natslab.views.latency.state import State
+
+TITLE = "Latency"
+SOURCES = "timed by the benchmark's clients"
+
+TOP, BASE, BARS = 142, 62, 30
+_P50, _P99 = "ink fill", "retry fill"
+
+
+class _Axis(NamedTuple):
+    """Powers of ten of nanoseconds, from the left margin to `right`."""
+
+    powers: range
+    right: float
+
+    def x(self, power: float) -> float:
+        return 24 + (self.right - 24) * (power - self.powers[0]) / (len(self.powers) - 1)
+
+
+def draw(state: State) -> Scene:
+    """The picture."""
+    scene = blank(state, "latency", TITLE, SOURCES, *words.describe(state))
+    scene.width = state.width
+    if not state.runs:
+        return scene
+    bins = [at for run in state.runs.values() for at, _ in run.histogram]
+    powers = range(min(bins) // BINS, max(bins) // BINS + 2) if bins else range(0)
+    axis = _Axis(powers, state.width - (220 if state.width == WIDTH else 130))
+    left, right = axis.right + 24 if bins else 24, state.width - 24  # of the throughput
+    pen = Pen("axis")
+    for power in powers[:: 2 if len(powers) * 70 > axis.right else 1]:
+        side = "" if power == powers[0] else " end" if power == powers[-1] else " middle"
+        pen.label(str(power), axis.x(power), TOP - 9, waited(10**power), f"t11 ink3{side}")
+    pen.label("rate", right, TOP - 9, "msgs/s", "t11 ink3 end")
+    scene.marks += pen.marks
+    top, fastest = TOP, max(run.rate for run in state.runs.values())
+    for number, run in state.runs.items():
+        pen = Pen(f"run/{number}")
+        pen.path("rule", f"M24 0.5H{right}", "edge hair")
+        label = fit(" ".join(run.words), right - 160, "t12 mono")
+        pen.label("of", 24, 21, [(f"{number}  ", "t13 w6"), (label, "t12 mono")])
+        pen.label("rate", right, 21, words.rate(run), "t13 w6 num end")
+        pen.rect("track", left, 32, right - left, 10, "fill panel2", 2)
+        if run.rate:
+            pen.rect("bar", left, 32, max(2, (right - left) * run.rate / fastest), 10, "fill ink3", 2)
+        if run.percentiles:
+            _distribution(pen, run, axis)
+            pen.label("loop", right, BASE, run.loop, "t11 ink2 end")
+        scene.marks.append(pen.group(f"Run {number}: {count_of(run.count, 'message')}.", y=top))
+        top += 102 if run.percentiles else 56
+    scene.height = top + 4
+    if bins:
+        scene.legend = [
+            Legend("flight fill", "square", "how many took so long"),
+            Legend(_P50, "circle", "p50, the median"),
+            Legend(_P99, "circle", "p99: one in a hundred took longer"),
+        ]
+    return scene
+
+
+def _distribution(pen: Pen, run: Benchmark, axis: _Axis) -> None:
+    grid = "".join(f"M{axis.x(power):.1f} {BASE - BARS}V{BASE}" for power in axis.powers)
+    pen.path("grid", f"{grid}M24 {BASE}H{axis.right}", "edge hair")
+    most = max(count for _, count in run.histogram)
+    bars = "".join(
+        f"M{axis.x(at / BINS):.1f} {BASE}V{BASE - max(2, BARS * count / most):.1f}"
+        f"H{axis.x((at + 1) / BINS) - 1:.1f}V{BASE}Z"
+        for at, count in run.histogram
+    )
+    pen.path("histogram", bars, "flight fill")
+    x = {name: axis.x(math.log10(max(1, ns))) for name, ns in run.percentiles.items()}
+    pen.path("tail", f"M{x['p50']:.1f} {BASE + 8}H{x['max']:.1f}V{BASE + 4}V{BASE + 12}", "edge ink3 none")
+    pen.circle("p99", x["p99"], BASE + 8, 4.5, _P99)
+    pen.circle("p50", x["p50"], BASE + 8, 3.5, _P50)
+    for i, name in enumerate(words.PERCENTILES):
+        figure = [(f"{name} ", "t11 ink3"), (waited(run.percentiles[name]), "t12 w6")]
+        pen.label(f"{name}/time", 24 + 108 * i, BASE + 30, figure)

@@ -1,0 +1,58 @@
+"""The latency view in words."""
+
+from __future__ import annotations
+
+from natslab.tape.measurements import Benchmark
+from natslab.text import amount, waited
+from natslab.views._contract import Table, unheard
+from natslab.views.latency.state import State
+
+PERCENTILES = ("p50", "p90", "p99", "max")
+
+
+def rate(run: Benchmark) -> str:
+    """Messages a second, with three digits."""
+    rounded = float(f"{run.rate:.3g}")
+    return amount(round(rounded)) if rounded >= 10 else f"{rounded:.2g}" if rounded else "-"
+
+
+def describe(state: State) -> tuple[str, str]:
+    """The sentence, about the extremes, and what may mislead in them."""
+    runs = state.runs
+    if not runs and state.total:
+        return "No run has that number or word.", "All of them: %natslab view latency"
+    if not runs:
+        hint = "" if state.foreign else "Measure something: %nats bench js pub sync foo --create"
+        return unheard(state) or "No benchmark has run.", hint
+    tails = sorted((run.percentiles["p99"], number) for number, run in runs.items() if run.percentiles)
+    note = "Another machine, or another moment, gives other numbers."
+    if any(runs[number].loop == "closed loop" for _, number in tails):
+        note = "A closed loop sends nothing while it waits, so a stall counts only for what was under way."
+    if len(tails) > 1:
+        (low, best), (high, worst) = tails[0], tails[-1]
+        return f"p99 goes from {waited(low)} in run {best} to {waited(high)} in run {worst}.", note
+    if tails:
+        tail, number = tails[0]
+        half = waited(runs[number].percentiles["p50"])
+        return f"In run {number} p50 is {half}, and p99 is {waited(tail)}.", note
+    number = max(runs, key=lambda number: runs[number].rate)
+    if not runs[number].rate:
+        return "Too few messages to tell how fast they were.", "Give more --msgs."
+    return f"Run {number} did{' the most:' * (len(runs) > 1)} {rate(runs[number])} messages a second.", note
+
+
+def table(state: State) -> Table:
+    """A row for each run."""
+    rows = [
+        [
+            str(number),
+            " ".join(run.words),
+            amount(run.count),
+            rate(run),
+            *(waited(run.percentiles[name]) if run.percentiles else "-" for name in PERCENTILES),
+            run.loop if run.percentiles else "-",
+        ]
+        for number, run in state.runs.items()
+    ]
+    columns = ["run", "of", "messages", "a second", *PERCENTILES, "timed"]
+    return Table(columns, rows, [f"run/{number}" for number in state.runs])

@@ -1,0 +1,118 @@
+"""The servers view as small multiples: a row for each server, and one scale for each column."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from statistics import median
+from typing import NamedTuple
+
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import WIDTH, Legend, Scene
+from natslab.drawing.text import fit, short_name
+from natslab.text import count_of, lasting
+from natslab.views._contract import blank
+from natslab.views.servers import words
+from natslab.views.servers.state import RATES, State
+
+TITLE = "Servers"
+SOURCES = "seen in the servers' reports (varz)"
+
+TOP, ROW, CHART, GAP = 156, 104, 48, 10
+_LEAST = {"cpu": 100}  # of a scale, so that an idle server looks idle
+_SILENCE = 4  # so many usual intervals without a report break a line
+
+
+class _Column(NamedTuple):
+    """Where the charts of one field stand, and their scales."""
+
+    field: str
+    left: float
+    width: float
+    most: float
+    begin: float
+    span: float
+
+    def x(self, t: float) -> float:
+        return self.left + 3 + (self.width - 6) * (t - self.begin) / self.span
+
+    def y(self, value: float) -> float:
+        return 28 + CHART - 3 - (CHART - 6) * value / self.most
+
+
+def draw(state: State) -> Scene:
+    """The picture."""
+    scene = blank(state, "servers", TITLE, SOURCES, *words.describe(state))
+    scene.width = state.width
+    shown = state.shown
+    if not shown:
+        return scene
+    columns, pen = _columns(state, shown), Pen("axis")
+    for one in columns:
+        pen.label(one.field, one.left, TOP - 24, words.FIELDS[one.field], "t11 w6")
+        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{words.written(one.field, one.most)}"
+        pen.label(f"{one.field}/scale", one.left, TOP - 9, scale, "t11 ink3", room=one.width + 4)
+    end = TOP + ROW * len(shown)
+    span = f"Each chart spans {lasting(columns[0].span)}; below it stands its newest value."
+    pen.label("span", 24, end + 14, span, "t11 ink3")
+    scene.marks += pen.marks
+    for i, name in enumerate(shown):
+        row = _row(state, name, columns)
+        scene.marks.append(row.group(f"{short_name(name)} is {state.servers[name]}.", y=TOP + i * ROW))
+    scene.height = end + 28
+    if any(map(state.slow, shown)):
+        scene.legend.append(Legend("dead fill", "circle", "slow consumer"))
+    if any(map(state.restarts, shown)):
+        scene.legend.append(Legend("retry fill", "square", "restart"))
+    return scene
+
+
+def _columns(state: State, shown: list[str]) -> list[_Column]:
+    # A server that is long gone must not squeeze the others.
+    begin = min(state.series[name][0].t for name in list(filter(state.answers, shown)) or shown)
+    span = max(1.0, max(state.series[name][-1].t for name in shown) - begin)
+    pitch = (state.width - 48 + GAP) / len(words.FIELDS)
+    columns = []
+    for i, field in enumerate(words.FIELDS):
+        values = [value for name in shown for t, value in state.points(name, field) if t >= begin]
+        most = max([_LEAST.get(field, 10), *values])
+        columns.append(_Column(field, 24 + i * pitch, pitch - GAP, most, begin, span))
+    return columns
+
+
+def _row(state: State, name: str, columns: list[_Column]) -> Pen:
+    pen = Pen(f"srv/{name}")
+    pen.path("rule", f"M24 0.5H{state.width - 24}", "edge hair")
+    status = [] if state.answers(name) else [(f"  {state.servers[name]}", "t12 ink2")]
+    pen.label("name", 24, 20, [(fit(name, state.width - 370, "t13 w6"), "t13 w6"), *status])
+    if count := state.series[name][-1].slow_consumers:
+        slow = f"{count_of(count, 'slow consumer')} since its start"
+        pen.label("slow", state.width - 24, 20, slow, "t11 ink2 end")
+    for column in columns:
+        _chart(pen, state, name, column)
+    last = columns[-1]
+    for t, _ in state.slow(name)[-20:]:
+        if t >= last.begin:
+            pen.circle(f"slow/{t}", last.x(t), last.y(0) - 2, 4, "dead fill")
+    return pen
+
+
+def _chart(pen: Pen, state: State, name: str, column: _Column) -> None:
+    field = column.field
+    pen.rect(f"{field}/ground", column.left, 28, column.width, CHART, "fill panel", 3)
+    restarts = [t for t in state.restarts(name) if t >= column.begin]
+    if restarts:
+        bars = "".join(f"M{column.x(t):.0f} 28v{CHART}" for t in restarts)
+        pen.path(f"{field}/restarts", bars, "edge retry", 2)
+    points = [point for point in state.points(name, field) if point[0] >= column.begin]
+    usual = max(30.0 if state.foreign else 1.0, median([b[0] - a[0] for a, b in pairwise(points)] or [0]))
+    d, before = "", float("-inf")
+    for t, value in points:
+        at = f"{column.x(t):.1f} {column.y(value):.0f}"
+        broken = t - before > _SILENCE * usual or any(before < one <= t for one in restarts)
+        d, before = d + (f"M{at}L{at}" if broken else f"L{at}"), t
+    if points:
+        colour = "flight" if field in RATES else "ink2"
+        pen.path(f"{field}/line", d, f"edge {colour} none round", 1.5)
+        pen.circle(f"{field}/end", column.x(before), column.y(points[-1][1]), 2.5, f"fill {colour}")
+    newest = words.newest(state, name, field)
+    pen.label(f"{field}/now", column.left + column.width, 44 + CHART, newest, "t12 num end")

@@ -1,0 +1,84 @@
+"""The servers view in words."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import short_name
+from natslab.text import amount, count_of, size
+from natslab.views._contract import Table, unheard
+from natslab.views.servers.state import SHOWN, State
+
+#: The fields of VARZ that are shown, with their headings.
+FIELDS = {
+    "cpu": "processor",
+    "mem": "memory",
+    "in_msgs": "msgs in/s",
+    "out_msgs": "msgs out/s",
+    "connections": "connections",
+}
+
+
+def written(field: str, value: float) -> str:
+    """A value with its unit."""
+    return f"{value:.0f} %" if field == "cpu" else (size if field == "mem" else amount)(round(value))
+
+
+def newest(state: State, name: str, field: str) -> str:
+    """The value of now, or "-"."""
+    points = state.points(name, field)
+    known = points and state.answers(name) and points[-1][0] == state.series[name][-1].t
+    return written(field, points[-1][1]) if known else "-"
+
+
+def _peak(state: State, name: str) -> int:
+    return round(max((rate for _, rate in state.points(name, "in_msgs")), default=0))
+
+
+def _slow(state: State, name: str) -> int:
+    return sum(count for _, count in state.slow(name))
+
+
+def describe(state: State) -> tuple[str, str]:
+    """The sentence, about trouble if there is any, and its note."""
+    if not state.series:
+        if state.of and state.servers and not state.servers.keys() & set(state.of):
+            return "No server has that name.", "All of them: %natslab view servers"
+        hint = "Only the system account is told: %natslab attach CONTEXT --system CONTEXT"
+        return unheard(state) or "No server has reported its load.", hint if state.foreign else ""
+    note = "The figures include what servers send each other, and natslab's own connections and questions."
+    if len(state.series) > SHOWN:
+        note = "These are in trouble or the busiest. Others: %natslab view servers NAME"
+    return unheard(state) or _sentence(state), note
+
+
+def _sentence(state: State) -> str:
+    shown = state.shown
+    for name in shown:
+        if not state.answers(name):
+            return f"{short_name(name)} is {state.servers[name]}: its lines end with its last report."
+    name = max(shown, key=lambda name: _slow(state, name))
+    if count := _slow(state, name):
+        return f"{short_name(name)} counted {count_of(count, 'slow consumer')} in this time."
+    for name in shown:
+        if state.restarts(name):
+            return f"{short_name(name)} has restarted, and its counters began anew."
+    if not any(state.points(name, "in_msgs") for name in shown):
+        return "Rates come with the next report."
+    name = max(shown, key=lambda name: _peak(state, name))
+    most = " the most:" if len(shown) > 1 else ""
+    return f"{short_name(name)} took in{most} up to {count_of(_peak(state, name), 'message')} a second."
+
+
+def table(state: State) -> Table:
+    """A row for each server."""
+    shown = state.shown
+    rows = [
+        [
+            name,
+            state.servers[name],
+            *(newest(state, name, field) for field in FIELDS),
+            *map(amount, (_peak(state, name), _slow(state, name), len(state.restarts(name)))),
+        ]
+        for name in shown
+    ]
+    columns = ["server", "state", *FIELDS.values(), "peak in/s", "new slow consumers", "restarts"]
+    return Table(columns, rows, [f"srv/{name}" for name in shown])

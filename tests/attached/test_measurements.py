@@ -1,0 +1,22 @@
+"""The views servers and latency, of an attached NATS."""
+
+from natslab.views import latency, servers
+from tests.kit.foreign import go
+from tests.views.pictures import check
+
+
+def test_a_benchmark_is_seen_as_a_run_and_as_load(shop):
+    there = shop.attach("app")
+    there.look()
+    go("bench pub a --msgs 500 -f")
+    state = there.view("servers").state
+    first, *_, last = state.series["e1"]
+    assert last.mem > 0 and last.in_msgs >= first.in_msgs + 500
+    check(servers, state)
+    runs = there.view("latency").state
+    assert runs.last.count == 500
+    check(latency, runs)
+
+
+def test_load_needs_the_system_account(shop):
+    assert "--system CONTEXT" in shop.attach(system=None).view("servers").describe()

@@ -1,0 +1,46 @@
+"""The servers view, of a lab and of a crowd."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from natslab import Lab
+from natslab.tape.event import Server, Snap
+from natslab.tape.measurements import KEPT, Reading
+from natslab.views import servers
+from tests.kit.streams import go
+from tests.views.pictures import check
+
+
+def test_a_lab_tells_its_past_only_when_asked_and_a_restart_is_no_negative_rate(wait_for: Any) -> None:
+    with Lab.up() as lab:
+        lab.look()
+        go("bench pub a --msgs 5000")
+        assert not [event for event in lab.tape.between(0, lab.tape.head) if event.source == "load"]
+        view = lab.view("servers")
+        first, *_, last = view.state.series["n1"]
+        assert first.in_msgs < 5000 <= last.in_msgs <= lab.server("n1").report("varz")["in_msgs"]
+        wait_for(lambda: len(view.state.series["n1"]) > 2, 10)
+        lab.server("n1").restart()
+        wait_for(lambda: "n1 has restarted" in view.describe(), 10)
+        assert min(rate for _, rate in view.state.points("n1", "in_msgs")) >= 0
+        check(servers, view.state)
+        assert lab.view("servers", "n9").describe().startswith("No server has that name.")
+
+
+def test_of_many_servers_the_one_in_trouble_is_shown() -> None:
+    state = servers.start(())
+    for n in range(20):
+        name = f"{n}<b>{'W' * 60}"
+        past = [
+            Reading(t, "id", 1600, 2**36, 65_000, t * n * 10**6, t, int(n == 1 and t > 190))
+            for t in range(200)
+        ]
+        servers.fold(state, Server(name=name, state="up"))
+        servers.fold(state, Snap(place=name, what="load", data={"readings": msgspec.to_builtins(past)}))
+    assert [name.partition("<")[0] for name in state.shown] == ["1", "15", "16", "17", "18", "19"]
+    assert [rate for _, rate in state.points(name, "in_msgs")] == [19e6] * (KEPT - 1)
+    assert "counted 1 slow consumer" in servers.describe(state)[0]
+    check(servers, state)
