@@ -20,7 +20,7 @@ from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
 from natslab.servers.clients.client import Client
 from natslab.servers.clients.registry import ClientRegistry
-from natslab.servers.cluster import configuring, leaders
+from natslab.servers.cluster import configuring, leaders, upgrading
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.token_server import TokenServer
@@ -120,6 +120,16 @@ class LabServer:
         """Stop it, if it runs, and start it on the same port and store."""
         self._lab.do(self._server.restart())
         self._lab.do(self._lab.reconnected())
+
+    def upgrade(self, to: str | None = None, *, force: bool = False) -> upgrading.Upgraded:
+        """Restart it by lame duck mode as the version `to`, also an older one, or as the installed one.
+
+        Raises LabError, unless `force`, when streams would be lost or go offline, or another server is away.
+        """
+        waiting = front.Waiting()
+        done = waiting.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, waiting.waits))
+        self._lab.do(self._lab.reconnected())
+        return done
 
     def freeze(self) -> None:
         """Stop its clock (SIGSTOP): connections stay open, nothing answers."""
@@ -227,8 +237,8 @@ class Lab:
         watch: whether sources record what happens; without them there are no pictures.
         wires: whether what joins the servers can be cut, held, delayed and heard.
         clustered: one server too is a cluster, so that others can be added.
-        options: what topologies have in common besides: max_payload, mappings, http, and auth="jwt" for
-            operator mode, in which accounts and users are JWTs made for this lab.
+        options: what topologies have in common besides: max_payload, mappings, http, version="2.14", and
+            auth="jwt" for operator mode, in which accounts and users are JWTs made for this lab.
 
         Raises LabError when another lab is up, ServerError when a server does not start.
         """
@@ -293,6 +303,7 @@ class Lab:
     @classmethod
     async def _start(cls, topology: Topology, name: str, watch: bool, waits: Callable[[str], None]) -> Lab:
         tape = Tape(lab=_called(name))
+        waits(f"nats-server {topology.version} is fetched" if topology.version else "")
         try:
             fleet = await Fleet.start(topology)
         except BaseException:

@@ -66,6 +66,7 @@ BODIES = [
 
 # Flags that would make a run wait, write a file, start a program or connect elsewhere: only parsed.
 _NOT_RUN_WITH = {
+    "version",
     "sleep",
     "wait",
     "count",
@@ -93,6 +94,7 @@ _NOT_RUN = {
     "restart",
     "freeze",
     "ldm",
+    "upgrade",  # installs
     "save",
     "open",
     "doctor",

@@ -529,7 +529,7 @@ def _too_many(verb: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
         return CommandError(what, f"A number and its unit are one word: 10{rest[0]}", rest[0])
     if looks_eaten(" ".join([first, *rest])):
         return CommandError(what, EATEN, rest[0])
-    if verb.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove"):
+    if verb.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
         return CommandError(what, f"One at a time: %natslab {verb.name} {rest[0]}", rest[0])
     if verb.name == "term":
         return CommandError(what, f"The reason goes after a flag: --reason {_quoted(spare)}", rest[0])

@@ -15,6 +15,7 @@ from natslab.commands.cli.report import Column, Part, Report, full, ordered, sho
 from natslab.commands.cli.results import one_line
 from natslab.commands.server.ask import ALL, ARCHIVE, LIMIT, Answer, Servers, limiting, polled
 from natslab.commands.server.report import REPORT, asked
+from natslab.servers.cluster.upgrading import required_level
 from natslab.text import size
 
 _MOST = 10_000  # accounts of one server in one answer
@@ -256,9 +257,9 @@ async def downgrade(context: Context, api: int, all: bool, archive: Path | None,
     levels: dict[tuple[str, str, str], int] = {}
     for answer in answers:
         for account, stream, consumers in _assets(answer):
-            levels[account, str(stream["name"]), ""] = _level(stream)
+            levels[account, str(stream["name"]), ""] = required_level(stream)
             for one in consumers:
-                levels[account, str(stream["name"]), str(one["name"])] = _level(one)
+                levels[account, str(stream["name"]), str(one["name"])] = required_level(one)
     found = [(key, n) for key, n in sorted(levels.items(), reverse=reverse) if all or n > api]
     made = Report(
         [
@@ -273,11 +274,3 @@ async def downgrade(context: Context, api: int, all: bool, archive: Path | None,
     )
     made.notes += servers.silent(answers)
     return made
-
-
-def _level(asset: dict[str, Any]) -> int:
-    metadata = (asset.get("config") or {}).get("metadata") or {}
-    try:
-        return int(metadata.get("_nats.req.level") or 0)
-    except ValueError:
-        return 0

@@ -29,7 +29,7 @@ from natslab.servers.config import callout
 from natslab.servers.config.endpoints import Endpoints
 from natslab.servers.config.server import LEARNER, Config, Logins, lab_accounts
 from natslab.servers.config.topology import Topology, WireType
-from natslab.servers.process import binary
+from natslab.servers.process import binary, releases
 from natslab.servers.process import supervisor as supervisors
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.server import Change, Server
@@ -37,6 +37,7 @@ from natslab.servers.process.supervisor import Supervisor
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import Carrier
 from natslab.servers.proxy.wires import End, Wiring
+from natslab.text import release
 
 if TYPE_CHECKING:
     from natslab.servers.authority.lab_operator import LabOperator
@@ -72,7 +73,7 @@ class Fleet:
         self.wiring.lay(topology.links)
         self._fixed: dict[tuple[WireType, str], int] = {}  # where servers listen that no wire leads to
         self._used = set(topology.names)  # names that were ever given
-        self._growing = asyncio.Lock()
+        self.changing = asyncio.Lock()  # one server at a time joins, leaves or is upgraded
         self.servers: dict[str, Server] = {}
         for name in topology.names:
             self.make(name)
@@ -87,6 +88,8 @@ class Fleet:
         server does not start (then none is left running), LabError when another lab has the store.
         """
         program = binary.find()
+        if topology.version is not None:
+            program = await asyncio.to_thread(lambda: releases.program(releases.resolve(topology.version)))
         supervisor = supervisor or supervisors.supervisor()
         store = store or topology.store
         if store is not None:
@@ -209,14 +212,14 @@ class Fleet:
         waits: Callable[[str], None] = lambda what: None,
     ) -> Server:
         """Start one more server, as `growing.add`; returns it when JetStream's meta group has it."""
-        async with self._growing:
+        async with self.changing:
             server = await membership.add(self, name, cluster)
         await self.ready(waits)
         return server
 
     async def remove(self, name: str, *, force: bool = False) -> list[str]:
         """Take a server away for good, as `growing.remove`."""
-        async with self._growing:
+        async with self.changing:
             return await membership.remove(self, name, force=force)
 
     def configs(self) -> dict[str, Config]:
@@ -228,12 +231,12 @@ class Fleet:
         return {name: self._completed(one) for name, one in made.items()}
 
     def make(self, name: str) -> Server:
-        """A new server of the description; not started."""
+        """A new server of the description, with the oldest version that the others run; not started."""
         self._used.add(name)
         request = functools.partial(self._request, name)
-        made = Server(
-            self.configs()[name], self._program, self._supervisor, self.store, request, self._changed
-        )
+        oldest = min(self.servers.values(), key=lambda one: release(one.version), default=None)
+        program = oldest.program if oldest else self._program
+        made = Server(self.configs()[name], program, self._supervisor, self.store, request, self._changed)
         self.servers[name] = made
         return made
 

@@ -59,6 +59,7 @@ class Topology:
     websocket: bool = False  # a listener at each server; `origins` implies it
     origins: tuple[str, ...] = ()  # of the only pages that may connect there
     mqtt: bool = False
+    version: str | None = None  # of nats-server at the start, "2.14"; None: the installed one
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)

@@ -9,6 +9,7 @@ import json
 import os
 import re
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -34,6 +35,7 @@ State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "rem
 
 _START = 30.0  # seconds; measured 0.02, and 0.2 with 100 streams of 10 consumers
 _STOP = 2.0  # seconds; a graceful stop takes up to 10 ms per consumer, and SIGKILL lost nothing acked
+_LAME_DUCK = 45.0  # seconds; the lab's lame_duck_duration is 30
 _DEAD = 5.0  # seconds until a killed process is gone
 TAKEN = "another process uses port"  # in the error of a server that cannot listen there
 _POLL = 0.001  # seconds
@@ -100,7 +102,7 @@ class Server:
         self.http: int | None = None  # the monitoring port, where one is open
         self.inner: dict[WireType, int] = {}  # where other servers connect to it; new at every start
         self.folder = config.log.parent
-        self._binary = binary
+        self.program = binary
         self._supervisor = supervisor
         self._store = store
         self._request = request
@@ -187,6 +189,24 @@ class Server:
             self._ending = "lame duck"
             await self._signal(signal.SIGUSR2)
             self._set("lame duck")
+
+    async def replace(self, program: Path) -> None:
+        """Leave by lame duck mode, and start as another program on the same port and store.
+
+        Raises ServerError when that one does not start; then the old one runs.
+        """
+        await self._validate(program)
+        if self.state == "up":
+            await self.lame_duck()
+        with contextlib.suppress(ServerError):  # then the restart ends it
+            await self._until("down", within=_LAME_DUCK)
+        old, self.program = self.program, program
+        try:
+            await self.restart()
+        except ServerError as e:
+            self.program = old
+            await self.restart()
+            raise ServerError(e.what, f"It runs {self.version} again; choose another version.") from None
 
     async def reload(self, new: Config | str | None = None, *, overlay: Settings | None = None) -> None:
         """Change the configuration of the running server (1 to 3 ms); None reads its file again.
@@ -276,6 +296,17 @@ class Server:
         if self.state in states:
             raise ServerError(f"Server {self.name} is {_SAID[self.state]}.", hint)
 
+    async def _validate(self, program: Path) -> None:
+        """`nats-server -t`. Raises Refused."""
+        argv = [str(program), "-t", "-c", str(self._conf_path)]
+        done = await asyncio.to_thread(subprocess.run, argv, capture_output=True, text=True)
+        if done.returncode:
+            said = self._plain(done.stderr.partition("\n")[0].removeprefix("nats-server: "))
+            raise Refused(
+                f"That version refuses the configuration of {self.name}: {secrecy.hidden(said)}.",
+                f"Take that setting out first; `%natslab conf {self.name}` shows it.",
+            )
+
     async def _start(self) -> None:
         if self.config.http == RANDOM and self.http is not None:
             # Kept over restarts.
@@ -305,7 +336,7 @@ class Server:
         self.id = ""
         self.inner = {}
         output = self.folder / "output"
-        argv = [str(self._binary), "-c", str(self._conf_path), "--ports_file_dir", str(self.folder)]
+        argv = [str(self.program), "-c", str(self._conf_path), "--ports_file_dir", str(self.folder)]
         self._set("starting")
         try:
             starting = asyncio.ensure_future(self._supervisor.start(argv, output, self._store, self._heard))

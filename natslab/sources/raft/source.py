@@ -145,7 +145,7 @@ class RaftWire:
             self._links[link] = link.listen(self._framed, account(self._system), sampled=True)
 
     def _framed(self, frame: Frame) -> None:
-        if frame.account != self._system or not frame.subject.startswith(_WIRE):
+        if self.by != "wire" or frame.account != self._system or not frame.subject.startswith(_WIRE):
             return
         self.talk.hear(
             frame.src,
@@ -178,6 +178,8 @@ class RaftWire:
         if change.state == "removed":
             self._subs.pop(change.name, None)
         elif change.state == "up":
+            if change.version and not known(change.version):  # a downgrade
+                self._reports.by = "monitoring"
             self._open(change.name)
 
     def _open(self, server: str) -> None:
@@ -196,6 +198,8 @@ class RaftWire:
             if self.by == "system account":
 
                 async def hear(msg: Msg) -> None:
+                    if self.by == "monitoring":
+                        return
                     now = self._tape.now()
                     self.talk.hear("", server, msg.subject, msg.reply, msg.data, now, "inferred", sure=False)
                     self._later()

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from natslab.drawing.text import plain, short_name
 from natslab.text import count_of, interval, listed
 from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group
-from natslab.views.topology.state import Wire
+from natslab.views.topology.state import Node, Wire
 
 LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
@@ -21,6 +23,11 @@ def named(names: list[str], most: int = 4) -> str:
 def inside(group: Group, name: str) -> str:
     """A server's name inside its cluster: n1 for EAST-n1."""
     return plain((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
+
+
+def versions(nodes: Iterable[Node]) -> list[str]:
+    """The versions of nats-server among them; several during a rolling upgrade."""
+    return sorted({node.version for node in nodes if node.version and node.state != "removed"})
 
 
 def title_of(group: Group) -> tuple[str, str]:
@@ -47,6 +54,8 @@ def notes_of(all_: Seen, group: Group) -> list[str]:
     if any(n.cluster != group.name for n in group.nodes):
         says = "says" if len(group.nodes) == 1 else "say"
         out.insert(0, f"{named(group.names)} {says} cluster {plain(group.name)}")
+    if versions(group.nodes)[1:]:
+        out.append("mixed versions")
     if all_.leads(group):
         out.append(f"{inside(group, all_.leads(group))} leads meta")
     if group.domain and group.domain != group.name:

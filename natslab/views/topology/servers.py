@@ -8,7 +8,7 @@ from natslab.drawing.shapes import cross, placed
 from natslab.drawing.text import fit, plain, short_name, text_width
 from natslab.text import amount, command, count_of
 from natslab.views.topology.curve import Curve
-from natslab.views.topology.labels import inside, notes_of, title_of
+from natslab.views.topology.labels import inside, notes_of, title_of, versions
 from natslab.views.topology.plan import CLIENTS, LANE, LINE, LINES, NOTE, TOP, Box
 from natslab.views.topology.seen import Seen
 from natslab.views.topology.state import Client, Node
@@ -58,6 +58,10 @@ def server(all_: Seen, box: Box, node: Node) -> Mark:
         pen.label("L", at, -at + 4, "L", "t11 w6 on middle")
     if node.state != "up":
         _sign(pen, node, r)
+    elif node.version and versions(all_.nodes)[1:]:
+        pen.label(
+            "word", 0, r + (21 if leads else 15), plain(node.version), "t11 ink2 middle", room=2 * r + 16
+        )
     clients = all_.clients(node.name)
     words = f"{plain(node.name)} is {node.state}"
     if leads:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name, shorten, text_width
 from natslab.text import count_of, in_words, interval, listed, natural
 from natslab.views._contract import unheard
-from natslab.views.topology.labels import named
+from natslab.views.topology.labels import named, versions
 from natslab.views.topology.seen import Seen, hub_of, seen, up_of, waiting
 from natslab.views.topology.sides import Group, between, sides_of, voters
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
@@ -112,6 +112,8 @@ def _findings(all_: Seen) -> Iterator[Said]:
     lost = sum(c.lost for c in all_.state.clients.values())
     if lost:
         yield f"{count_of(lost, 'client')} {'looks' if lost == 1 else 'look'} for another server.", ""
+    if (mixed := versions(all_.nodes))[1:]:
+        yield f"The servers run versions {named(mixed)}.", "Use a new feature only when all of them have it."
 
 
 def word_of(wires: list[Wire]) -> str:
