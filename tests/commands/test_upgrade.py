@@ -54,6 +54,13 @@ def test_one_at_a_time_and_the_picture_tells_them_apart():
         assert (drawn.count(">2.14.6<"), drawn.count(f">{natslab.server_version()}<")) == (2, 1)
 
 
+def test_an_old_leafnode_finds_its_hub():
+    with Lab.leafnodes(version="2.14", watch=False) as lab:
+        assert lab.server("edge1").report("leafz")["leafs"]
+    with Lab.leafnodes(watch=False) as lab, pytest.raises(NatslabError, match="advertises no address"):
+        lab.server("edge1").upgrade("2.14")
+
+
 @pytest.mark.parametrize("series", releases.PINNED)
 def test_api_levels_are_those_that_servers_report(series):
     with Lab.up(version=series, watch=False) as lab:

@@ -42,6 +42,11 @@ async def upgrade(
     """As `LabServer.upgrade`."""
     server = fleet.server(name)
     version = await asyncio.to_thread(releases.resolve, to)
+    if fleet.topology.hubs and not fleet.topology.version and release(version) < (2, 15):
+        raise LabError(
+            f"The hub of this lab advertises no address, and nats-server {version} needs one.",
+            "Start the lab with --version, which sets that up.",
+        )
     done = Upgraded(name, server.version, version)
     if version != server.version or server.state != "up":
         waits(f"nats-server {version} is fetched")

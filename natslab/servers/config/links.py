@@ -41,6 +41,7 @@ class Leafs:
     """Where leafnodes may connect, as the user `leaf` of the learner's account."""
 
     port: int = RANDOM
+    advertised: bool = False  # before 2.15 a leafnode takes a hub that names no address for a wrong port
 
 
 @dataclass(frozen=True)
@@ -110,7 +111,8 @@ def leafnodes_text(
         return []
     lines = ["leafnodes {"]
     if leafs is not None:
-        lines += [f'  listen: "127.0.0.1:{leafs.port}"', "  no_advertise: true", "  compression: off"]
+        address = _NOWHERE if leafs.advertised else "no_advertise: true"
+        lines += [f'  listen: "127.0.0.1:{leafs.port}"', f"  {address}", "  compression: off"]
         lines += tls_text(tls, "  ")
     if remote is not None:
         secure = "".join(f"\n{line}" for line in tls_text(tls, "    "))

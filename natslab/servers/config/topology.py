@@ -180,7 +180,7 @@ class Topology:
                 max_payload=self.max_payload,
                 cluster=self._cluster(name, logins, dial, own["route"]) if "route" in own else None,
                 gateway=self._gateway(name, logins, dial, own["gateway"]) if "gateway" in own else None,
-                leafs=Leafs(own["leafnode"]) if "leafnode" in own else None,
+                leafs=Leafs(own["leafnode"], advertised=bool(self.version)) if "leafnode" in own else None,
                 remote=Remote(hubs, logins.peer, added) if hubs else None,
                 domain=self.domain_of(name),
                 trust=trust,
