@@ -77,8 +77,8 @@ class Logins:
             and not self._refused(attempt.sent["user"])
         ):
             return Verdict()
-        if attempt.info.get("tls_verify") and server.settings.get("tls", {}).get("verify_and_map"):
-            return Verdict()  # the certificate says who it is, whatever was sent
+        if attempt.info.get("tls_verify") and _maps(server, attempt.connection_type):
+            return _by_certificate(attempt, server)
         verdict = self._verdict(attempt, server)
         reason = _cause(attempt, verdict.reason)
         if reason or attempt.answer not in (TIMEOUT, CLOSED):
@@ -179,11 +179,12 @@ class Logins:
             self._tell(first.name, "trust", data | {"server": first.name})
 
     def _configured(self, server: Server) -> Data:
-        users = []
+        users, maps = [], _maps(server)
         for account, entry in configured.users(server.settings):
             name = self._name(configured.identity(entry))
             user = "" if name == entry.get("nkey") else name
-            users.append({"id": name, "user": user, "account": account, "method": configured.method(entry)})
+            method = "certificate" if maps and "nkey" not in entry else configured.method(entry)
+            users.append({"id": name, "user": user, "account": account, "method": method})
         decisions = self._fleet.callout.decisions if self._fleet.callout else ()
         for user, account in {one.user: one.account for one in decisions if one.user}.items():
             if all(one["id"] != user for one in users):
@@ -212,6 +213,20 @@ class Logins:
             accounts.append(said | _fault(chain.account_fault(key)))
         operator = {"id": chain.operator["sub"], "name": chain.operator["name"]}
         return {"operator": operator, "accounts": accounts, "users": users}
+
+
+def _maps(server: Server, connection_type: str = "STANDARD") -> bool:
+    """Whether at that listener the certificate says who a client is, whatever it sends."""
+    listener = server.settings.get("websocket", {}) if connection_type == "WEBSOCKET" else server.settings
+    return bool(listener.get("tls", {}).get("verify_and_map"))
+
+
+def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
+    if attempt.answer.lower() != "authorization violation":
+        return Verdict(reason=refusal.limit(attempt))
+    from natslab.servers.logins import mapped  # slow to import
+
+    return mapped.judge(attempt, server.settings)
 
 
 def _cause(attempt: Attempt, found: Reason | None) -> Reason | None:

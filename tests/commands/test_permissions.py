@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
+import nats
 import pytest
 
 from natslab.errors import NatslabError
@@ -126,3 +127,42 @@ def test_bad_input(go: Bench) -> None:
         "needs nobody": "No client called",
     }.items():
         assert said in refusal(go, f"natslab permissions {words}")
+
+
+@pytest.mark.parametrize("lab", [{}, {"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
+def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench) -> None:
+    lab.add_user("ann", pub_allow="menu", sub_allow="menu")
+
+    async def ignore(error: Exception) -> None: ...
+
+    async def work() -> None:
+        async with await nats.connect(**lab.login_of("ann"), name='a:"till', error_cb=ignore) as plain:
+            await plain.subscribe(plain.new_inbox())
+            await plain.subscribe("jobs", queue="crew")
+            await plain.publish("News")
+            await plain.flush()
+            await plain.flush()  # the first may overtake what was buffered
+
+    lab.do(work())
+    go("pub menu x --user ann")
+    refusal(go, "pub own x --user ann")
+    for _ in range(2):
+        said = str(go("natslab permissions why"))
+        assert [one.client for one in lab.permissions.violations] == ["ann", *['a:"till'] * 3]
+    assert "ann may not subscribe to its inbox" in said
+    assert "jobs in the queue crew" in said
+    assert 'add "News" to the publish allow list' in said
+    go("natslab permissions allow ann")
+    go("pub News x --user ann")
+
+
+def test_events_are_those_that_the_named_user_may_hear(lab: Lab, go: Bench) -> None:
+    lab.add_account("SHOP")
+    lab.add_user("ann", "SHOP")
+    lab.add_user("deaf", sub_deny=">")
+    assert "deaf may not subscribe" in refusal(go, "events --user deaf")
+    heard = go("events --js-advisory --filter stream_action --user ann")
+    go("stream add OTHER --subjects a --defaults")
+    go("stream add OWN --subjects a --defaults --user ann")
+    heard.wait(count=1)
+    assert [one["stream"] for one in heard.events] == ["OWN"]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -164,6 +165,26 @@ def test_verify_and_map_takes_the_user_from_the_certificate() -> None:
     assert "till@shop.example" in repr(go(f"account info --tlscert {till.cert} --tlskey {till.key}"))
     go("%natslab user add ann")
     assert "User: ann" in repr(go("account info --user ann"))
+    assert lab.view("trust").state.row("till@shop.example").user.method == "certificate"
+    typo = lab.certificates.issue("typo", ["till@shop.exmaple"])
+    error = refusal(f"pub a hi --tlscert {typo.cert} --tlskey {typo.key}")
+    assert "none of its names is a user: till@shop.exmaple" in error.what
+    assert "Did you mean till@shop.example?" in error.hint
+    plain = ssl.create_default_context(cafile=typo.ca)
+    plain.load_cert_chain(typo.cert, typo.key)
+    assert "it has to name a user" in refused(lab, tls=plain)
+
+
+def test_token_websocket_and_mqtt_clients_get_through_mutual_tls() -> None:
+    lab = up("up --mutual --auth callout --websocket --mqtt")
+    page, sign = lab.do(lab.websocket.connect("page")), lab.do(lab.mqtt.connect("sign"))
+    lab.do(page.send("SUB menu 1"))
+    lab.do(sign.subscribe("menu"))
+    go(f"pub menu mint --token {lab.callout.issue('ann')}")
+    assert "mint" in repr(lab.do(sign.received(1)))
+    assert "mint" in lab.do(page.received())
+    lab.do(page.close())
+    lab.do(sign.close())
 
 
 def test_a_client_that_waits_for_info_is_told_of_tls_first() -> None:

@@ -60,7 +60,7 @@ class Events(Handle):
             )
         self.name = line.name(next_name("events"))
         try:
-            if line.elsewhere:
+            if line.elsewhere or line.lab_user or line.lab_token:  # it hears what that login may hear
                 self._client = await line.open(self.name, **self._for_ever())
                 await self._on(self._client, [*system, *account, *extra], str)
             else:

@@ -42,6 +42,7 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
 @click.argument("name", required=False)
 def why(context: Context, name: str | None) -> Text:
     """Explain the last permissions violations, or those of one user or client."""
+    context.lab.permissions.read_logs()
     found = [one for one in context.lab.permissions.violations if name in (None, one.user, one.client)]
     last = list(dict.fromkeys(map(repr, reversed(found))))[:5]
     nothing = f"No user or client called {name!r} was refused anything." if name else "Nothing was refused."

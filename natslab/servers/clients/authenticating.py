@@ -28,7 +28,10 @@ class Authenticating(Client):
                 {"jwt": self._user_jwt_cb().decode()} if self._user_jwt_cb else {"nkey": self._public_nkey}
             )
         websocket = self._current_server is not None and self._current_server.uri.scheme in ("ws", "wss")
-        self._attempt = Attempt(self._server_info, sent, "WEBSOCKET" if websocket else "STANDARD")
+        shown = getattr(self.options.get("tls"), "files", {}).get("cert", "")
+        self._attempt = Attempt(
+            self._server_info, sent, "WEBSOCKET" if websocket else "STANDARD", certificate=shown
+        )
         return command
 
     async def _process_connect_init(self) -> None:

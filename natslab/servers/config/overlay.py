@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from natslab import secrecy
 from natslab.errors import LabError
 from natslab.servers.config.links import RANDOM
+from natslab.servers.config.server import TRACES
 from natslab.servers.config.syntax import Settings
 
 #: Other spellings of keys, by the block that they stand in. Of two in one file the server takes either.
@@ -88,8 +89,10 @@ def confined(wanted: Settings, running: Settings, *, first: bool) -> tuple[Setti
 
     A port can be had once: only the `first` server gets it. Raises LabError for an address elsewhere.
     """
-    _spare_own_users(wanted.get("accounts"))
     taken = copy.deepcopy(wanted)
+    for user in _users(taken.get("accounts")):
+        _spare_own(user)
+        _let_traces_pass(user)
     kept = _drop(taken, _THE_LABS)
     if isinstance(taken.get("jetstream"), dict):
         kept += _drop(taken["jetstream"], ["store_dir"], "jetstream.")
@@ -119,13 +122,27 @@ def confined(wanted: Settings, running: Settings, *, first: bool) -> tuple[Setti
     return taken, kept
 
 
-def _spare_own_users(accounts: Any) -> None:
+def _users(accounts: Any) -> Iterator[Any]:
     for account in accounts.values() if isinstance(accounts, dict) else ():
         users = account.get("users") if isinstance(account, dict) else None
-        for user in users if isinstance(users, list) else ():
-            name = _login(user)
-            if name in ("sys", "watcher") or (name == "app" and "password" in user):
-                raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
+        yield from users if isinstance(users, list) else ()
+
+
+def _spare_own(user: Any) -> None:
+    name = _login(user)
+    if name in ("sys", "watcher") or (name == "app" and "password" in user):
+        raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
+
+
+def _let_traces_pass(user: Any) -> None:
+    """A server drops an allowed message from a leafnode that may not publish to its trace's subject."""
+    may = user.get("permissions") if isinstance(user, dict) else None
+    if _login(user).partition("-")[0] != "leaf" or not isinstance(may, dict):
+        return
+    for way in ("publish", "subscribe"):
+        block, key = (may[way], "allow") if isinstance(may.get(way), dict) else (may, way)
+        if allowed := block.get(key):
+            block[key] = [*(allowed if isinstance(allowed, list) else [allowed]), TRACES]
 
 
 def _drop(block: Settings, names: tuple[str, ...] | list[str], prefix: str = "") -> list[str]:

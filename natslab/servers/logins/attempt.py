@@ -38,6 +38,7 @@ class Attempt:
     connection_type: str = "STANDARD"
     answer: str = ""
     closed: Callable[[], bool] = bool  # whether the client has closed since
+    certificate: str = ""  # the PEM file of the one that it showed, if that is known
 
     @property
     def method(self) -> str:

@@ -35,6 +35,11 @@ def method(entry: Settings) -> str:
     return "bcrypt" if _hashed(_password(entry)) else "password" if _password(entry) else "none"
 
 
+def types(entry: Settings) -> list[str] | str | None:
+    """The connection types to which a user is limited."""
+    return entry.get("allowed_connection_types") or entry.get("connection_types")
+
+
 def judge(attempt: Attempt, settings: Settings) -> Verdict:
     """Whose login it is; and, if it was refused, the first check that it fails."""
     if token := settings.get("authorization", {}).get("token"):
@@ -45,7 +50,7 @@ def judge(attempt: Attempt, settings: Settings) -> Verdict:
     if name not in known:
         return Verdict(name, "", _stranger(attempt, name, list(known)))
     account, entry = known[name]
-    reason = attempt.wrong_type(entry.get("allowed_connection_types") or entry.get("connection_types"))
+    reason = attempt.wrong_type(types(entry))
     if attempt.method == "password":
         reason = reason or _secret("password", attempt.sent.get("pass", ""), _password(entry))
     return Verdict(name, account, reason)

@@ -18,15 +18,19 @@ from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.clients.usage import Usage
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.config.server import TRACES
 from natslab.sources.permissions import least, trial
-from natslab.sources.permissions.users import User, of_client, of_lab
-from natslab.sources.permissions.violations import changed, explain
+from natslab.sources.permissions.logged import logged
+from natslab.sources.permissions.users import NAMELESS, User, of_client, of_lab
+from natslab.sources.permissions.violations import changed, explain, explain_logged, refused
+from natslab.subjects import matches
 from natslab.tape.event import Snap
 from natslab.tape.permissions import INBOX, OPERATIONS, Matrix, Permissions, Violation
 from natslab.tape.tape import Tape
 from natslab.text import available
 
 CELLS = 200  # users times subjects that one picture can carry
+LOGGED = 20  # violations taken from one log at a time
 
 
 class Authorization:
@@ -39,6 +43,8 @@ class Authorization:
         self._attended = attended
         self._violations: deque[Violation] = deque(maxlen=200)
         self._tried: tuple[Sequence[str], Sequence[str]] | None = None
+        self._told: deque[tuple[str, int]] = deque(maxlen=1000)  # server id and cid: these told it themselves
+        self._read: dict[str, float] = {}  # up to when each server's log was read
 
     @property
     def violations(self) -> list[Violation]:
@@ -53,6 +59,9 @@ class Authorization:
     def explain(self, client: Plain, said: str, unheard: bool) -> str:
         """A server refused something, in these words; on the client's loop. `unheard`: it has no error_cb."""
         found = explain(said, client, of_client(client, self._fleet))
+        connection = client._server_info.get("server_id", ""), client._server_info.get("client_id", 0)
+        if connection not in tuple(self._told):
+            self._told.append(connection)
         known = any((one.client, one.what) == (found.client, found.what) for one in self.violations[-20:])
         self.record(found)
         if unheard and not known and not loop().inside() and self._attended():
@@ -60,6 +69,23 @@ class Authorization:
             warn = logging.getLogger("natslab").warning
             asyncio.get_running_loop().call_soon(warn, "%r", found, context=contextvars.Context())
         return repr(found)
+
+    def read_logs(self) -> None:
+        """Add to `violations` the newest of other clients, such as plain nats-py's: servers log them."""
+        users, told = of_lab(self._fleet), set(self._told)
+        known = {(one.user, one.said) for one in self.violations}
+        for server in self._fleet.servers.values():
+            lines = logged(server, self._read.get(server.name, 0))
+            if lines:
+                self._read[server.name] = lines[-1].time
+            others = {
+                (self._fleet.names.name(one.identity) or NAMELESS, one.said): one.client
+                for one in lines
+                if (server.id, one.cid) not in told and not matches(TRACES, refused(one.said).subject)
+            }
+            for (name, said), client in list(others.items())[-LOGGED:]:
+                if (name, said) not in known:
+                    self.record(explain_logged(said, client, users.get(name, User(name))))
 
     def record(self, found: Violation) -> None:
         """Keep it as the newest, also on the tape; from any thread."""
@@ -151,11 +177,11 @@ class Authorization:
 
     def _subjects(self, users: dict[str, Permissions]) -> list[str]:
         """The most telling first."""
-        refused = [one for one in reversed(self.violations) if one.user in users]
+        newest = [one for one in reversed(self.violations) if one.user in users]
         rules = [may.rules(operation) for may in users.values() for operation in OPERATIONS]
         found = [
             f"{INBOX}.>",
-            *[subject for one in refused for subject in (one.right.entry, one.request)][:16],
+            *[subject for one in newest for subject in (one.right.entry, one.request)][:16],
             *(entry for one in rules for entry in (*one.allow, *one.deny)),
         ]
         return [one for one in dict.fromkeys(found) if one not in ("", ">")]

@@ -9,6 +9,7 @@ import re
 from msgspec.structs import replace
 
 from natslab.servers.clients.connection import Plain
+from natslab.servers.clients.usage import Usage
 from natslab.servers.config.server import TRACES
 from natslab.sources.permissions.patterns import inbox_of, lasting
 from natslab.sources.permissions.users import NAMELESS, User
@@ -16,19 +17,20 @@ from natslab.subjects import matches
 from natslab.tape.permissions import INBOX, Permissions, Right, Violation
 from natslab.text import command, listed
 
-_QUOTED = r'("(?:[^"\\]|\\.)*")'
-_SAID = re.compile(rf"for (Publish|Subscription) to {_QUOTED}(?: using queue {_QUOTED})?", re.IGNORECASE)
+QUOTED = r'("(?:[^"\\]|\\.)*")'
+_SAID = re.compile(rf"for (Publish|Subscription) to {QUOTED}(?: using queue {QUOTED})?", re.IGNORECASE)
 
 
 def refused(said: str) -> Right:
     """What the server's words are about."""
     found = _SAID.search(said)
     assert found is not None, "clients keep only these"
-    subject, queue = (_unquoted(text or '""') for text in found.groups()[1:])
+    subject, queue = (unquoted(text or '""') for text in found.groups()[1:])
     return Right("publish" if found[1].lower() == "publish" else "subscribe", subject, queue)
 
 
-def _unquoted(text: str) -> str:
+def unquoted(text: str) -> str:
+    """What a server wrote in quotes."""
     with contextlib.suppress(ValueError):
         return str(json.loads(text))
     return text[1:-1]
@@ -36,12 +38,22 @@ def _unquoted(text: str) -> str:
 
 def explain(said: str, client: Plain, user: User) -> Violation:
     """The violation of which the server told that client."""
-    exact, usage = refused(said), client.usage
+    return _explained(said, user, getattr(client, "label", ""), client.usage, client.inbox_prefix)
+
+
+def explain_logged(said: str, client: str, user: User) -> Violation:
+    """The same where only the client's name is known: an inbox is told by how it begins."""
+    first = refused(said).subject.partition(".")[0]
+    return _explained(said, user, client, Usage(), first if first.startswith(INBOX) else INBOX)
+
+
+def _explained(said: str, user: User, client: str, usage: Usage, inbox_prefix: str) -> Violation:
+    exact = refused(said)
     right = replace(exact, subject=lasting(exact.subject, usage.published))
     rule = user.permissions.rule(exact) if user.permissions else ""
     found = Violation(
         user=user.name,
-        client=getattr(client, "label", ""),
+        client=client,
         right=right,
         wanted=right,
         said=said,
@@ -51,7 +63,7 @@ def explain(said: str, client: Plain, user: User) -> Violation:
         return replace(found, rule=f"a lab keeps {TRACES} for its traces", change="take another subject")
     inbox = replace(exact, subject=inbox_of(exact.subject))
     unique = right != exact
-    if exact.operation == "subscribe" and unique and exact.subject.startswith(f"{client.inbox_prefix}."):
+    if exact.operation == "subscribe" and unique and exact.subject.startswith(f"{inbox_prefix}."):
         found = replace(found, kind="inbox", right=inbox, wanted=inbox, request=lasting(usage.request))
     elif exact.subject in usage.inboxes.values():  # its own, where it has a trace sent: no answer
         found = replace(found, right=inbox, wanted=inbox)

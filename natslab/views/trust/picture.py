@@ -22,6 +22,7 @@ PITCH, GAP = 44, 20  # of users, and between accounts
 HOLDS, BROKEN, IDLE, CUT_OFF = "done edge none", "dead edge none", "edge ink3 none", "edge ink3 none dash"
 SIGNS = {HOLDS: "acked", BROKEN: "terminated"}
 PROOFS = {
+    "certificate": "shows a certificate with its name",
     "callout": "the auth callout vouches for it",
     "password": "sends a password",
     "bcrypt": "sends a password; only its hash is kept",
