@@ -221,7 +221,7 @@ def test_one_that_does_not_start_leaves_all_as_it_was(monkeypatch: pytest.Monkey
     fleet = run(Fleet.start(cluster(2)))
     try:
         run(fleet.ready())
-        monkeypatch.setattr(fleet, "_program", fleet.folder / "nothing")
+        monkeypatch.setattr(fleet.server("n1"), "program", fleet.folder / "nothing")
         with pytest.raises(ServerError):
             run(fleet.add())
         assert set(fleet.servers) == {"n1", "n2"} and list(fleet.links) == [("n1", "n2")]
