@@ -64,12 +64,21 @@ def rows_text(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     ).text()
 
 
+_FIGURE = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # with its unit; or nothing
+_LEFT = ' style="text-align:left"'
+
+
 def rows_html(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """The same as an HTML table."""
-    head = "".join(f"<th>{html.escape(c)}</th>" for c in columns)
-    body = "".join(
-        "<tr>" + "".join(f"<td>{html.escape(one_line(c))}</td>" for c in row) + "</tr>" for row in rows
-    )
+    """The same as an HTML table. Jupyter aligns every cell right, which suits only columns of figures."""
+    words = {n for row in rows for n, cell in enumerate(row) if not _FIGURE.fullmatch(cell)}
+
+    def cells(tag: str, row: Sequence[str]) -> str:
+        return "".join(
+            f"<{tag}{_LEFT if n in words else ''}>{html.escape(one_line(cell))}</{tag}>"
+            for n, cell in enumerate(row)
+        )
+
+    head, body = cells("th", columns), "".join(f"<tr>{cells('td', row)}</tr>" for row in rows)
     return f'<table class="natslab-result"><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>'
 
 
