@@ -7,7 +7,6 @@ import contextlib
 import json
 import secrets
 import signal
-from collections.abc import Awaitable, Callable
 from typing import ClassVar
 
 import nats
@@ -19,6 +18,7 @@ from natslab.commands.lab.attach import READ_ONLY
 from natslab.errors import CommandError, ServerError
 from natslab.loop import run
 from natslab.servers.clients.subject import check_subject
+from natslab.servers.clients.workload import Workload, ignore
 from natslab.servers.process import binary, disk
 from natslab.servers.process.supervisor import supervisor
 from natslab.text import available
@@ -47,6 +47,7 @@ class Shop:
         self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}
         self._address = ""
         self._undo = contextlib.AsyncExitStack()
+        self._workload = Workload(_PAUSE)
         run(self._open())
 
     def __repr__(self) -> str:
@@ -75,6 +76,8 @@ class Shop:
                     await asyncio.gather(self._orders(), self._full_streams(), self._requests())
             except (TimeoutError, nats.errors.Error) as e:
                 raise ServerError("The shop did not start.", "Check this machine: %natslab doctor") from e
+            finally:
+                self._undo.push_async_callback(self._workload.stop)
             self._undo = self._undo.pop_all()
 
     async def _serve(self) -> None:
@@ -109,23 +112,9 @@ class Shop:
                 self._address = ports["nats"][0].removeprefix("nats://")
 
     async def _connect(self, name: str) -> Client:
-        client = await nats.connect(self.url("app"), name=name, allow_reconnect=False, error_cb=_ignore)
+        client = await nats.connect(self.url("app"), name=name, allow_reconnect=False, error_cb=ignore)
         self._undo.push_async_callback(client.close)
         return client
-
-    def _repeat(self, work: Callable[[], Awaitable[object]]) -> None:
-        async def again() -> None:
-            while True:
-                with contextlib.suppress(nats.errors.Error, TimeoutError):
-                    await work()
-                await asyncio.sleep(_PAUSE)
-
-        async def stop() -> None:
-            while task.cancel():  # more than once: nats-py may swallow it
-                await asyncio.wait({task}, timeout=0.1)
-
-        task = asyncio.create_task(again())
-        self._undo.push_async_callback(stop)
 
     async def _orders(self) -> None:
         """Two workers hold three orders each: billing hangs, packing has the time."""
@@ -154,8 +143,8 @@ class Shop:
         for _ in range(10):
             await export()
             await logs.publish("shop.logs", b"starting")
-        self._repeat(export)
-        self._repeat(lambda: logs.publish("shop.logs", b"all is well"))
+        self._workload.repeat(export)
+        self._workload.repeat(lambda: logs.publish("shop.logs", b"all is well"))
 
     async def _requests(self) -> None:
         """The inventory hears nothing by a typo, the pager because there is no alarm."""
@@ -165,10 +154,6 @@ class Shop:
             await request.respond(b"reserved")
 
         await (await self._connect("inventory")).subscribe("shop.reserve.*", cb=reserve)
-        await (await self._connect("pager")).subscribe("shop.alarm", cb=_ignore)
+        await (await self._connect("pager")).subscribe("shop.alarm", cb=ignore)
         checkout = await self._connect("checkout")
-        self._repeat(lambda: checkout.request(self._asks_on, b"1", timeout=_PAUSE))
-
-
-async def _ignore(_: object) -> None:
-    pass
+        self._workload.repeat(lambda: checkout.request(self._asks_on, b"1", timeout=_PAUSE))

@@ -29,6 +29,7 @@ ORDER = [
     "front",
     "playback",
     "attached lab labs",
+    "clinic",
     "commands",
     "magics",
 ]

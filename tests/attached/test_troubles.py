@@ -8,6 +8,7 @@ from nats.js.api import Placement
 
 from natslab import Lab
 from natslab.loop import run
+from natslab.servers.clients.workload import Workload
 from natslab.sources.diagnosis import servers, streams
 from natslab.sources.survey import connections
 from natslab.views import overview
@@ -129,6 +130,41 @@ def test_a_mirror_behind_a_slow_line():
         assert [(one.rule, one.name) for one in until(lambda: view.state.findings)] == [
             ("mirror behind", "FAR")
         ]
+
+
+def test_a_replica_behind_a_slow_line(monkeypatch):
+    monkeypatch.setattr(streams, "LAG", 20)
+    monkeypatch.setattr(streams, "CATCH_UP", 0.5)
+
+    async def write():
+        writer = await lab.client("writer")
+        workload.repeat(lambda: writer.publish("orders"))  # the lag is this rate times the round trip
+
+    def said():
+        return [(one.rule, one.name, one.sentence[:7]) for one in run(lab.survey.poll()).findings]
+
+    with Lab.up(3, watch=False) as lab:
+        go("stream add ORDERS --subjects orders --replicas 3 --max-msgs 1000 --defaults")
+        if lab.leader("ORDERS") == "n1":  # the survey asks through n1, which has to hear all in time
+            go("stream cluster step-down ORDERS -f")
+        (late,) = set(lab.followers("ORDERS")) - {"n1"}
+        workload = Workload(0.02)
+        run(write())
+        try:
+            assert not said()
+            lab.delay("n2", "n3", 2.0)
+            assert until(said, 60, 0.2) == [("replica lags", "ORDERS", f"{late} lags")]
+        finally:
+            run(workload.stop())
+        lab.heal()
+        until(lambda: not said())
+
+
+def test_the_doctors_sentences_are_aligned_left_and_figures_are_not(shop):
+    run(troubles.full(shop))
+    shop.attach()
+    assert '<td style="text-align:left">Is full' in go("natslab doctor")._repr_mimebundle_()["text/html"]
+    assert "<td>0</td>" in go("stream report")._repr_mimebundle_()["text/html"]
 
 
 def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):

@@ -7,6 +7,7 @@ import socket
 
 import nats.micro
 
+from natslab.servers.clients.workload import ignore
 from tests.kit.foreign import PASSWORD
 
 
@@ -34,18 +35,14 @@ async def _stream(shop, name, messages=20, flowing=False, **config):
     return js
 
 
-async def _ignore(msg):
-    pass
-
-
 async def _answer(msg):
     await msg.respond(b"ok")
 
 
 async def never_acks(shop, **config):
     await _stream(shop, "ORDERS")
-    await _worker(shop, "ORDERS", "billing", _ignore, ack_wait=0.3, max_ack_pending=5, **config)
-    await _worker(shop, "ORDERS", "long-job", _ignore, ack_wait=600, max_ack_pending=5)
+    await _worker(shop, "ORDERS", "billing", ignore, ack_wait=0.3, max_ack_pending=5, **config)
+    await _worker(shop, "ORDERS", "long-job", ignore, ack_wait=600, max_ack_pending=5)
 
 
 async def nak_loop(shop):
@@ -73,13 +70,13 @@ async def slow_member(shop):
     for name, cb in (("price-1", _answer), ("price-2", slowly), ("price-3", _answer)):
         await (await shop.connect(name)).subscribe("shop.price", "prices", cb)
     asker = await shop.connect("cart")
-    await asker.subscribe("_INBOX.cart", cb=_ignore)
+    await asker.subscribe("_INBOX.cart", cb=ignore)
     shop.repeat(lambda: asker.publish("shop.price", reply="_INBOX.cart"), 0.02)
 
 
 async def slow_consumer(shop):
     """Needs a server with a short `write_deadline`."""
-    await (await shop.connect("quick")).subscribe("shop.other", cb=_ignore)
+    await (await shop.connect("quick")).subscribe("shop.other", cb=ignore)
     feed = await shop.connect("feed")
     login = json.dumps({"name": "dashboard", "user": "app", "pass": PASSWORD, "verbose": False})
     with contextlib.ExitStack() as stack:
@@ -140,7 +137,7 @@ async def reconnects(shop):
 async def never_answered(shop):
     listener = await shop.connect("inventory")
     await listener.subscribe("shop.reserve.*", cb=_answer)
-    await listener.subscribe("shop.alarm", cb=_ignore)
+    await listener.subscribe("shop.alarm", cb=ignore)
     await listener.subscribe("shop.count", cb=_answer)
     checkout, report = await shop.connect("checkout"), await shop.connect("report")
     shop.repeat(lambda: checkout.request("shop.resreve.eu", timeout=0.05))

@@ -101,6 +101,7 @@ _NOT_RUN = {
     "attach",  # any word with a dot would be a host
     "sample",
     "permissions",  # starts servers
+    "clinic",  # starts servers
     "tap",  # opens listeners
     "browser",  # dials a WebSocket
     "view",

@@ -15,6 +15,7 @@ import natslab
 from natslab.commands import parse
 from natslab.commands.lab.attach import READ_ONLY
 from natslab.loop import run
+from natslab.servers.clients.workload import Workload
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 
@@ -50,7 +51,8 @@ class Foreign:
         self.ports = {f"e{n + 1}": free_port() for n in range(servers)}
         self.processes = {}
         self.clients = []
-        self._tasks = []
+        self._workload = Workload(0.05)
+        self.repeat = self._workload.repeat  # call it on natslab's loop
         routes = {name: f"127.0.0.1:{free_port()}" for name in self.ports}
         for name, port in self.ports.items():
             others = ", ".join(f'"nats://route:{PASSWORD}@{at}"' for at in routes.values())
@@ -85,9 +87,7 @@ class Foreign:
             self.kill(name)
 
     async def _close(self):
-        for task in self._tasks:
-            while task.cancel():
-                await asyncio.wait({task}, timeout=0.1)
+        await self._workload.stop()
         await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
 
     def start(self, *names):
@@ -113,14 +113,3 @@ class Foreign:
         """A client of SHOP, on natslab's loop."""
         self.clients.append(await nats.connect(self.url("app", on), name=name, error_cb=quiet, **options))
         return self.clients[-1]
-
-    def repeat(self, work, pause=0.05):
-        """Await `work()` again and again until the end; call it on natslab's loop."""
-
-        async def again():
-            while True:
-                with contextlib.suppress(nats.errors.Error, TimeoutError):
-                    await work()
-                await asyncio.sleep(pause)
-
-        self._tasks.append(asyncio.create_task(again()))

@@ -14,6 +14,7 @@ from natslab.text import amount, lasting, size
 RATE = 9.0  # seconds; over less, growth says nothing
 SOON = 3600.0
 SKEW = 5.0  # seconds by which the clocks of two servers may differ
+LAG = 1000  # entries of the RAFT log; one may hold many messages
 CATCH_UP = 25.0  # seconds that a copy gets after a restart
 
 
@@ -74,9 +75,7 @@ def lagging(now: Round) -> Iterator[Suspicion]:
     away = absent(now)
     for key, entry in now.streams.items():
         peers = entry.get("cluster.replicas") or []
-        late = [
-            p for p in peers if not p.get("current") and p.get("lag", 0) >= 1000 and p["name"] not in away
-        ]
+        late = [p for p in peers if not p.get("current") and p.get("lag", 0) >= LAG and p["name"] not in away]
         if late and not overruled(entry, "peer-lag-critical"):
             name, lag = late[0]["name"], late[0]["lag"]
             whole = max(lag, entry.get("state.last_seq"))

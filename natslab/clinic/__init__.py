@@ -1,0 +1,1 @@
+"""The clinic: labs with one hidden fault each, to practise troubleshooting on."""

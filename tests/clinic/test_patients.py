@@ -1,0 +1,109 @@
+"""Each patient is ill, can be diagnosed from the broker's reports, and is cured by its cure."""
+
+from random import Random
+
+import pytest
+
+from natslab import Lab, labs
+from natslab.clinic import patient as patients
+from natslab.clinic.diseases import DISEASES, Plan, disease_of
+from natslab.clinic.patient import Patient
+from natslab.errors import NatslabError
+from natslab.loop import run
+from natslab.sources.diagnosis import servers
+from natslab.tape.event import Mark
+from tests.clinic.reference import diagnose
+from tests.kit.foreign import go, until
+
+SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)}
+
+
+@pytest.fixture(autouse=True)
+def ward(monkeypatch):
+    monkeypatch.setattr(servers, "RESTART", 0.0)
+    monkeypatch.setattr(patients, "_WINDOW", 0.6)
+    yield
+    if labs.lab:
+        labs.lab.down()
+
+
+def symptoms(wait="0s"):
+    return go(f"natslab clinic check --wait {wait}").facts["symptoms"]
+
+
+def doctor(lab):
+    return {found.rule for found in run(lab.survey.poll()).troubles}
+
+
+@pytest.mark.parametrize(
+    "seed",
+    [*SEEDS.values(), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(21, 101))],
+    ids=lambda seed: f"{seed}-{disease_of(seed).__name__}",
+)
+def test_a_patient(seed):
+    told = repr(go(f"natslab clinic admit {seed}")) + repr(go("natslab clinic programs"))
+    patient = Patient.present()
+    lab, name, rule = patient.lab, patient.disease.__name__, patient.case.rule
+    ill = symptoms()
+    assert ill
+    until(lambda: diagnose(lab) == {name}, 10)
+
+    events = lab.tape.between(0, lab.tape.head)
+    assert not [event for event in events if isinstance(event, Mark)]
+    # Why a server refused a login is evidence, which the view of logins has in any lab.
+    texts = [told, ill, *(repr(event) for event in events if event.source != "logins")]
+    assert not [text for text in texts if name in text.lower().replace(" ", "_")]
+
+    if rule == "near miss":
+        go("natslab sample --wait 1s")
+    if rule:
+        until(lambda: rule in doctor(lab))
+    else:
+        assert not doctor(lab)
+
+    for line in go("natslab clinic reveal").facts["cure"]:
+        go(line)
+    assert not symptoms("30s")
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("name", [one.__name__ for one in DISEASES if one(Plan(Random(1))).rule])
+def test_the_documented_line_with_its_own_patience(name, monkeypatch):
+    monkeypatch.undo()
+    rule = Patient(SEEDS[name]).case.rule
+    assert rule in {found.rule for found in go("natslab doctor --wait 10s --sample").findings}
+
+
+def test_twenty_seeds_have_every_disease_and_a_seed_is_one_patient():
+    assert len(SEEDS) == len(DISEASES) == 20
+    for disease in DISEASES:
+        assert disease(Plan(Random(1))) == disease(Plan(Random(1)))
+        assert len({repr(disease(Plan(Random(seed)))) for seed in range(10)}) > 1
+
+
+def test_what_only_hides_the_symptom_is_no_cure():
+    stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
+    go(f"stream edit {stream} --max-msgs 1000 -f")
+    until(lambda: "not for another hour" in symptoms())
+    go(f"stream purge {stream} -f")
+    assert "lost messages" in symptoms()
+
+    go(Patient(SEEDS["publish_denied"]).case.cure[0].partition(" --")[0])
+    until(lambda: "to everything" in symptoms())
+
+
+def test_bad_lines_change_nothing():
+    with Lab.up() as own:
+        with pytest.raises(NatslabError, match="yours is up"):
+            go("natslab clinic admit")
+        assert labs.lab is own
+    patient = Patient(SEEDS["subject_typo"])
+    name, before = patient.case.cure[0].split()[3], repr(go("natslab clinic programs"))
+    for line in ("admit x", "deploy nobody", f"deploy {name} --queue q", f"deploy {name} --subject 'a b'"):
+        with pytest.raises(NatslabError):
+            go(f"natslab clinic {line}")
+    assert repr(go("natslab clinic programs")) == before
+    until(lambda: "no responders" in repr(go("natslab clinic logs")))
+    go("natslab down")
+    with pytest.raises(NatslabError, match="no patient"):
+        symptoms()
