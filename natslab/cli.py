@@ -184,6 +184,43 @@ def test(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | Non
     sys.exit(run(notebooks, timeout, jobs, junit, verbose))
 
 
+# --- after a lesson --------------------------------------------------------------------------------
+
+
+@main.command()
+@click.argument("folders", nargs=-1, required=True, type=click.Path(path_type=Path, readable=False))
+def progress(folders: tuple[Path, ...]) -> None:
+    """Show learners by bets and tasks, and which bets split the room; each has a folder of lessons."""
+    from natslab.commands.cli.results import one_line
+    from natslab.commands.learning.roster_report import report
+    from natslab.learning import roster
+
+    found = roster.read(folders)
+    click.echo(report(found))
+    if found.unread:
+        raise CommandError(
+            "\n".join(one_line(said, 999) for said in found.unread),
+            "All else is shown above; ask for a copy.",
+        )
+
+
+@main.command()
+@click.argument("lessons", nargs=-1, type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), default=Path("summary.html"),
+              show_default=True, help="The sheet to write, .html or .md.")  # fmt: skip
+def summary(lessons: tuple[Path, ...], output: Path) -> None:
+    """Write the terminal tables of lessons on one sheet: of numbers, notebooks, a folder, or of all."""
+    from natslab.learning.lessons import find, shipped
+    from natslab.learning.summary import write
+    from natslab.text import count_of
+
+    chosen = []
+    for one in lessons or (shipped(),):
+        numbered = [path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(one).zfill(2)]
+        chosen += sorted(one.glob("[0-9][0-9]-*.ipynb")) if one.is_dir() else numbered or [find(one)]
+    click.echo(f"{count_of(write(chosen, output), 'lesson')} → {output}")
+
+
 # --- doctor and nats -------------------------------------------------------------------------------
 
 

@@ -13,6 +13,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
+import msgspec
+
 from natslab.errors import CommandError
 from natslab.files import decoded
 
@@ -113,7 +115,10 @@ def _note(facts: dict[str, Any]) -> Note | None:
     ):
         return None
     known = {k: v for k, v in facts.items() if k in Note.__dataclass_fields__}
-    return Note(**{"right": False, **known})
+    try:
+        return msgspec.convert({"right": False, **known}, Note)
+    except msgspec.ValidationError:
+        return None
 
 
 def standings(notes: list[Note]) -> dict[tuple[str, str, str], tuple[Standing, Note]]:

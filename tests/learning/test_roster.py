@@ -1,0 +1,69 @@
+"""`natslab progress` and `natslab summary`, by the lines of the teacher's page."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from natslab.cli import main
+from natslab.learning import editions, progress
+from natslab.learning.lessons import authors, named, shipped
+
+PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
+
+
+def natslab(line):
+    return CliRunner().invoke(main, line, catch_exceptions=False)
+
+
+@pytest.fixture(autouse=True)
+def room(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    book = editions.learners(authors(named("01")))
+    for who, copies, late in ("ann", "5", "1"), ("ben", "1", "1"), ("cem", "1", "1"), ("dora", "5", "2"):
+        folder = Path("class", who, "natslab-lessons")
+        folder.mkdir(parents=True)
+        (folder / ("renamed.ipynb" if who == "ben" else named("01"))).write_text(json.dumps(book))
+        progress.add(folder, progress.Note("01", "bet", "copies", copies == "5", "How many?", copies, t=60))
+        progress.add(folder, progress.Note("01", "bet", "late", late == "1", "\x1b[2J", late, t=240))
+        progress.add(folder, progress.Note("01", "bet", "copies", True, "Again?", "7", t=900))
+
+
+def test_first_answers_count_and_the_even_split_comes_first():
+    assert "\nnatslab progress class\n" in PAGE
+    said = natslab("progress class")
+    assert said.exit_code == 0
+    assert re.search(r"^ben +0 of \d+ [ .]*x[ .]+\+[ .]+3$", said.output, re.MULTILINE), said.output
+    assert said.output.index("2 said 5 (right)") < said.output.index("3 said 1 (right)")
+    assert "\x1b" not in said.output and "Again" not in said.output
+
+
+def test_what_cannot_be_read_is_named_and_hides_nobody():
+    Path("class/ann/natslab-lessons", named("01")).write_text('{"cells": [')
+    Path("class/ben/natslab-lessons", progress.FILE).write_text(
+        '{"kind":"bet","lesson":"01","id":"a","said":[]}'
+    )
+    said = natslab("progress class class/cem absent")
+    assert said.exit_code == 1
+    assert "cannot be read as a lesson" in said.stderr and "absent is no folder" in said.stderr
+    assert re.findall(r"^(ann|ben|cem|dora) ", said.stdout, re.MULTILINE) == ["ann", "ben", "cem", "dora"]
+
+
+def test_the_sheet_has_the_tables_of_its_lessons():
+    natslab(re.search(r"^natslab (summary .*)", PAGE, re.MULTILINE)[1])
+    sheet = Path("summary.html").read_text()
+    assert sheet.count("<table>") == 3 and "<code>nats request price.get melon</code>" in sheet
+    assert natslab("summary").output.startswith(f"{len(list(shipped().glob('*.ipynb')))} lessons")
+    assert "<p>|" not in Path("summary.html").read_text()
+
+
+def test_a_sheet_takes_no_html_and_replaces_no_notebook():
+    text = "# <script>\n## At the terminal\n| a | b |\n|---|---|\n| <script> | c |"
+    Path("own.ipynb").write_text(json.dumps({"cells": [{"cell_type": "markdown", "source": text}]}))
+    assert natslab("summary -o own.ipynb").exit_code == 1
+    natslab("summary own.ipynb")
+    assert Path("summary.html").read_text().count("&lt;script&gt;") == 2
