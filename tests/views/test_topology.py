@@ -546,6 +546,20 @@ def test_clusters_that_are_cut_off_from_each_other() -> None:
     )
 
 
+def test_two_of_three_clusters_are_a_majority_together() -> None:
+    story = supercluster(clusters=("EAST", "NORTH", "WEST"))
+    east, north, west = ([f"{c}-n{i}" for i in (1, 2, 3)] for c in ("EAST", "NORTH", "WEST"))
+    story.split(east, west)
+    assert topology.describe(story.state)[1].startswith("No cluster relays for another.")
+    story.split(east, north)
+    assert topology.describe(story.state) == (
+        "EAST is cut off from NORTH and WEST.",
+        "NORTH and WEST have 6 of 9 servers: only there streams can be made or changed.",
+    )
+    notes = [text.split(",")[0] for text in texts(check(topology, story.state)) if "majority" in text]
+    assert notes == ["no meta majority", "meta majority", "meta majority"]
+
+
 def test_a_cut_off_leader_that_does_not_know_it_is_not_believed() -> None:
     story = cluster()
     for name, term, leader in (("n1", 2, "n1"), ("n2", 1, "n2"), ("n3", 2, "n1")):

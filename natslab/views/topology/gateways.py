@@ -115,7 +115,7 @@ def _below(key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, look: str,
     """Not neighbours: below those between them."""
     y = a.bottom
     curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
-    words = _said(wires)
+    words = word_of(wires) if all(w.blocked for w in wires) else _said(wires)
     if rates is not None and round(sum(rates)) > 0:
         words = f"{amount(round(rates[0]))} →, ← {amount(round(rates[1]))}"
     x, low = curve.at(0.5)

@@ -7,6 +7,8 @@ from collections.abc import Iterable
 from natslab.drawing.text import plain, short_name
 from natslab.text import count_of, interval, listed
 from natslab.views.topology.seen import Seen, hub_of
+from natslab.views.topology.sides import Group, in_reach, voters
+from natslab.views.topology.state import Wire
 from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 
@@ -51,6 +53,11 @@ def notes_of(all_: Seen, group: Group) -> list[str]:
             ["hub"] if any(g.leaf for g in all_.groups) else [f"version {plain(version)}"] if version else []
         )
     out = [count_of(len(group.nodes), "server")]
+    if not group.leaf and not all_.state.of and any(w.type == "gateway" and w.blocked for w in all_.wires):
+        votes = in_reach(group, [g for g in all_.groups if not g.leaf], all_.wires)
+        count = voters(group.domain, all_.groups)
+        if votes < count and any(node.live for node in group.nodes):
+            out = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
     if any(n.cluster != group.name for n in group.nodes):
         says = "says" if len(group.nodes) == 1 else "say"
         out.insert(0, f"{named(group.names)} {says} cluster {plain(group.name)}")

@@ -103,6 +103,12 @@ def between(wires: list[Wire], a: Group, b: Group) -> list[Wire]:
     return [w for w in wires if (w.a in here and w.b in there) or (w.a in there and w.b in here)]
 
 
+def in_reach(group: Group, groups: list[Group], wires: list[Wire]) -> int:
+    """How many running servers a cluster reaches, its own included: over one gateway at most."""
+    near = [g for g in groups if g is group or any(not w.blocked for w in between(wires, group, g))]
+    return sum(node.live for g in near for node in g.nodes)
+
+
 def voters(domain: str, groups: list[Group]) -> int:
     """How many servers take part in the meta group of a domain."""
     return sum(node.domain == domain for group in groups if group.cluster for node in group.nodes)

@@ -9,7 +9,7 @@ from natslab.text import amount, count_of, listed
 from natslab.views._contract import Table
 from natslab.views.topology.labels import named, standing, totals
 from natslab.views.topology.seen import Seen, accounts_of, bundles, rate, seen, singles, up_of, waiting
-from natslab.views.topology.sides import Group, sides_of, voters
+from natslab.views.topology.sides import Group, in_reach, sides_of, voters
 from natslab.views.topology.state import Node, State, Wire
 from natslab.views.topology.words import left_of, there_are, word_of, words_of
 
@@ -124,7 +124,8 @@ def _all(all_: Seen) -> Iterator[str]:
             sizes = listed([str(len(s)) for s in sides])
             yield f"{group.name} in {len(sides)} parts: {sizes} of {voters(group.domain, all_.groups)}"
         elif any(w.type == "gateway" for w in shut):
-            yield f"{sum(n.live for n in group.nodes)} up in {group.name}"
+            votes = in_reach(group, [g for g in all_.groups if not g.leaf], all_.wires)
+            yield f"{group.name} reaches {votes}"
     for domain in sorted({g.domain for g in clusters}):
         alive, count = left_of(all_, domain)
         if alive < count or any(w.type == "gateway" for w in shut):

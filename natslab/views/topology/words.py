@@ -9,7 +9,7 @@ from natslab.text import count_of, in_words, interval, listed, natural
 from natslab.views._contract import unheard
 from natslab.views.topology.labels import named, versions
 from natslab.views.topology.seen import Seen, hub_of, seen, up_of, waiting
-from natslab.views.topology.sides import Group, between, sides_of, voters
+from natslab.views.topology.sides import Group, between, in_reach, sides_of, voters
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
 
 ROOM = 852.0  # pixels of a line
@@ -165,11 +165,18 @@ def _strays(all_: Seen) -> Iterator[Said]:
 def _bridges(all_: Seen, told: set[str]) -> Iterator[Said]:
     """Clusters between which no gateway lets anything through, or only some."""
     core = [g for g in all_.groups if not g.leaf]
+    for a in core if len(core) > 2 else []:
+        others = [b for b in core if b is not a]
+        wires = [w for b in others for w in between(all_.wires, a, b)]
+        if wires and all(w.state == "cut" for w in wires):
+            means = "" if told & {w.key for w in wires} else _majority(all_, a.domain)
+            told.update(w.key for w in wires)
+            yield f"{short_name(a.name, 20)} is cut off from {named([b.name for b in others], 3)}.", means
     for i, a in enumerate(core):
         for b in core[i + 1 :]:
             wires = [w for w in between(all_.wires, a, b) if w.type == "gateway"]
             shut = [w for w in wires if w.blocked]
-            if not shut:
+            if all(w.key in told for w in shut):
                 continue
             told.update(w.key for w in shut)
             names = f"{short_name(a.name, 20)} and {short_name(b.name, 20)}"
@@ -178,19 +185,26 @@ def _bridges(all_: Seen, told: set[str]) -> Iterator[Said]:
                 said = f"{len(shut)} of {len(wires)} wires between {names} {are} {word_of(shut)}."
                 yield said, "The gateways can still use the others."
             elif word_of(shut) == "held":
-                yield f"{names} are kept from each other: the gateways are held.", _majority(all_, a, b)
+                yield f"{names} are kept from each other: the gateways are held.", _majority(all_, a.domain)
             else:
-                yield f"{names} are cut off from each other.", _majority(all_, a, b)
+                yield f"{names} are cut off from each other.", _majority(all_, a.domain)
 
 
-def _majority(all_: Seen, a: Group, b: Group) -> str:
-    count = voters(a.domain, all_.groups)
-    for group in (a, b):
-        alive = sum(node.live for node in group.nodes)
-        if 2 * alive > count:
-            who = short_name(group.name, 20)
-            return f"{who} has {alive} of {count} servers: only there streams can be made or changed."
-    return f"Neither has more than half of the {count} servers: no stream can be made or changed."
+def _majority(all_: Seen, domain: str) -> str:
+    """Where the meta group can still decide."""
+    count = voters(domain, all_.groups)
+    core = [g for g in all_.groups if not g.leaf]
+    votes = {g.name: in_reach(g, core, all_.wires) for g in core}
+    can = [name for name, n in votes.items() if 2 * n > count]
+    if all_.state.of:  # not all servers are shown, so they cannot be counted
+        return ""
+    if not can:
+        who = "Neither" if len(core) == 2 else "No side"
+        return f"{who} has more than half of the {count} servers: no stream can be made or changed."
+    if {votes[name] for name in can} != {sum(n.live for g in core if g.name in can for n in g.nodes)}:
+        return "No cluster relays for another. Streams can be made or changed where the meta leader is heard."
+    who = f"{named(can, 3)} {'have' if can[1:] else 'has'}"
+    return f"{who} {votes[can[0]]} of {count} servers: only there streams can be made or changed."
 
 
 def _tethers(all_: Seen, told: set[str]) -> Iterator[Said]:
