@@ -38,6 +38,7 @@ LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
 TOP = {
     "cli",
     "completion",
+    "drill",
     "notebook",
     "notebook_tests",
     "pytest_plugin",

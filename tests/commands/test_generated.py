@@ -94,6 +94,7 @@ _NOT_RUN = {
     "restart",
     "freeze",
     "ldm",
+    "rescue",
     "upgrade",  # installs
     "save",
     "open",

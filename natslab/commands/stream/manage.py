@@ -28,6 +28,7 @@ from natslab.commands.cli.protocol_lines import ask, value_of
 from natslab.commands.cli.registry import NATS, impossible
 from natslab.commands.cli.replication import NEW, SOON, calm, made_of
 from natslab.commands.cli.results import Result, Text, counted, one_line
+from natslab.commands.stream import offline
 from natslab.commands.stream.config_flags import (
     FILE_OF_CONFIG,
     but_metadata,
@@ -39,7 +40,7 @@ from natslab.commands.stream.config_flags import (
     wanted,
 )
 from natslab.commands.stream.loss import loss, subjects_of
-from natslab.errors import CommandError
+from natslab.errors import CommandError, Timeout
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.process.disk import write
@@ -456,9 +457,14 @@ async def edit(
 @FORCE
 @DRY_RUN
 async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -> Result:
-    """Remove a stream with its messages and consumers."""
+    """Remove a stream with its messages and consumers; with -f also one whose servers are lost."""
     async with context.jetstream() as api:
-        before = await info_of(api, stream, context.all)
+        try:
+            before = await info_of(api, stream, context.all)
+        except (Timeout, JetStreamError) as e:
+            if stream and force and not dry_run and await offline.removed(api, stream, e):
+                return Text(f"Stream {stream} did not answer, and was removed", stream=stream)
+            raise
         name = before.name
         if dry_run:
             return Request(f"$JS.API.STREAM.DELETE.{name}", {})

@@ -92,7 +92,16 @@ async def remove(fleet: Fleet, name: str, *, force: bool = False) -> list[str]:
         )
     if cluster:
         await _leave(fleet, server)
-    fleet.topology = old.without(name)
+    await discard(fleet, name)
+    if cluster:
+        await _replaced(fleet, set(short))
+    return short
+
+
+async def discard(fleet: Fleet, name: str) -> None:
+    """Take a server that the meta group has forgotten out of the lab, with its wires and its folder."""
+    server = fleet.server(name)
+    fleet.topology = fleet.topology.without(name)
     if server.state != "down":
         await server.stop()  # politely: what it leads gets another leader at once
     await asyncio.gather(*fleet.own.close(name), return_exceptions=True)
@@ -101,9 +110,6 @@ async def remove(fleet: Fleet, name: str, *, force: bool = False) -> list[str]:
     server.removed()
     await asyncio.to_thread(shutil.rmtree, server.folder, ignore_errors=True)
     await _tell_the_others(fleet, but=name)
-    if cluster:
-        await _replaced(fleet, set(short))
-    return short
 
 
 async def _leave(fleet: Fleet, server: Server) -> None:
@@ -119,12 +125,12 @@ async def _leave(fleet: Fleet, server: Server) -> None:
         # two servers the other alone could not decide that.
         await server.stop()
         try:
-            await _forget(fleet, server.name, left)
+            await forget(fleet, server.name, left)
         except BaseException:
             await asyncio.shield(asyncio.ensure_future(server.start()))
             raise
     else:
-        await _forget(fleet, server.name, left)
+        await forget(fleet, server.name, left)
 
 
 async def _streams_of(fleet: Fleet, name: str) -> tuple[list[str], list[str]]:
@@ -147,7 +153,8 @@ async def _streams_of(fleet: Fleet, name: str) -> tuple[list[str], list[str]]:
     return sorted(lost), sorted(short)
 
 
-async def _forget(fleet: Fleet, name: str, left: list[str]) -> None:
+async def forget(fleet: Fleet, name: str, left: list[str]) -> None:
+    """Peer-remove a server from the meta group, by way of those `left`. Raises LabError."""
     end = time.monotonic() + _GONE
     while time.monotonic() < end:
         for one in left:

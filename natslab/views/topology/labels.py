@@ -8,8 +8,6 @@ from natslab.drawing.text import plain, short_name
 from natslab.text import count_of, interval, listed
 from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group, in_reach, voters
-from natslab.views.topology.state import Wire
-from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 
 LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}

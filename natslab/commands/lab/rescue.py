@@ -1,0 +1,32 @@
+"""`%natslab rescue`: the last resort of a cluster that has lost its majority."""
+
+from __future__ import annotations
+
+from natslab import labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import FORCE, need_force
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Text
+from natslab.servers.cluster import rescue as meta_group
+from natslab.text import listed
+
+
+@NATSLAB.verb("rescue", example="%natslab rescue -f", records="fault")
+@FORCE
+def rescue(context: Context, force: bool) -> Text:
+    """Let the survivors of a cluster go on without its dead majority.
+
+    Lowers the quorum of the meta group ($JS.API.META.RESCUE), waits for a leader, and removes the dead
+    servers for good. What only they had is lost.
+    """
+    lab = labs.current()
+    dead, left = meta_group.casualties(lab.fleet)
+    need_force(
+        force,
+        f"rescue would remove {listed(dead)} for good, with all that is stored only there.",
+        "%natslab rescue -f",
+    )
+    lab.do(meta_group.rescue(lab.fleet))
+    result = Text(f"The meta group goes on with {listed(left)}, without {listed(dead)}.", removed=dead)
+    result.notes.append("Streams that lost their majority wait for new servers: %natslab add")
+    return result
