@@ -25,6 +25,7 @@ from natslab.tape.overview import Overview
 from natslab.tape.tape import Tape
 
 if TYPE_CHECKING:
+    from natslab.metrics import Metrics
     from natslab.playback.view import View
 
 FRESH = 10.0  # seconds for which a still is drawn from the last round of reports
@@ -41,6 +42,7 @@ class Attached(Recording):
         self.name = name
         self.survey = survey
         self.flags = flags
+        self.served: Metrics | None = None
         self.jobs: dict[int, Any] = {}
         self.recording: Block | None = None  # by %natslab record
         self._changed = False  # by a line, since the last look
@@ -71,6 +73,8 @@ class Attached(Recording):
         run(self._close())
 
     async def _close(self) -> None:
+        if self.served:
+            await self.served.stop()
         await self.traces.stop()
         await self.survey.stop()
         await asyncio.gather(*(one.client.close() for one in self.survey.observers), return_exceptions=True)
@@ -101,6 +105,13 @@ class Attached(Recording):
                 "Attach with an account's login too: %natslab attach CONTEXT --system CONTEXT",
             )
         return run(self.survey.sample(self.survey.account, subjects, count, seconds))
+
+    def metrics(self, *, speed: float | None = None, port: int | None = None) -> Metrics:
+        """Serve Prometheus metrics and evaluate the alerting rules, as `%natslab metrics`."""
+        from natslab.metrics import Metrics
+
+        self.served = self.served or Metrics(self.tape, self.survey.system)
+        return self.served.serve(speed, port)
 
     def mark(self, what: Literal["run", "fault", "check", "bet"], text: str = "", ok: bool = True) -> None:
         """Put a sign on the tape, as `Lab.mark`."""

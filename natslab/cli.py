@@ -243,6 +243,15 @@ def doctor(words: tuple[str, ...]) -> None:
     click.echo("\nEverything natslab needs is there.")
 
 
+@main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def metrics(words: tuple[str, ...]) -> None:
+    """Show or serve the Prometheus metrics of a NATS; --rules shows the alerting rules."""
+    from natslab import terminal
+
+    terminal.main(["natslab", "metrics", *words])
+
+
 @main.command()
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:

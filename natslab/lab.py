@@ -45,6 +45,7 @@ from natslab.tape.tape import Tape
 from natslab.text import available
 
 if TYPE_CHECKING:
+    from natslab.metrics import Metrics
     from natslab.playback.view import View
     from natslab.servers.cluster.callout import Callout
     from natslab.servers.tls.certificates import Certificates
@@ -207,6 +208,7 @@ class Lab:
         self._reports.delivering = (self._streams.delivering, self._acks.delivering)
         self._taps = Taps(fleet, hub, tape)
         self._survey: Survey | None = None
+        self.served: Metrics | None = None
         hub.explain = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
         self._started: list[Any] = []
@@ -343,6 +345,8 @@ class Lab:
                 self._started.append(source)
 
     async def _close(self) -> None:
+        if self.served:
+            await self.served.stop()
         for handle in list(self.jobs.values()):
             handle.stop()
         # Who follows the servers comes first and stays to the end: that they went down is on the tape.
@@ -602,6 +606,13 @@ class Lab:
         return run(coro)
 
     # --- what happened --------------------------------------------------------------------------
+
+    def metrics(self, *, speed: float | None = None, port: int | None = None) -> Metrics:
+        """Serve Prometheus metrics and evaluate the alerting rules, as `%natslab metrics`."""
+        from natslab.metrics import Metrics
+
+        self.served = self.served or Metrics(self.tape, self.fleet)
+        return self.served.serve(speed, port)
 
     def mark(self, what: Literal["run", "fault", "check", "bet"], text: str = "", ok: bool = True) -> None:
         """Put a sign on the tape: a line that ran, a fault, a check, a bet."""

@@ -34,6 +34,7 @@ _HERE = [
     for there, here in (
         (r"%?%(?:nats|js)(?= |$)", "natslab nats"),
         (r"%natslab (?:attach|doctor)", "natslab doctor"),
+        (r"%natslab metrics", "natslab metrics"),
         (r"%natslab status", "natslab nats server list"),
         (r"(^|[.?!] )%natslab log", r"\1The server's log"),
         (r"%natslab log", "the server's log"),

@@ -28,6 +28,7 @@ ORDER = [
     "views",
     "front",
     "playback",
+    "metrics",
     "attached lab labs",
     "clinic",
     "commands",

@@ -284,6 +284,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     accounts: where a lab has several, by name: `exports` ([type, subject], ...) and `imports` ([type,
     exporter, its subject, local subject], ...).
     permissions, violation: a trial of users on subjects; what a client was refused. See permissions.py.
+    alerts: one evaluation of the alerting rules; see alerts.py.
     overview: the verdict on a whole NATS; see overview.py.
     stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
     load, bench: `readings` of what a server uses; one run of a benchmark. See measurements.py.

@@ -88,6 +88,7 @@ _NOT_RUN_WITH = {
 # Verbs that would end the lab, take long by themselves, or write a file.
 _NOT_RUN = {
     "up",
+    "metrics",
     "down",
     "kill",
     "term",

@@ -1,0 +1,79 @@
+"""`%natslab metrics`: Prometheus metrics, a dashboard and alerting rules."""
+
+from __future__ import annotations
+
+import asyncio
+from pathlib import Path
+from typing import Any
+
+import click
+
+from natslab import front, labs
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import flag, switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Text
+from natslab.commands.lab.attach import WHERE, connect
+from natslab.loop import run
+from natslab.sources.survey.source import EVERY
+from natslab.text import command
+
+
+@NATSLAB.verb("metrics", example="%natslab metrics", records="")
+@WHERE
+@flag(
+    "--dir",
+    "folder",
+    type=click.Path(path_type=Path),
+    help="write prometheus.yml, nats-rules.yml and dashboard.html there",
+)
+@flag("--port", type=click.IntRange(1, 65535), help="on 127.0.0.1; a free one when left out")
+@flag("--speed", type=float, help="divide the rules' durations by this; 60 in a lab, else 1")
+@switch("--rules", help="only show the Prometheus rule file")
+@switch("--stop", help="stop asking and listening")
+def metrics(
+    context: Context,
+    /,
+    target: str | None,
+    folder: Path | None,
+    port: int | None,
+    speed: float | None,
+    rules: bool,
+    stop: bool,
+    **flags: Any,
+) -> Text:
+    """Serve Prometheus metrics and a dashboard, and evaluate twelve alerting rules.
+
+    Names and labels are those of nats-surveyor and prometheus-nats-exporter. The endpoint is on 127.0.0.1
+    and wants a token, which is in the files of --dir.
+
+    With an address, and in a terminal, it shows the metrics once; with --dir it serves until interrupted.
+    """
+    from natslab.sources.metrics.rules import RULES, rule_file
+
+    begun = labs.target().served if labs.lab or labs.remote() else None
+    if rules:
+        return Text(rule_file(begun.rules.values() if begun else RULES).rstrip())
+    if stop:
+        if begun:
+            begun.close()
+        return Text("No metrics are served now.")
+    if target or any(flags.values()) or front.prints():
+        with connect(target, None, EVERY, flags) as there:
+            served = there.metrics(speed=speed, port=port)
+            if folder is not None:
+                served.write(folder)
+                click.echo(f"Serving until interrupted.\n{_how(folder)}", err=True)
+                run(asyncio.Event().wait())
+            return Text(served.text().rstrip())
+    served = labs.target().metrics(speed=speed, port=port)
+    if folder is not None:
+        served.write(folder)
+    pace = "in real time" if served.speed == 1 else f"at {served.speed:g} times their speed"
+    how = _how(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"
+    return Text(f"Metrics are served, and {len(RULES)} rules run {pace}: %natslab view alerts\n{how}")
+
+
+def _how(folder: Path) -> str:
+    line = command("prometheus --web.listen-address 127.0.0.1:9090 --config.file", folder / "prometheus.yml")
+    return f"Open {folder / 'dashboard.html'} in a browser, or run: {line}"

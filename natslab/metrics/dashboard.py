@@ -1,0 +1,118 @@
+"""The dashboard: six charts of sums over all servers, and the page that shows them under the alert board."""
+
+from __future__ import annotations
+
+import html
+from collections import deque
+from itertools import pairwise
+from typing import NamedTuple
+
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import Scene
+from natslab.sources.metrics.rules import Rule
+from natslab.sources.metrics.samples import Scrape
+from natslab.text import amount, lasting, size
+
+KEPT = 480  # scrapes
+WIDE, HIGH = 260, 80
+
+
+class Curve(NamedTuple):
+    """The sum of one metric; of a consumer only its leader counts."""
+
+    word: str
+    metric: str
+    colour: str = "ink"
+    rate: bool = False
+
+
+PANELS = {
+    "Consumers": [
+        Curve("unprocessed", "jetstream_consumer_num_pending", "stored"),
+        Curve("in flight", "jetstream_consumer_num_ack_pending", "flight"),
+        Curve("redelivered", "jetstream_consumer_num_redelivered", "retry"),
+    ],
+    "Messages a second": [
+        Curve("received", "nats_core_recv_msgs_count", rate=True),
+        Curve("sent", "nats_core_sent_msgs_count", "flight", rate=True),
+    ],
+    "Stored, with all copies": [
+        Curve("in files", "nats_core_jetstream_filestore_used_bytes", "stored"),
+        Curve("in memory", "nats_core_jetstream_memstore_used_bytes"),
+    ],
+    "Servers": [Curve("answering", "nats_survey_surveyed_count")],
+    "Connections": [Curve("open", "nats_core_connection_count")],
+    "Memory": [Curve("resident", "nats_core_mem_bytes")],
+}
+_Sums = dict[str, float]  # by server
+
+
+class Dashboard:
+    """Listens to `Scraper.scraped`."""
+
+    def __init__(self) -> None:
+        self._past: dict[Curve, deque[tuple[float, _Sums]]] = {
+            curve: deque(maxlen=KEPT) for curves in PANELS.values() for curve in curves
+        }
+
+    def heard(self, now: float, scrape: Scrape) -> None:
+        """Keep what the charts need."""
+        for curve, past in self._past.items():
+            sums: _Sums = {}
+            for _, labels, value, _ in scrape.get(curve.metric, ()):
+                if labels.get("is_consumer_leader") != "false":
+                    server = labels.get("server_id", "")
+                    sums[server] = sums.get(server, 0) + value
+            past.append((now, sums))
+
+    def _points(self, curve: Curve) -> list[tuple[float, float]]:
+        past = list(self._past[curve])
+        if not curve.rate:
+            return [(t, sum(sums.values())) for t, sums in past]
+        # Server by server: one that comes or goes would be a jump in the sum.
+        return [
+            (t, sum(v - before.get(k, v) for k, v in sums.items()) / (t - then))
+            for (then, before), (t, sums) in pairwise(past)
+        ] or [(past[0][0], 0)]
+
+    def draw(self, board: Scene) -> Scene:
+        """The charts, under a header like that of the alert board."""
+        scene = Scene(view="dashboard", title="Dashboard", height=446, sources=board.sources)
+        scene.lab, scene.servers, scene.foreign = board.lab, board.servers, board.foreign
+        times = [t for t, _ in self._points(PANELS["Servers"][0])]
+        span = max(1, times[-1] - times[0])
+        scene.sentence = [(f"The last {lasting(span)}, summed over all servers.", "")]
+        for i, (title, curves) in enumerate(PANELS.items()):
+            pen = Pen(f"panel/{i}")
+            pen.label("title", 0, 0, title, "t13 w6")
+            self._chart(pen, curves, times[0], span)
+            scene.marks.append(pen.group(title, x=24 + i % 3 * 296, y=124 + i // 3 * 192))
+        return scene
+
+    def _chart(self, pen: Pen, curves: list[Curve], start: float, span: float) -> None:
+        lines = {curve: self._points(curve) for curve in curves}
+        top, floor = max(1, *(v for points in lines.values() for _, v in points)), HIGH + 10
+        written = size if curves[0].metric.endswith("bytes") else amount
+        pen.label("top", WIDE, 0, written(round(top)), "t11 ink3 num end")
+        pen.path("frame", f"M0 10H{WIDE}M0 {floor}H{WIDE}", "edge line")
+        for i, (curve, points) in enumerate(lines.items()):
+            d = "L".join(f"{WIDE * (t - start) / span:.1f} {floor - HIGH * v / top:.1f}" for t, v in points)
+            y = floor + 20 + 18 * i
+            pen.path(f"{i}/line", f"M{d}M0 {y - 4}H14", f"edge {curve.colour} round", 2, title=curve.metric)
+            pen.label(f"{i}/word", 22, y, curve.word, "t12 ink2")
+            pen.label(f"{i}/now", WIDE, y, written(round(points[-1][1])), "t12 w6 num end")
+
+
+def page(name: str, pictures: list[str], firing: dict[Rule, list[str]]) -> str:
+    """A page without script, which loads itself again."""
+    alerts = "".join(
+        f"<p><b>{rule.name}</b> {html.escape(', '.join(whom[:20]))}<br>{html.escape(rule.summary)}</p>"
+        for rule, whom in firing.items()
+    )
+    return (
+        '<!doctype html><html lang="en"><meta http-equiv="refresh" content="5">'
+        f'<meta name="viewport" content="width=device-width"><title>Metrics of {html.escape(name)}</title>'
+        "<style>:root{color-scheme:light dark}body{font:14px/1.5 system-ui;max-width:900px;margin:1em auto}"
+        "body>svg{display:block;max-width:100%;height:auto;margin:1em 0}</style>"
+        f"<body>{alerts}{''.join(pictures)}</body></html>"
+    )

@@ -1,0 +1,68 @@
+"""An HTTP endpoint on 127.0.0.1 that answers only who has its token."""
+
+from __future__ import annotations
+
+import contextlib
+import secrets
+import threading
+from collections.abc import Callable, Mapping
+from http.server import BaseHTTPRequestHandler
+from socketserver import ThreadingTCPServer
+from urllib.parse import parse_qs
+
+from natslab import secrecy
+from natslab.errors import CommandError
+
+Pages = Mapping[str, tuple[str, Callable[[], str]]]  # path -> media type, and what writes it
+
+
+class Endpoint(ThreadingTCPServer):
+    """Serves from threads of this process, so it ends with it. Raises CommandError for a port in use."""
+
+    daemon_threads = allow_reuse_address = True
+
+    def __init__(self, port: int, pages: Pages) -> None:
+        try:
+            super().__init__(("127.0.0.1", port), _Handler)
+        except (OSError, OverflowError):
+            raise CommandError(f"Port {port} cannot be used.", "Name another, or leave out --port.") from None
+        self.pages, self.port = pages, self.server_address[1]
+        self.token = secrecy.keep(secrets.token_hex(16))
+        threading.Thread(target=self.serve_forever, args=(0.1,), name="natslab metrics", daemon=True).start()
+
+    def close(self) -> None:
+        """Stop listening."""
+        self.shutdown()
+        self.server_close()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: Endpoint
+    timeout = 10
+
+    def handle(self) -> None:
+        with contextlib.suppress(ConnectionError):  # a scrape that gave up
+            super().handle()
+
+    def do_GET(self) -> None:
+        path, _, query = self.path.partition("?")
+        bearer = self.headers.get("Authorization", "").removeprefix("Bearer ")
+        token = parse_qs(query).get("token", [bearer])[0]
+        if not secrets.compare_digest(token.encode(), self.server.token.encode()):
+            self._answer(401, "The token is missing or wrong. It is in the files that --dir writes.\n")
+        elif path not in self.server.pages:
+            self._answer(404, f"There is no such page. There are: {' '.join(self.server.pages)}\n")
+        else:
+            media, write = self.server.pages[path]
+            self._answer(200, write(), media)
+
+    def _answer(self, status: int, text: str, media: str = "text/plain") -> None:
+        self.send_response(status)
+        self.send_header("Content-Type", f"{media}; charset=utf-8")
+        self.send_header("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
+        self.send_header("Cache-Control", "no-store")
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def log_message(self, format: str, *args: object) -> None:
+        """Nothing: a request's line may hold the token."""

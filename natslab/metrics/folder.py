@@ -1,0 +1,43 @@
+"""The folder that leads Prometheus and a browser to an endpoint, so that no output has to show its token."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import yaml
+
+from natslab.errors import CommandError
+from natslab.files import rewriting
+
+_OURS = "Written by natslab, which overwrites this file while this line is in it."
+
+
+def write(folder: Path, port: int, token: str, rules: str) -> None:
+    """Write prometheus.yml, nats-rules.yml and dashboard.html. Raises CommandError."""
+    address = f"127.0.0.1:{port}"
+    job = {
+        "job_name": "nats",
+        "authorization": {"credentials": token},
+        "static_configs": [{"targets": [address]}],
+    }
+    config = {
+        "global": {"scrape_interval": "15s", "evaluation_interval": "15s"},
+        "rule_files": ["nats-rules.yml"],
+        "scrape_configs": [job],
+    }
+    redirect = f'<meta http-equiv="refresh" content="0;url=http://{address}/?token={token}">'
+    files = {
+        folder / "prometheus.yml": f"# {_OURS}\n{yaml.safe_dump(config, sort_keys=False)}",
+        folder / "nats-rules.yml": f"# {_OURS}\n{rules}",
+        folder / "dashboard.html": f"<!-- {_OURS} -->\n{redirect}\n",
+    }
+    try:
+        for path in files:
+            if path.exists() and _OURS.encode() not in path.read_bytes():
+                raise CommandError(f"{path} is there already, and is not natslab's.", "Name another folder.")
+        folder.mkdir(parents=True, exist_ok=True)
+        for path, text in files.items():
+            with rewriting(path, 0o600 if token in text else 0o666) as out:
+                out.write(text.encode())
+    except OSError as e:
+        raise CommandError(f"{folder} cannot be written: {e.strerror}.", "Name another folder.") from None

@@ -1,0 +1,42 @@
+"""Evaluating rules as Prometheus does: each series is inactive, then pending, then firing."""
+
+from __future__ import annotations
+
+from collections import deque
+
+from natslab.sources.metrics.promql import Aggregate, Vector, evaluate, leaves
+from natslab.sources.metrics.rules import RULES, Rule
+from natslab.sources.metrics.samples import Scrape
+from natslab.tape.alerts import Evaluation, Reading
+
+_LEAVES = {leaf for rule in RULES for leaf in leaves(rule.value)}
+_LONGEST = max(leaf.offset for leaf in _LEAVES)
+
+
+class Evaluator:
+    """All durations of its `rules` are divided by `speed`."""
+
+    def __init__(self, speed: float) -> None:
+        self.speed = speed
+        self.rules = {rule.name: rule for rule in RULES}
+        self._past: deque[tuple[float, dict[Aggregate, Vector]]] = deque()
+        self._since: dict[str, Vector] = {}  # rule -> since when each series is above its threshold
+
+    def evaluate(self, now: float, scrape: Scrape) -> Evaluation:
+        """Take the next scrape."""
+        self._past.append((now, {leaf: leaf.of(scrape) for leaf in _LEAVES}))
+        while len(self._past) > 1 and self._past[1][0] <= now - _LONGEST / self.speed:
+            self._past.popleft()
+        return Evaluation(self.speed, [self._reading(rule, now) for rule in self.rules.values()])
+
+    def _read(self, leaf: Aggregate) -> Vector:
+        then = self._past[-1][0] - leaf.offset / self.speed
+        return next((values[leaf] for t, values in reversed(self._past) if t <= then), {})
+
+    def _reading(self, rule: Rule, now: float) -> Reading:
+        values = {key: v * (100 if rule.unit else 1) for key, v in evaluate(rule.value, self._read).items()}
+        before, hold = self._since.get(rule.name, {}), rule.hold / self.speed
+        since = {key: before.get(key, now) for key, value in values.items() if value > rule.threshold}
+        self._since[rule.name] = since
+        firing = sorted("/".join(filter(None, key)) for key, t in since.items() if now - t >= hold)
+        return Reading(rule.name, rule.threshold, rule.unit, hold, max([0, *values.values()]), firing)

@@ -1,0 +1,96 @@
+"""The names and labels of `prometheus-nats-exporter -varz -jsz=all -use_internal_server_name`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis.reports import Json
+from natslab.sources.metrics.reports import Report, at
+from natslab.sources.metrics.samples import Labels, Sample, read
+
+# The surveyor has these three tables too, under other prefixes.
+SERVER = {
+    "jetstream_disabled": "disabled",
+    "total_streams": "streams",
+    "total_consumers": "consumers",
+    "total_messages": "messages",
+    "total_message_bytes": "bytes",
+    "max_memory": "config.max_memory",
+    "max_storage": "config.max_storage",
+}
+STREAM = {
+    "total_messages": "state.messages",
+    "total_bytes": "state.bytes",
+    "subject_count": "state.num_subjects",
+    **{name: f"state.{name}" for name in ("first_seq", "last_seq", "consumer_count")},
+}
+CONSUMER = {
+    **{f"{a}_{b}": f"{a}.{b}" for a in ("delivered", "ack_floor") for b in ("consumer_seq", "stream_seq")},
+    **{name: name for name in ("num_ack_pending", "num_redelivered", "num_waiting", "num_pending")},
+}
+_ACCOUNT = {
+    "max_memory": "reserved_memory",
+    "max_storage": "reserved_storage",
+    "memory_used": "memory",
+    "storage_used": "storage",
+}
+_LIMITS = {"limit_messages": "config.max_msgs", "limit_bytes": "config.max_bytes"}
+_ORIGIN = {"lag": "lag", "active_duration_ns": "active"}
+_TEXTS = ("server_id", "server_name", "version", "domain", "leader", "name")
+_SKIPPED = re.compile(r"gnatsd_varz_(leaf|(cluster|gateway)_(\w*port|(tls|auth)_timeout|connect_retries))")
+
+
+def samples(report: Report) -> Iterator[Sample]:
+    """Those of one server."""
+    name, jsz = report.varz["server_name"], report.jsz
+    yield from _flattened("gnatsd_varz", report.varz, {"server_id": name})
+    if not jsz:
+        return
+    server = {
+        "server_id": name,
+        "server_name": name,
+        "cluster": at(jsz, "meta_cluster.name", ""),
+        "domain": at(jsz, "config.domain", ""),
+        **_leader("meta", jsz.get("meta_cluster"), name),
+    }
+    yield from read("jetstream_server", SERVER, jsz, server)
+    for one in at(jsz, "account_details", []):
+        account = server | {"account": one["name"], "account_name": one["name"], "account_id": one["id"]}
+        yield from read("jetstream_account", _ACCOUNT, one, account)
+        for stream in at(one, "stream_detail", []):
+            yield from _stream(stream, account)
+
+
+def _flattened(prefix: str, said: Json, labels: Labels) -> Iterator[Sample]:
+    for key, value in said.items():
+        name = f"{prefix}_{key}"
+        if _SKIPPED.fullmatch(name) or not re.fullmatch(r"\w+", key, re.ASCII):
+            continue
+        if isinstance(value, dict):
+            yield from _flattened(name, value, labels)
+        elif type(value) in (int, float):
+            yield Sample(name, labels, value)
+        elif key in _TEXTS:
+            yield Sample(name, labels | {"value": str(value)}, 1)
+
+
+def _leader(of: str, cluster: Json | None, server: str) -> Labels:
+    leader = at(cluster, "leader", "")
+    return {f"{of}_leader": leader, f"is_{of}_leader": str(cluster is None or leader == server).lower()}
+
+
+def _stream(stream: Json, account: Labels) -> Iterator[Sample]:
+    server = account["server_name"]
+    labels = account | _leader("stream", stream.get("cluster"), server)
+    labels |= {"stream_name": stream["name"], "stream_raft_group": at(stream, "stream_raft_group", "")}
+    yield from read("jetstream_stream", STREAM | _LIMITS, stream, labels)
+    kind = "mirror" if stream.get("mirror") else "source"
+    for origin in [stream["mirror"]] if kind == "mirror" else at(stream, "sources", []):
+        where = {f"{kind}_{key}": at(origin, f"external.{key}", "") for key in ("api", "deliver")}
+        where[f"{kind}_name"] = origin["name"]
+        yield from read(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | where)
+    for one in at(stream, "consumer_detail", []):
+        consumer = labels | _leader("consumer", one.get("cluster"), server)
+        consumer |= {"consumer_name": one["name"], "consumer_desc": at(one, "config.description", "")}
+        yield from read("jetstream_consumer", CONSUMER, one, consumer)

@@ -1,0 +1,85 @@
+"""The little PromQL that the rules need, as trees: the same tree is written for Prometheus and evaluated."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Literal
+
+from natslab.sources.metrics.samples import Scrape
+from natslab.text import duration
+
+Vector = dict[tuple[str, ...], float]  # by the values of the labels that are kept
+
+
+def scaled(seconds: float, speed: float) -> str:
+    """A duration as Prometheus writes it, which knows no fractions."""
+    ms = round(1000 * seconds / speed)
+    return f"{ms}ms" if ms % 1000 or not ms else duration(ms * 10**6)
+
+
+@dataclass(frozen=True)
+class Aggregate:
+    """`max by (...) (metric{...} offset ...)`; without the other labels a series outlives an election."""
+
+    metric: str
+    by: tuple[str, ...] = ()
+    only: str = ""  # a label that has to be "true"
+    how: Literal["max", "min", "count"] = "max"
+    offset: float = 0
+
+    def text(self, speed: float) -> str:
+        """As PromQL."""
+        by = f" by ({', '.join(self.by)}) " if self.by else ""
+        only = f'{{{self.only}="true"}}' if self.only else ""
+        offset = f" offset {scaled(self.offset, speed)}" if self.offset else ""
+        return f"{self.how}{by}({self.metric}{only}{offset})"
+
+    def of(self, scrape: Scrape) -> Vector:
+        """Its value in that scrape."""
+        groups: dict[tuple[str, ...], list[float]] = {}
+        for _, labels, value, _ in scrape.get(self.metric, ()):
+            if not self.only or labels[self.only] == "true":
+                groups.setdefault(tuple(labels[name] for name in self.by), []).append(value)
+        return {key: _AGGREGATIONS[self.how](values) for key, values in groups.items()}
+
+
+@dataclass(frozen=True)
+class Binary:
+    """An operator between two vectors that have the same labels."""
+
+    left: Expression
+    operator: Literal["-", "/", "==", "and", "unless"]
+    right: Expression
+
+    def text(self, speed: float) -> str:
+        """As PromQL."""
+        return f"({self.left.text(speed)} {self.operator} {self.right.text(speed)})"
+
+
+Expression = Aggregate | Binary
+
+_AGGREGATIONS: dict[str, Callable[[list[float]], float]] = {"max": max, "min": min, "count": len}
+_OPERATORS: dict[str, Callable[[Vector, Vector], Vector]] = {
+    "-": lambda a, b: {k: v - b[k] for k, v in a.items() if k in b},
+    "/": lambda a, b: {k: v / b[k] for k, v in a.items() if b.get(k)},
+    "==": lambda a, b: {k: v for k, v in a.items() if v == b.get(k)},
+    "and": lambda a, b: {k: v for k, v in a.items() if k in b},
+    "unless": lambda a, b: {k: v for k, v in a.items() if k not in b},
+}
+
+
+def leaves(expression: Expression) -> Iterator[Aggregate]:
+    """What it reads."""
+    if isinstance(expression, Aggregate):
+        yield expression
+    else:
+        yield from leaves(expression.left)
+        yield from leaves(expression.right)
+
+
+def evaluate(expression: Expression, read: Callable[[Aggregate], Vector]) -> Vector:
+    """Its value, from those of its leaves."""
+    if isinstance(expression, Aggregate):
+        return read(expression)
+    return _OPERATORS[expression.operator](evaluate(expression.left, read), evaluate(expression.right, read))

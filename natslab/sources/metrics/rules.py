@@ -1,0 +1,163 @@
+"""Twelve alerting rules. They read only what the surveyor and the exporter export, so they work at home."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+import yaml
+
+from natslab.sources.metrics.promql import Aggregate, Binary, Expression, scaled
+
+MINUTE = 60
+
+
+@dataclass(frozen=True)
+class Rule:
+    """Fires for each series whose `value` has been above `threshold` for `hold` seconds."""
+
+    name: str
+    value: Expression
+    threshold: float
+    hold: float
+    summary: str
+    unit: str = ""  # "%" for a ratio
+    absent: str = ""  # a metric whose absence fires it too: Prometheus has lost the program that exports it
+
+    @property
+    def alert(self) -> str:
+        """Its name in Prometheus: NatsServerSilent."""
+        return "Nats" + self.name.title().replace("-", "")
+
+    def expr(self, speed: float = 1) -> str:
+        """Its condition in PromQL."""
+        absent = f" or absent({self.absent})" if self.absent else ""
+        return f"{'100 * ' if self.unit else ''}{self.value.text(speed)} > {self.threshold:.12g}{absent}"
+
+
+def _spread(highest: Aggregate) -> Binary:
+    return Binary(highest, "-", replace(highest, how="min"))
+
+
+def _growth(now: Aggregate) -> Binary:
+    return Binary(now, "-", replace(now, offset=5 * MINUTE))
+
+
+def _server(metric: str) -> Aggregate:
+    return Aggregate(f"nats_core_{metric}", ("server_name",))
+
+
+def _consumer(metric: str) -> Aggregate:
+    return Aggregate(f"jetstream_consumer_{metric}", (*_LAST.by, "consumer_name"), "is_consumer_leader")
+
+
+_LAST = Aggregate("jetstream_stream_last_seq", ("domain", "account", "stream_name"))
+_COPIES = replace(_LAST, how="count")
+_FLOOR = _consumer("ack_floor_stream_seq")
+_PEERS = Aggregate("jetstream_server_total_streams", ("domain",), how="count")
+_CLIENTS = Aggregate("gnatsd_varz_connections", ("server_id",))
+
+RULES = (
+    Rule(
+        "server-silent",
+        Binary(Aggregate("nats_survey_expected_count"), "-", Aggregate("nats_survey_surveyed_count")),
+        0,
+        MINUTE,
+        "A server does not answer, or the surveyor is gone. Look: nats server list",
+        absent="nats_survey_surveyed_count",
+    ),
+    Rule(
+        "route-missing",
+        _spread(Aggregate("nats_core_route_count", ("server_cluster",))),
+        0,
+        10 * MINUTE,
+        "Some servers of a cluster have fewer routes than others. Look: nats server list",
+    ),
+    Rule(
+        "no-meta-leader",
+        Binary(_PEERS, "unless", replace(_PEERS, only="is_meta_leader")),
+        0,
+        2 * MINUTE,
+        "No stream or consumer can be made or changed. Look: nats server report jetstream",
+    ),
+    Rule(
+        "stream-leaderless",
+        Binary(_COPIES, "unless", replace(_COPIES, only="is_stream_leader")),
+        0,
+        2 * MINUTE,
+        "A stream has no leader, and stores nothing. Look: nats stream report",
+    ),
+    Rule(
+        "replica-behind",
+        _spread(_LAST),
+        10_000,
+        2 * MINUTE,
+        "A copy of a stream lacks many messages. Look: nats stream info",
+    ),
+    Rule(
+        "acks-stalled",
+        Binary(_consumer("num_ack_pending"), "and", Binary(_FLOOR, "==", replace(_FLOOR, offset=MINUTE))),
+        0,
+        5 * MINUTE,
+        "The oldest message that a consumer handed out is not acknowledged. Look: nats consumer info",
+    ),
+    Rule(
+        "unprocessed",
+        _consumer("num_pending"),
+        5000,
+        2 * MINUTE,
+        "Many messages wait for a consumer. Look: nats consumer report",
+    ),
+    Rule(
+        "redelivered",
+        # Not num_redelivered: it goes on counting what was given up, so the alert would not clear.
+        Binary(_growth(_consumer("delivered_consumer_seq")), "-", _growth(_consumer("delivered_stream_seq"))),
+        100,
+        MINUTE,
+        "A consumer handed out many messages again within 5 minutes. Look: nats consumer info",
+    ),
+    Rule(
+        "slow-consumer",
+        _growth(_server("slow_consumer_count")),
+        0,
+        0,
+        "A connection did not read in time. Look: nats server report connections --state closed",
+    ),
+    Rule(
+        "reconnects",
+        _growth(_server("total_connection_count")),
+        300,
+        MINUTE,
+        "Many connections were made within 5 minutes. Look: nats server report connections --state closed",
+    ),
+    Rule(
+        "storage",
+        Binary(_server("jetstream_filestore_used_bytes"), "/", _server("jetstream_filestore_size_bytes")),
+        80,
+        2 * MINUTE,
+        "A server is near max_file_store, where it refuses messages. Look: nats server report jetstream",
+        unit="%",
+    ),
+    Rule(
+        "connections",
+        Binary(_CLIENTS, "/", replace(_CLIENTS, metric="gnatsd_varz_max_connections")),
+        80,
+        2 * MINUTE,
+        "A server is near max_connections, where it refuses clients. Look: nats server report connections",
+        unit="%",
+    ),
+)
+
+
+def rule_file(rules: Iterable[Rule], speed: float = 1) -> str:
+    """The rules as Prometheus loads them."""
+    entries = [
+        {
+            "alert": rule.alert,
+            "expr": rule.expr(speed),
+            **({"for": scaled(rule.hold, speed)} if rule.hold else {}),
+            "annotations": {"summary": rule.summary},
+        }
+        for rule in rules
+    ]
+    return yaml.safe_dump({"groups": [{"name": "nats", "rules": entries}]}, sort_keys=False, width=110)

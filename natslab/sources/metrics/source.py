@@ -1,0 +1,75 @@
+"""The scraper: polls the servers, keeps the newest samples, and puts the rules' verdict on the tape."""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from collections.abc import Awaitable, Callable
+
+import msgspec
+from msgspec.structs import replace
+
+from natslab.listeners import Listeners
+from natslab.sources.metrics import exporter, surveyor
+from natslab.sources.metrics.evaluator import Evaluator
+from natslab.sources.metrics.reports import Poll
+from natslab.sources.metrics.samples import Scrape, grouped
+from natslab.tape.alerts import ALERTS
+from natslab.tape.event import Snap
+from natslab.tape.tape import Tape
+
+INTERVAL = 15.0  # seconds between two scrapes, at speed 1
+NAMED = 5  # series of one alert, on the tape
+
+
+class Scraper:
+    """Lives on natslab's loop."""
+
+    def __init__(self, tape: Tape, poll: Callable[[], Awaitable[Poll]], speed: float) -> None:
+        self.evaluator = Evaluator(speed)
+        self.latest: Scrape = {}
+        self.firing: dict[str, list[str]] = {}
+        self.scraped: Listeners[[float, Scrape]] = Listeners()
+        self._tape, self._poll = tape, poll
+        self._one = asyncio.Lock()
+        self._task: asyncio.Task[None] | None = None
+        self._expected = 0
+
+    @property
+    def running(self) -> bool:
+        """Whether `latest` is still renewed."""
+        return self._task is not None and not self._task.done()
+
+    async def start(self) -> None:
+        """Scrape now, and from now on."""
+        await self.stop()
+        await self.scrape()
+        self._task = asyncio.create_task(self._repeat())
+
+    async def stop(self) -> None:
+        """End."""
+        while self._task is not None and self.running:
+            self._task.cancel()  # more than once: nats-py may swallow it
+            await asyncio.wait({self._task}, timeout=0.1)
+
+    async def _repeat(self) -> None:
+        while True:
+            await asyncio.sleep(INTERVAL / self.evaluator.speed)
+            await self.scrape()
+
+    async def scrape(self) -> None:
+        """One round."""
+        async with self._one:
+            poll = await self._poll()
+            if self._tape.foreign:  # the survey forgets a dead server, and that must not clear its alert
+                self._expected = max(self._expected, poll.expected)
+                poll = poll._replace(expected=self._expected)
+            now = self._tape.now()
+            self.latest = grouped(
+                itertools.chain(surveyor.samples(poll), *map(exporter.samples, poll.reports))
+            )
+            verdict = self.evaluator.evaluate(now, self.latest)
+            self.firing = {one.name: one.firing for one in verdict.readings if one.firing}
+            verdict.readings = [replace(one, firing=one.firing[:NAMED]) for one in verdict.readings]
+            self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(verdict)))
+            self.scraped.tell(now, self.latest)

@@ -1,0 +1,120 @@
+"""The names and labels of `nats-surveyor --jsz all`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis.reports import Json, unix
+from natslab.sources.metrics.exporter import CONSUMER, SERVER, STREAM
+from natslab.sources.metrics.reports import Poll, Report, at
+from natslab.sources.metrics.samples import Labels, Sample, read
+
+_GAUGES = {
+    "mem_bytes": "mem",
+    "go_memlimit_bytes": "gomemlimit",
+    "core_count": "cores",
+    "cpu_percentage": "cpu",
+    "connection_count": "connections",
+    "subs_count": "subscriptions",
+    "slow_consumer_count": "slow_consumers",
+    "route_count": "routes",
+}
+_COUNTERS = {
+    "total_connection_count": "total_connections",
+    "sent_msgs_count": "out_msgs",
+    "sent_bytes": "out_bytes",
+    "recv_msgs_count": "in_msgs",
+    "recv_bytes": "in_bytes",
+}
+_LINK = {"sent_bytes": "sent.bytes", "recv_msg_count": "received.msgs", "recv_bytes": "received.bytes"}
+#: Counters and gauges. The odd spellings are the surveyor's.
+_LINKS = {
+    "route": (_LINK | {"sent_msg_count": "sent.msgs"}, {"pending_bytes": "pending"}),
+    "gateway": (_LINK | {"sent_msgs_count": "sent.msgs"}, {"inbound_msg_count": "inbound_connections"}),
+}
+_STORES = {
+    "filestore_size_bytes": "config.max_storage",
+    "filestore_used_bytes": "stats.storage",
+    "filestore_reserved_bytes": "stats.reserved_storage",
+    "memstore_size_bytes": "config.max_memory",
+    "memstore_used_bytes": "stats.memory",
+    "memstore_reserved_bytes": "stats.reserved_memory",
+    "accounts": "stats.accounts",
+    "ha_assets": "stats.ha_assets",
+}
+_API = {"api_requests": "stats.api.total", "api_errors": "stats.api.errors"}
+_PEER = {name: name for name in ("active", "current", "offline")}
+_JS = "nats_core_jetstream"
+_GROUP = f"{_JS}_cluster_raft_group"
+
+
+def samples(poll: Poll) -> Iterator[Sample]:
+    """Those of all servers."""
+    yield Sample("nats_up", {}, int(bool(poll.reports)))
+    yield Sample("nats_survey_expected_count", {}, poll.expected)
+    yield Sample("nats_survey_surveyed_count", {}, len(poll.reports))
+    for report in poll.reports:
+        who = {key: report.varz[key] for key in ("server_name", "server_id")}
+        cluster = at(report.varz, "cluster.name", "")
+        yield from _core(report, who | {"server_cluster": cluster})
+        yield from _jetstream(at(report.varz, "jetstream", {}), who | {"cluster_name": cluster})
+        if report.jsz:
+            yield from _streams(report.jsz, who | {"cluster_name": cluster})
+
+
+def _core(report: Report, labels: Labels) -> Iterator[Sample]:
+    varz, _, statsz = report
+    yield Sample("nats_core_info", labels | {"server_version": varz["version"]}, 1)
+    yield Sample("nats_core_start_time", labels, unix(varz["start"]) * 1e9)
+    yield Sample("nats_core_uptime", labels, unix(varz["now"]) - unix(varz["start"]))
+    yield from read("nats_core", _GAUGES, varz, labels)
+    yield from read("nats_core", _COUNTERS, varz, labels, "counter")
+    if not statsz:
+        return
+    yield Sample("nats_core_active_account_count", labels, at(statsz, "active_accounts"))
+    yield Sample("nats_core_gateway_count", labels, len(at(statsz, "gateways", [])))
+    for kind, (counters, gauges) in _LINKS.items():
+        for link in at(statsz, f"{kind}s", []):
+            number = str(link.get("rid") or link.get("gwid"))
+            to = labels | {f"server_{kind}_name": at(link, "name", ""), f"server_{kind}_name_id": number}
+            yield from read(f"nats_core_{kind}", counters, link, to, "counter")
+            yield from read(f"nats_core_{kind}", gauges, link, to)
+
+
+def _jetstream(said: Json, labels: Labels) -> Iterator[Sample]:
+    yield Sample(f"{_JS}_enabled", labels, int("config" in said))
+    if "config" in said:
+        yield from read(_JS, _STORES, said, labels)
+        yield from read(_JS, _API, said, labels, "counter")
+    if meta := said.get("meta"):
+        leader, peers = at(meta, "leader", ""), at(meta, "replicas", [])
+        group = {"jetstream_domain": at(said, "config.domain", "Default"), "raft_group": "_meta_"}
+        yield Sample(f"{_JS}_api_pending", labels, at(meta, "pending"))
+        yield Sample(f"{_GROUP}_info", labels | group | {"leader": leader}, 1)
+        yield Sample(f"{_GROUP}_size", labels, at(meta, "cluster_size"))
+        yield Sample(f"{_GROUP}_leader", labels, int(leader == labels["server_name"]))
+        yield Sample(f"{_GROUP}_replicas", labels, len(peers))
+        for peer in peers:
+            yield from read(f"{_GROUP}_replica_peer", _PEER, peer, labels | {"peer": peer["name"]})
+
+
+def _streams(jsz: Json, server: Labels) -> Iterator[Sample]:
+    yield from read(f"{_JS}_server", SERVER, jsz, server)
+    for account in at(jsz, "account_details", []):
+        for stream in at(account, "stream_detail", []):
+            labels = server | {
+                "account": account["id"],
+                "account_name": account["name"],
+                "stream": stream["name"],
+                "stream_leader": at(stream, "cluster.leader", ""),
+                "raft_group": at(stream, "stream_raft_group", ""),
+            }
+            yield from read("nats_stream", STREAM, stream, labels)
+            groups = {g["name"]: at(g, "raft_group", "") for g in at(stream, "consumer_raft_groups", [])}
+            for one in at(stream, "consumer_detail", []):
+                consumer = {
+                    "consumer_name": one["name"],
+                    "consumer_leader": at(one, "cluster.leader", ""),
+                    "raft_group": groups.get(one["name"], ""),
+                }
+                yield from read("nats_consumer", CONSUMER, one, labels | consumer)
