@@ -18,7 +18,7 @@ def test_values_are_the_servers_and_names_stay_text(go):
     go("""js consumer add '<i' c --pull --description 'a "b"' --defaults""")
     go("nats pub s x --count 7 -J")
     go("js consumer next '<i' c --count 2 --no-ack")
-    metrics = go.lab.metrics()
+    metrics = go.lab.metrics(speed=1)
     for prefix in ("nats", "jetstream"):
         for name, value in (
             ("stream_last_seq", 7),
@@ -29,6 +29,7 @@ def test_values_are_the_servers_and_names_stay_text(go):
     assert r'consumer_desc="a \"b\""' in get(metrics.url, metrics.token)
     metrics.tune("unprocessed", threshold=4, hold=0)
     assert metrics.firing["unprocessed"] == ["A/<i/c"]
+    assert [go.lab.view("alerts", f"unprocessed={n}").state.firing for n in (3, 5)] == [["unprocessed"], []]
     assert "> 4\n" in repr(go("natslab metrics --rules"))
     page = get(metrics.url.replace("metrics", f"?token={metrics.token}"))
     assert "A/&lt;i/c" in page and "<i/" not in page and page.count("<svg") == 2

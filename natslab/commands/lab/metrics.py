@@ -14,6 +14,7 @@ from natslab.commands.cli.flags import flag, switch
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Text
 from natslab.commands.lab.attach import WHERE, connect
+from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.sources.survey.source import EVERY
 from natslab.text import command
@@ -59,6 +60,8 @@ def metrics(
             begun.close()
         return Text("No metrics are served now.")
     if target or any(flags.values()) or front.prints():
+        if port and folder is None:
+            raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
         with connect(target, None, EVERY, flags) as there:
             served = there.metrics(speed=speed, port=port)
             if folder is not None:

@@ -27,11 +27,13 @@ class Aggregate:
     only: str = ""  # a label that has to be "true"
     how: Literal["max", "min", "count"] = "max"
     offset: float = 0
+    having: str = ""  # a label that may not be empty
 
     def text(self, speed: float) -> str:
         """As PromQL."""
         by = f" by ({', '.join(self.by)}) " if self.by else ""
-        only = f'{{{self.only}="true"}}' if self.only else ""
+        matchers = [name + test for name, test in ((self.only, '="true"'), (self.having, '!=""')) if name]
+        only = f"{{{','.join(matchers)}}}" if matchers else ""
         offset = f" offset {scaled(self.offset, speed)}" if self.offset else ""
         return f"{self.how}{by}({self.metric}{only}{offset})"
 
@@ -39,7 +41,7 @@ class Aggregate:
         """Its value in that scrape."""
         groups: dict[tuple[str, ...], list[float]] = {}
         for _, labels, value, _ in scrape.get(self.metric, ()):
-            if not self.only or labels[self.only] == "true":
+            if (not self.only or labels[self.only] == "true") and (not self.having or labels[self.having]):
                 groups.setdefault(tuple(labels[name] for name in self.by), []).append(value)
         return {key: _AGGREGATIONS[self.how](values) for key, values in groups.items()}
 

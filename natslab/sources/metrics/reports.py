@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.sources.survey.observer import Json, Observer, server_of
+from natslab.sources.survey.observer import PATIENCE, Json, Observer, server_of
 
 _ASKED: dict[str, Json] = {
     "VARZ": {},
@@ -54,11 +55,14 @@ async def of_lab(fleet: Fleet) -> Poll:
 async def of_attached(system: Observer) -> Poll:
     """Expected are the servers that were heard lately, and no fewer than the meta group has."""
 
-    async def ask(what: str) -> dict[str, Json]:
-        answers = await system.gather(f"$SYS.REQ.SERVER.PING.{what}", _ASKED[what], expect=system.servers)
+    async def ask(what: str, expect: Collection[str], timeout: float = PATIENCE) -> dict[str, Json]:
+        answers = await system.gather(
+            f"$SYS.REQ.SERVER.PING.{what}", _ASKED[what], expect=expect, timeout=timeout
+        )
         return {server_of(one): one.get("data") or one.get("statsz") or {} for one in answers}
 
-    varz, jsz, statsz = await asyncio.gather(*map(ask, _ASKED))
+    varz = await ask("VARZ", system.servers)
+    jsz, statsz = await asyncio.gather(ask("JSZ", varz, 3 * PATIENCE), ask("STATSZ", varz))
     reports = [Report(v, jsz.get(name, {}), statsz.get(name, {})) for name, v in sorted(varz.items()) if v]
     sizes = [at(report.varz, "jetstream.meta.cluster_size") for report in reports]
     return Poll(reports, max(1, len(system.servers), *sizes))

@@ -54,7 +54,8 @@ def _consumer(metric: str) -> Aggregate:
 _LAST = Aggregate("jetstream_stream_last_seq", ("domain", "account", "stream_name"))
 _COPIES = replace(_LAST, how="count")
 _FLOOR = _consumer("ack_floor_stream_seq")
-_PEERS = Aggregate("jetstream_server_total_streams", ("domain",), how="count")
+# The exporter calls each server outside a meta group its leader, which would hide a group without one.
+_PEERS = Aggregate("jetstream_server_total_streams", ("domain",), how="count", having="cluster")
 _CLIENTS = Aggregate("gnatsd_varz_connections", ("server_id",))
 
 RULES = (

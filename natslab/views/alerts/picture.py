@@ -20,7 +20,7 @@ LIMIT = 15  # pixels from a row's floor to its threshold
 class _Axis:
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
-        self.left, self.right = (212, 730) if self.wide else (160, 350)
+        self.left, self.right = (212, 730) if self.wide else (168, 350)
         self.edge = state.width - 24
         self.first, self.last = state.first, state.last
 
@@ -45,7 +45,7 @@ def draw(state: State) -> Scene:
     alerts = [one for row in state.rows.values() for one in row.alerts]
     scene.height = bottom + 30
     scene.legend = [
-        Legend("retry fill", "bar", "pending", title="The condition holds, but not yet for long enough."),
+        Legend("retry fill", "square", "pending", title="The condition holds, but not yet for long enough."),
         Legend("dead fill", "cross", "fired", len(alerts)),
         Legend("done fill", "tick", "cleared", sum(one.ended is not None for one in alerts)),
         Legend("edge ink3 dots", "line", "threshold"),
@@ -88,7 +88,7 @@ def _faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
 def _row(row: Row, axis: _Axis, y: float) -> Mark:
     rule = row.reading
     pen, above = Pen(f"rule/{rule.name}"), words.measure(rule, rule.threshold)
-    pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=126)
+    pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=140)
     if axis.wide:
         pen.label("above", axis.left - 12, -4, above, "t11 ink3 num end", room=50)
     pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", "edge line dots")

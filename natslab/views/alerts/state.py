@@ -31,6 +31,11 @@ class Row(msgspec.Struct):
     episodes: list[Episode] = []
 
     @property
+    def lasting(self) -> Episode | None:
+        """The episode that has not ended."""
+        return next((one for one in self.episodes[-1:] if one.ended is None), None)
+
+    @property
     def alerts(self) -> list[Episode]:
         """The episodes that lasted long enough."""
         return [one for one in self.episodes if one.fired is not None]
@@ -50,6 +55,7 @@ class State(ViewState, kw_only=True):
 
     rows: dict[str, Row] = {}
     faults: list[Fault] = []
+    thresholds: dict[str, float] = {}
     speed: float = 1
     first: float = 0
     last: float = 0
@@ -66,8 +72,9 @@ class State(ViewState, kw_only=True):
 
 
 def start(of: tuple[str, ...]) -> State:
-    """An empty board; `of` names the rules to show."""
-    return State(of=of)
+    """An empty board; `of` names the rules to show, and `storage=50` judges by another threshold."""
+    found = (re.fullmatch(r"(.+)=(\d{1,15}(?:\.\d+)?)", word) for word in of)
+    return State(of=of, thresholds={one[1]: float(one[2]) for one in found if one})
 
 
 def fold(state: State, event: Event) -> None:
@@ -80,6 +87,8 @@ def fold(state: State, event: Event) -> None:
         for reading in [one for one in evaluation.readings if one.name in state.of] or evaluation.readings:
             row = state.rows.setdefault(reading.name, Row(reading))
             row.reading, row.peak = reading, max(row.peak, reading.value)
+            if reading.name in state.thresholds:
+                _judge(row, state.thresholds[reading.name], event.t)
             _point(row, event.t)
             _episode(state, row, event.t)
     elif not state.rows:
@@ -105,6 +114,13 @@ def _fault(state: State, of: str, words: str, t: float) -> None:
         state.faults = [*state.faults, Fault(of, words, t)][-FAULTS:]
 
 
+def _judge(row: Row, threshold: float, t: float) -> None:
+    """The tape has only the highest value of a rule, and not whose it was."""
+    reading, since = row.reading, row.lasting.began if row.lasting else t
+    reading.threshold = threshold
+    reading.firing = [""] if reading.value > threshold and t - since >= reading.hold else []
+
+
 def _point(row: Row, t: float) -> None:
     points, value = row.points, row.reading.value
     if len(points) > 1 and points[-2][1] == points[-1][1] == value:
@@ -120,7 +136,7 @@ def _point(row: Row, t: float) -> None:
 
 
 def _episode(state: State, row: Row, t: float) -> None:
-    now = next((one for one in row.episodes[-1:] if one.ended is None), None)
+    now = row.lasting
     if row.reading.value > row.reading.threshold:
         if now is None:
             now = Episode(t, max((f.began for f in state.faults if f.ended is None), default=None))
