@@ -177,7 +177,7 @@ class Metrics:
     def dashboard(self) -> Picture:
         """The charts of the page, for a notebook."""
         self._fresh()
-        return Picture("dashboard", f"Charts: {'; '.join(dashboard.PANELS)}.", self._pictures()[1])
+        return Picture("dashboard", f"[dashboard] {'; '.join(dashboard.PANELS)}.", self._pictures()[1])
 
     def _pictures(self) -> list[str]:
         with self._drawing:

@@ -45,7 +45,7 @@ def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
     notebook = read(path)
     pictures = [o for o in outputs(notebook) if "image/svg+xml" in o.get("data", {})]
     asked = sum(
-        line.startswith("%natslab picture")
+        line.startswith(("%natslab picture", "metrics.dashboard()"))
         for cell in notebook.cells
         if cell.cell_type == "code"
         for line in cell.source.splitlines()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab.tape.alerts import Reading
 from natslab.text import amount, listed
-from natslab.views._contract import Table
+from natslab.views._contract import Table, unheard
 from natslab.views.alerts.state import Row, State
 
 
@@ -26,7 +26,7 @@ def whom(row: Row) -> str:
 def describe(state: State) -> tuple[str, str]:
     """The sentence and its note."""
     if not state.rows:
-        return "No rules are evaluated.", "Start them: %natslab metrics"
+        return unheard(state) or "No rules are evaluated.", "Start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
     note = f"Fired and cleared: {listed(cleared)}." if cleared else ""
     if state.firing:
