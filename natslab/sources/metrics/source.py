@@ -42,15 +42,14 @@ class Scraper:
 
     async def start(self) -> None:
         """Scrape now, and from now on."""
-        await self.stop()
         await self.scrape()
-        self._task = asyncio.create_task(self._repeat())
+        # The new one first: in a gap Prometheus would read no samples, and raise an alert.
+        before, self._task = self._task, asyncio.create_task(self._repeat())
+        await _cancel(before)
 
     async def stop(self) -> None:
         """End."""
-        while self._task is not None and self.running:
-            self._task.cancel()  # more than once: nats-py may swallow it
-            await asyncio.wait({self._task}, timeout=0.1)
+        await _cancel(self._task)
 
     async def _repeat(self) -> None:
         while True:
@@ -73,3 +72,9 @@ class Scraper:
             verdict.readings = [replace(one, firing=one.firing[:NAMED]) for one in verdict.readings]
             self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(verdict)))
             self.scraped.tell(now, self.latest)
+
+
+async def _cancel(task: asyncio.Task[None] | None) -> None:
+    while task is not None and not task.done():
+        task.cancel()  # more than once: nats-py may swallow it
+        await asyncio.wait({task}, timeout=0.1)
