@@ -7,20 +7,20 @@ import re
 from natslab.text import without_userinfo
 
 MASK = "****"
-_SHORTEST = 12  # a password such as "till" is a word too, and would vanish from every sentence
+_LONG_WORD = re.compile(r"[\w-]{16,}")
 
 _BY_SHAPE = re.compile(
     r"S[OAUNCX][A-Z2-7]{56}\b"  # an nkey's seed
     r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"  # a JWT: it may be a bearer's, or a callout's request with a password
     r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
 )
-_MOST = 1000  # of the newest: each costs a search in each text
+_MOST = 1000  # of the newest: each costs a search in each long word
 _kept: dict[str, None] = {}
 
 
 def keep(secret: str) -> str:
-    """Hide `secret` from now on; returns it."""
-    if len(secret) >= _SHORTEST:
+    """Hide a random token from now on; returns it. A short one would vanish from sentences too, and stays."""
+    if _LONG_WORD.fullmatch(secret):
         _kept[secret] = None
         if len(_kept) > _MOST:
             del _kept[next(iter(_kept))]
@@ -29,9 +29,14 @@ def keep(secret: str) -> str:
 
 def without_kept(text: str) -> str:
     """`text` without the secrets that were kept."""
-    for secret in tuple(_kept):
-        text = text.replace(secret, MASK)
-    return text
+    return _LONG_WORD.sub(lambda found: _masked(found[0]), text)
+
+
+def _masked(word: str) -> str:
+    if not word.replace("_", "").isalpha() or word in _kept:  # names of fields are most long words
+        for secret in tuple(_kept):
+            word = word.replace(secret, MASK)
+    return word
 
 
 def hidden(text: str) -> str:

@@ -112,7 +112,8 @@ class Permissions(Struct, frozen=True):
         short = any(
             e.endswith("*") and e.count(".") < words and matches(f"{e[:-1]}>", right.subject) for e in allow
         )
-        return f"{operation} allows only {_quoted(allow)}" + (", and * is one token" if short else "")
+        only = _quoted(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
+        return f"{operation} allows only {only}" + (", and * is one token" if short else "")
 
     def allowing(self, right: Right) -> Permissions:
         """After the smallest change that allows it."""

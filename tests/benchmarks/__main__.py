@@ -32,6 +32,7 @@ NAMES = [
     "scrub",
     "paint",
     "workbench",
+    "room",
 ]
 
 

@@ -142,4 +142,4 @@ def _all(all_: Seen) -> Iterator[str]:
         yield f"{count_of(lost, 'client')} without a server"
     slow = [w for w in all_.wires if w.state == "delayed"]
     if len(slow) > 1:
-        yield f"1 and {len(slow) - 1} wires delayed"
+        yield f"{len(slow)} wires delayed"
