@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from natslab import __version__, postponed
+from natslab.authoring import verbs as authoring
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem, ShellComplete
 
-_FIRST = "00-meet-the-lab.ipynb"
 _CELL = 120  # seconds a cell may take
 
 # JupyterLab's own way to set defaults that a person's settings win over.
@@ -69,7 +69,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     import subprocess
     import tempfile
 
-    from natslab.learning.lessons import lay_out, shipped
+    from natslab.learning.lessons import lay_out, listed, shipped
 
     _module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
@@ -77,8 +77,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         click.echo(f"Kept as you left it: {name}")
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
-    if (folder / _FIRST).exists():
-        command.append(f"--LabApp.default_url=/lab/tree/{_FIRST}")
+    if names := listed(folder):
+        command.append(f"--LabApp.default_url=/lab/tree/{names[0]}")
     if not browser:
         command.append("--no-browser")
     if hasattr(os, "geteuid") and os.geteuid() == 0:
@@ -96,6 +96,10 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         signal.signal(signal.SIGTERM, lambda *_: process.terminate())
         code = process.wait()
     sys.exit(max(code, 0))
+
+
+for _command in authoring.COMMANDS:
+    main.add_command(_command)
 
 
 # --- run -----------------------------------------------------------------------------------------
@@ -176,7 +180,8 @@ def _chosen(notebook: Path, output: Path | None) -> tuple[Path, Path]:
 def test(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool) -> None:
     """Run notebooks as tests: every output must be what is stored. All lessons when none is named.
 
-    Of a notebook that stores no output at all, only the errors count.
+    Of a notebook that stores no output at all, only the errors count. The tasks of your own lessons are
+    also tried with their gaps and their wrong solutions.
     """
     _module("nbval", "nbval", "ci")
     from natslab.notebook_tests import run

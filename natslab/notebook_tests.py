@@ -14,8 +14,10 @@ from xml.etree import ElementTree
 import click
 
 from natslab import notebook as books
+from natslab.authoring.attempts import attempted
 from natslab.errors import CommandError
 from natslab.files import decoded, rewriting
+from natslab.learning.editions import BEGIN
 from natslab.learning.lessons import find, shipped
 
 
@@ -51,9 +53,37 @@ def run(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None
         if junit is not None:
             runs = [[*run[:-1], f"--junitxml=results-{i}.xml", run[-1]] for i, run in enumerate(runs)]
         codes = _side_by_side(runs, jobs, folder)
+        for name in names:
+            path = Path(folder) / name
+            if not (source / name).exists() and BEGIN.encode() in path.read_bytes():
+                codes.append(_tasks(path, timeout))
         if junit is not None:
             _joined(sorted(Path(folder).glob("results-*.xml")), junit)
     return max(codes)
+
+
+def _tasks(lesson: Path, timeout: int) -> int:
+    """Try the tasks of a lesson, tell of each attempt, and leave the results beside it. The exit code."""
+    try:
+        results = [
+            (f"task {one.task}, {one.kind}", one.verdict.partition("\n")[0], one.fault)
+            for one in attempted(lesson, timeout)
+        ]
+    except CommandError as e:
+        results = [("tasks", "they cannot be tried", f"{e.what} {e.hint}")]
+    failures = sum(bool(fault) for _, _, fault in results)
+    whole = ElementTree.Element("testsuites")
+    suite = ElementTree.SubElement(
+        whole, "testsuite", name=lesson.name, tests=str(len(results)), failures=str(failures)
+    )
+    for name, verdict, fault in results:
+        click.echo(f"{lesson.name}, {name}: {verdict}")
+        case = ElementTree.SubElement(suite, "testcase", classname=lesson.name, name=name)
+        if fault:
+            click.echo(f"FAILED: {fault}")
+            ElementTree.SubElement(case, "failure", message=fault)
+    ElementTree.ElementTree(whole).write(lesson.with_name(f"results-tasks-{lesson.stem}.xml"))
+    return 1 if failures else 0
 
 
 def _has_outputs(notebook: Path) -> bool:

@@ -37,6 +37,7 @@ ORDER = [
 LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
 # The terminal command and the package's front door use everything.
 TOP = {
+    "authoring",
     "cli",
     "completion",
     "drill",

@@ -11,8 +11,6 @@ import { has } from './panel/wire';
 import { notebook, python, STARTS } from './starts';
 import { IWorkbench } from './tokens';
 
-const FIRST = '00-meet-the-lab.ipynb';
-
 export const start: JupyterFrontEndPlugin<void> = {
   id: 'natslab:start',
   description: 'Launcher, palette and menu entries of natslab.',
@@ -47,7 +45,9 @@ export const start: JupyterFrontEndPlugin<void> = {
         if (commands.hasCommand('filebrowser:open-path')) {
           await commands.execute('filebrowser:open-path', { path: lessons.folder || '/' });
         }
-        await commands.execute('docmanager:open', { path: lessons.folder + FIRST });
+        if (lessons.list.length > 0) {
+          await commands.execute('docmanager:open', { path: lessons.list[0].path });
+        }
       }
     });
 

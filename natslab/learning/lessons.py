@@ -2,18 +2,23 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
+import re
 from pathlib import Path
 from typing import Any
 
 from natslab.errors import CommandError
 from natslab.files import rewriting
-from natslab.learning.editions import bet_of, learners, source_of
+from natslab.learning import course
+from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
 from natslab.text import available
 
 MANIFEST = ".natslab-lessons.json"
 KEPT = "mine"  # what the name of a lesson begins with that was started over
+
+_LINK = re.compile(rf"\[([^\]]+)\]\(({course.NAME.pattern})(?:#[^)]*)?\)")
 
 
 def shipped() -> Path:
@@ -27,18 +32,52 @@ def shipped() -> Path:
     )
 
 
-def named(number: str) -> str:
-    """The file name of the lesson with that number: "1", "01" or, where two share one, more of its name.
+def catalogue(folder: Path | None = None) -> dict[str, Path]:
+    """The authors' editions by file name: those shipped, added to the folder, and being written in it."""
+    found = {path.name: path for path in shipped().glob("*.ipynb")}
+    if folder is not None:
+        found |= course.added(folder)
+        for path in folder.glob("[0-9][0-9]-*.ipynb"):
+            if path.name not in found and course.name_of(path) == path.name and _is_authors(path):
+                found[path.name] = path
+    return dict(sorted(found.items()))
+
+
+def _is_authors(path: Path) -> bool:
+    with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
+        book = json.loads(path.read_bytes())
+        return bool(asked(book)) and not any(source_of(cell) == RECALL for cell in book["cells"])
+    return False
+
+
+def listed(folder: Path) -> list[str]:
+    """The file names of a folder's lessons: those chosen for it, and others that somebody works in."""
+    chosen = course.chosen(folder)
+    return [
+        name for name in catalogue(folder) if chosen is None or name in chosen or (folder / name).exists()
+    ]
+
+
+def matching(number: str, names: list[str]) -> list[str]:
+    """The file names that "1", "01" or "01-pub" means. Raises CommandError when there is none."""
+    if f"{number}.ipynb" in names:
+        return [f"{number}.ipynb"]
+    digits, _, rest = number.partition("-")
+    found = [name for name in names if digits and name.startswith(f"{digits.zfill(2)}-{rest}")]
+    if not found:
+        raise CommandError(
+            f"There is no lesson {number or 'without a number'}.",
+            available(dict.fromkeys(name[:2] for name in names), 99),
+        )
+    return found
+
+
+def named(number: str, folder: Path | None = None) -> str:
+    """The file name of the lesson with that number or, where two share one, more of its name.
 
     Raises CommandError when there is none, or more than one.
     """
-    digits, _, rest = number.partition("-")
-    names = [path.name for path in sorted(shipped().glob("*.ipynb"))]
-    found = [name for name in names if name.startswith(f"{digits.zfill(2)}-{rest}")]
-    if not found:
-        raise CommandError(
-            f"There is no lesson {number}.", available(dict.fromkeys(name[:2] for name in names), 99)
-        )
+    found = matching(number, listed(folder) if folder else list(catalogue()))
     if len(found) > 1:
         stems = " or ".join(name.removesuffix(".ipynb") for name in found)
         raise CommandError(f"More than one lesson begins with {number}.", f"Say which: {stems}")
@@ -68,19 +107,19 @@ def _lessons_hint() -> str:
     return f"Lessons: {', '.join(names)}" if names else "Name a file that ends in .ipynb."
 
 
-def authors(name: str) -> dict[str, Any] | None:
+def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
     """The author's edition of a lesson, with its solutions; None when there is no such lesson."""
     try:
-        notebook: dict[str, Any] = json.loads((shipped() / name).read_bytes())
-    except (OSError, ValueError, CommandError):
+        notebook: dict[str, Any] = json.loads(catalogue(folder)[name].read_bytes())
+    except (KeyError, OSError, ValueError, CommandError):
         return None
     return notebook
 
 
-def asking(number: str, bet: str) -> dict[str, Any]:
+def asking(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
     """The lesson of that number that asks for the bet; one without cells when there is none any more."""
-    for path in sorted(shipped().glob(f"{number}-*.ipynb")):
-        book = authors(path.name)
+    for name in catalogue(folder):
+        book = authors(name, folder) if name[:2] == number else None
         if book is not None and bet_of(book, bet)[0]:
             return book
     return {"cells": []}
@@ -90,27 +129,32 @@ def lay_out(source: Path, folder: Path) -> list[str]:
     """Copy the lessons into the person's folder, in the learner's edition; returns those that were kept.
 
     A lesson that the person has changed, or runs with stored results, is never written over. One
-    that is as it was copied is brought up to date.
+    that is as it was copied is brought up to date, or taken away when it is not chosen for the folder.
     """
     try:
         folder.mkdir(parents=True, exist_ok=True)
         copied = _copied(folder)
         kept = []
-        for lesson in sorted(source.glob("*.ipynb")):
-            target = folder / lesson.name
-            fresh = _fresh(lesson)
-            new = _digest(fresh)
+        chosen = course.chosen(folder)
+        sources = {path.name: path for path in source.glob("*.ipynb")} | course.added(folder)
+        for name, lesson in sorted(sources.items()):
+            target = folder / name
+            fresh = _fresh(lesson, chosen) if chosen is None or name in chosen else None
             if target.exists():
                 content = target.read_bytes()
                 now = _digest(content)
-                if now == new:
-                    copied[lesson.name] = new
+                if fresh is not None and now == _digest(fresh):
+                    copied[name] = now
                     continue
-                if copied.get(lesson.name) not in (now, hashlib.sha256(content).hexdigest()):
-                    kept.append(lesson.name)
+                if copied.get(name) not in (now, hashlib.sha256(content).hexdigest()):
+                    kept.append(name)
                     continue
-            target.write_bytes(fresh)
-            copied[lesson.name] = new
+            if fresh is None:
+                target.unlink(missing_ok=True)
+                copied.pop(name, None)
+            else:
+                target.write_bytes(fresh)
+                copied[name] = _digest(fresh)
         _note(folder, copied)
     except OSError as e:
         raise CommandError(
@@ -125,14 +169,14 @@ def start_over(target: Path) -> Path | None:
 
     Raises CommandError when there is no such lesson, or it cannot be written.
     """
-    lesson = shipped() / target.name
-    if not lesson.is_file():
+    lesson = catalogue(target.parent).get(course.name_of(target))
+    if lesson is None:
         raise CommandError(f"There is no lesson {target.name}.", "Name one by its number: %natslab lesson 01")
     if target.resolve() == lesson.resolve():
         raise CommandError(
             f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
         )
-    fresh = _fresh(lesson)
+    fresh = _fresh(lesson, course.chosen(target.parent))
     kept = None
     try:
         if target.exists() and target.read_bytes() != fresh:
@@ -183,11 +227,20 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 
-def _fresh(lesson: Path) -> bytes:
+def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
     """The lesson as a learner should meet it: no answer is there before its question."""
     content = lesson.read_bytes()
     try:
         notebook = learners(json.loads(content))
     except (ValueError, KeyError, TypeError):
         return content
+    ours = notebook.setdefault("metadata", {}).setdefault("natslab", {})
+    ours["lesson"] = lesson.name  # it stays this lesson under another name
+    ours.pop("ran", None)  # how far its author came
+    for cell in notebook["cells"]:
+        if chosen is not None and cell["cell_type"] == "markdown":
+            cell["source"] = _LINK.sub(
+                lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
+                source_of(cell),
+            )
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()

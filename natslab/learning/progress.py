@@ -17,6 +17,7 @@ import msgspec
 
 from natslab.errors import CommandError
 from natslab.files import decoded
+from natslab.learning import course
 
 FILE = "natslab-progress.jsonl"
 FORMAT = 1
@@ -39,9 +40,15 @@ class Note:
     t: float = 0.0
 
 
+def current_notebook() -> Path:
+    """The file that this kernel runs, as Jupyter tells it; an empty path anywhere else."""
+    return Path(os.environ.get("JPY_SESSION_NAME", ""))
+
+
 def current_lesson() -> Path | None:
-    """The lesson that this kernel runs, as Jupyter tells it; None anywhere else, so also in a test."""
-    path = Path(os.environ.get("JPY_SESSION_NAME", ""))
+    """The lesson that this kernel runs, by the name it came with; None anywhere else, so also in a test."""
+    notebook = current_notebook()
+    path = notebook.parent / course.name_of(notebook)
     return path if re.match(r"\d\d-.+\.ipynb$", path.name) else None
 
 

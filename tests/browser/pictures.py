@@ -11,46 +11,13 @@ import tempfile
 from pathlib import Path
 
 import nbformat
-from nbclient import NotebookClient
 from playwright.sync_api import Browser, sync_playwright
 
-from natslab.learning.editions import mark_for_others
-from natslab.playback import card
-from natslab.playback.view import MIME
+from natslab.authoring.outputs import executed
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, chromium, close_notebook, open_notebook, running
 
 SCALE = 1.5  # pixels of a PNG for each of the SVG's
-WIDGET = "application/vnd.jupyter.widget-view+json"
-
-
-def executed(path: Path) -> nbformat.NotebookNode:
-    """The lesson with the outputs of a run in a fresh kernel, without what differs from run to run."""
-    notebook = nbformat.read(path, as_version=4)
-    with tempfile.TemporaryDirectory() as folder:
-        NotebookClient(
-            notebook,
-            timeout=60,
-            kernel_name="python3",
-            store_widget_state=False,
-            resources={"metadata": {"path": folder}},
-        ).execute()
-    notebook.metadata = {
-        "kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"},
-        "language_info": {"name": "python"},
-    }
-    mark_for_others(notebook)
-    for cell in notebook.cells:
-        cell.metadata.pop("execution", None)
-        for output in cell.get("outputs", []):
-            for kind in (WIDGET, MIME, card.MIME):
-                output.get("data", {}).pop(kind, None)
-            if output.output_type == "error":
-                # What a notebook shows of our errors; without the colours of a traceback.
-                output.traceback = [
-                    line for line in output.traceback if "\x1b" not in line
-                ] or output.traceback
-    return notebook
 
 
 def still(browser: Browser, svg: str) -> str:

@@ -6,10 +6,9 @@ import copy
 import json
 from pathlib import Path
 
-import nbformat
 import pytest
-from nbclient import NotebookClient
 
+from natslab.authoring.attempts import attempted
 from natslab.learning import editions
 from natslab.learning.lessons import shipped
 
@@ -21,41 +20,14 @@ LESSONS = [
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
-def test_tasks_know_nothing_wrong_and_right(path: Path, tmp_path: Path) -> None:
-    book = nbformat.read(path, as_version=4)
-    checks = {one.cell: one.id for one in editions.asked(book) if one.kind == "task"}
-    cells, expected, above, wrong = [], [], [], []
-
-    def then(cell: nbformat.NotebookNode, check: nbformat.NotebookNode, state: str) -> None:
-        cells.extend([cell, copy.deepcopy(check)])
-        expected.append((cells[-1], state))
-
-    for number, cell in enumerate(book.cells):
-        source = editions.source_of(cell)
-        if cell.cell_type == "raw" and "wrong" in cell.metadata.get("tags", []):
-            wrong.append(nbformat.v4.new_code_cell(source))
-        elif cell.cell_type == "code" and editions.BEGIN in source:
-            above.append(cell)
-        elif number in checks:
-            assert above and wrong, f"{checks[number]} has no solution, or nothing that people get wrong"
-            solution = above.pop()
-            gap = copy.deepcopy(solution)
-            gap.source = editions.without_solution(source := editions.source_of(solution))
-            assert editions.solution_in(source) not in gap.source
-            then(gap, cell, "[ ]")
-            for one in wrong:
-                then(one, cell, "[/]")
-            then(solution, cell, "[x]")
-            above, wrong = [], []
-        else:
-            cells.append(cell)
-    book.cells = cells
-    where = {"metadata": {"path": str(tmp_path)}}
-    NotebookClient(book, timeout=60, kernel_name="python3", store_widget_state=False, resources=where).execute()
-    for cell, state in expected:
-        text = cell.outputs[-1].data["text/plain"]
-        assert text.startswith(state), f"{cell.source.splitlines()[0]}: {text}"
-        assert "Error" not in text
+def test_tasks_know_nothing_wrong_and_right(path: Path) -> None:
+    signs = {"gap": "[ ]", "wrong solution": "[/]", "solution": "[x]"}
+    tasks = [one.id for one in editions.asked(json.loads(path.read_bytes())) if one.kind == "task"]
+    attempts = attempted(path)
+    assert {(one.task, one.kind) for one in attempts} == {(task, kind) for task in tasks for kind in signs}
+    for one in attempts:
+        assert one.verdict.startswith(signs[one.kind]), f"{one.task}, {one.kind}: {one.verdict}"
+        assert "Error" not in one.verdict
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
@@ -64,5 +36,7 @@ def test_nbgrader_is_told_which_cells_are_graded(path: Path) -> None:
     marked = copy.deepcopy(book)
     editions.mark_for_others(marked)
     assert marked == book, "run `make pictures`"
-    ids = [cell["metadata"]["nbgrader"]["grade_id"] for cell in book["cells"] if "nbgrader" in cell["metadata"]]
+    ids = [
+        cell["metadata"]["nbgrader"]["grade_id"] for cell in book["cells"] if "nbgrader" in cell["metadata"]
+    ]
     assert len(set(ids)) == len(ids)

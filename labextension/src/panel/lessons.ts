@@ -8,7 +8,8 @@ import { FOLDER } from '../bring';
 import { askedOf, FILE, keyOf, standingsOf, type Asked, type Standing } from './known';
 import { folderOf, isLesson, progressOf, ranWell, titleOf, type Progress } from './progress';
 
-const FOLDERS = ['', 'notebooks/', `${FOLDER}/`]; // where JupyterLab was started, or below
+const FOLDERS = ['notebooks/', `${FOLDER}/`]; // below where JupyterLab was started
+const COURSE = 'natslab-course.json'; // `natslab lessons` leaves it in its folder
 const FIRST = '00-meet-the-lab.ipynb';
 const KEY = 'natslab'; // in a notebook's metadata
 
@@ -71,14 +72,25 @@ export class Lessons {
     return this.looking;
   }
 
-  private async search(): Promise<void> {
-    for (const folder of FOLDERS) {
-      const found = await this.contents.get(folder + FIRST, { content: false }).catch(() => null);
-      if (found) {
-        this.folder = folder;
-        break;
+  /** Where JupyterLab was started, a folder that was handed out just below it, or one of the usual ones. */
+  private async find(): Promise<string | null> {
+    const root = await this.contents.get('', { content: true }).catch(() => null);
+    const files = (root?.content ?? []) as Contents.IModel[];
+    if (files.some(({ name }) => name === FIRST || name === COURSE)) {
+      return '';
+    }
+    const below = files.filter(({ type }) => type === 'directory').map(({ name }) => `${name}/`);
+    const marks = [...below.sort().map(folder => folder + COURSE), ...FOLDERS.map(folder => folder + FIRST)];
+    for (const mark of marks) {
+      if (await this.contents.get(mark, { content: false }).catch(() => null)) {
+        return folderOf(mark);
       }
     }
+    return null;
+  }
+
+  private async search(): Promise<void> {
+    this.folder = (await this.find()) ?? this.folder;
     if (this.folder !== null) {
       const listed = await this.contents.get(this.folder, { content: true }).catch(() => null);
       if (!listed) {

@@ -12,7 +12,7 @@ from natslab.commands.cli.flags import switch
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Rows, Text
 from natslab.errors import CommandError
-from natslab.learning import editions, lessons, progress
+from natslab.learning import course, editions, lessons, progress
 from natslab.learning.progress import Standing
 from natslab.text import count_of
 
@@ -20,10 +20,11 @@ from natslab.text import count_of
 def lesson_here() -> dict[str, Any]:
     """The author's edition of the lesson that this kernel runs; one without cells when it runs none."""
     here = progress.current_lesson()
-    return (lessons.authors(here.name) if here is not None else None) or {"cells": []}
+    return (lessons.authors(here.name, here.parent) if here is not None else None) or {"cells": []}
 
 
-def _folder() -> Path:
+def folder_here() -> Path:
+    """The folder of the lesson that this kernel runs, or else the one it works in."""
     here = progress.current_lesson()
     return here.parent if here is not None else Path.cwd()
 
@@ -31,12 +32,13 @@ def _folder() -> Path:
 @NATSLAB.verb("progress", example="%natslab progress", records="")
 def show(context: Context) -> Rows:
     """List the bets and tasks of the lessons that you are not sure of, and count the others."""
-    known = progress.standings(progress.read(_folder()))
+    folder = folder_here()
+    known = progress.standings(progress.read(folder))
     rows, facts = [], []
     count: dict[Standing, int] = {"sure": 0, "shaky": 0, "new": 0}
-    names = [path.name for path in sorted(lessons.shipped().glob("[0-9][0-9]-*.ipynb"))]
+    names = lessons.listed(folder)
     for name in names:
-        for one in editions.asked(lessons.authors(name) or {"cells": []}):
+        for one in editions.asked(lessons.authors(name, folder) or {"cells": []}):
             key = name[:2], one.kind, one.id
             standing: Standing = known[key][0] if key in known else "new"
             count[standing] += 1
@@ -61,11 +63,12 @@ def lesson(context: Context, number: str | None, start_over: bool) -> Text:
     """
     path = _lesson(number)
     if not start_over:
-        kinds = [one.kind for one in editions.asked(lessons.authors(path.name) or {"cells": []})]
+        book = lessons.authors(course.name_of(path), path.parent)
+        kinds = [one.kind for one in editions.asked(book or {"cells": []})]
         asks = f"{count_of(kinds.count('bet'), 'bet')} and {count_of(kinds.count('task'), 'task')}"
         return Text(f"{path.name} asks for {asks}.")
     kept = lessons.start_over(path)
-    lines = [f"Lesson {path.name[:2]} is as it was on the first day."]
+    lines = [f"Lesson {course.name_of(path)[:2]} is as it was on the first day."]
     if kept is not None:
         lines.append(f"What you wrote lies beside it: {kept.name}. What you know stays known.")
     lines.append("If it is open, load it again: File, Reload Notebook from Disk.")
@@ -77,5 +80,5 @@ def _lesson(number: str | None) -> Path:
     if number is None:
         if here is None:
             raise CommandError("This notebook is no lesson.", "Name one by its number: %natslab lesson 01")
-        return here
-    return _folder() / lessons.named(number)
+        return progress.current_notebook()
+    return folder_here() / lessons.named(number, folder_here())

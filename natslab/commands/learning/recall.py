@@ -12,6 +12,7 @@ from natslab.commands.cli.results import Text
 from natslab.commands.learning import own_run
 from natslab.commands.learning.bet import BetCard
 from natslab.commands.learning.card import Card, headed, marked_up
+from natslab.commands.learning.lessons import folder_here
 from natslab.errors import CommandError
 from natslab.learning import again, bets, lessons, progress
 from natslab.learning.progress import Note
@@ -29,7 +30,7 @@ class Again(BetCard):
     def __init__(self, note: Note) -> None:
         """Raises CommandError when the lesson does not ask that any more."""
         self.note = note
-        self.first, *others = again.questions(lessons.asking(note.lesson, note.id), note.id)
+        self.first, *others = again.questions(lessons.asking(note.lesson, note.id, folder_here()), note.id)
         # Those that come next after the one that was asked last.
         last = next((i for i, one in enumerate(others, 1) if one.bet.text == note.about), 0)
         self.question = others[last % len(others)] if others else self.first

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
+from natslab.authoring import handout, skeleton
 from tests.browser.jupyter import Jupyter
 from tests.browser.workbench.conftest import Bench
 
@@ -83,4 +84,29 @@ def test_lessons_come_to_a_jupyterlab_that_has_none(
     finally:
         shutil.rmtree(jupyter.docs / "natslab-lessons", ignore_errors=True)
         for path in lessons:
+            shutil.move(tmp_path / path.name, path)
+
+
+@pytest.mark.usefixtures("own_page")
+def test_a_plain_jupyterlab_finds_what_was_handed_out(
+    bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path
+) -> None:
+    first = list(jupyter.docs.glob("00-*.ipynb"))  # by which the folder of all lessons is known
+    for path in first:
+        shutil.move(path, tmp_path)
+    try:
+        handout.hand_out(
+            jupyter.docs / "workshop", ["03"], [skeleton.new(tmp_path / "30-parking-garage")], []
+        )
+        b = bench("hub.ipynb", ["1"])
+        expect(b.panel.locator(".nlp-lesson .nlp-name")).to_have_text(["Request reply", "Parking garage"])
+        expect(b.row("lesson-30").locator(".nlp-pip")).to_have_count(2)
+        b.page.evaluate("async () => { await window.jupyterapp.commands.execute('natslab:open-lessons') }")
+        b.page.wait_for_function(
+            "p => window.jupyterapp.shell.currentWidget?.context?.path === p",
+            arg="workshop/03-request-reply.ipynb",
+        )
+    finally:
+        shutil.rmtree(jupyter.docs / "workshop", ignore_errors=True)
+        for path in first:
             shutil.move(tmp_path / path.name, path)

@@ -1,0 +1,1 @@
+"""For who writes lessons and hands them out: `natslab new`, `store` and `lessons`."""

@@ -1,0 +1,81 @@
+"""Handing out: a folder of learners' copies, of the lessons that a teacher chose and added."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any
+
+from natslab.authoring import rules
+from natslab.errors import CommandError
+from natslab.files import rewriting
+from natslab.learning import course, lessons
+from natslab.text import count_of
+
+
+def hand_out(folder: Path, only: Sequence[str], add: Sequence[Path], reset: Sequence[str]) -> list[str]:
+    """Do what `natslab lessons` says; returns the lines that tell what came of it.
+
+    Raises CommandError; for wrong input, before anything is written.
+    """
+    if folder.resolve() == lessons.shipped().resolve():
+        raise CommandError(f"{folder} holds the authors' editions.", "Name another folder.")
+    own = _own(folder, add)
+    known = sorted({*lessons.catalogue(folder), *own})
+    chosen = course.chosen(folder)
+    if only:
+        chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, known)]
+    if chosen is not None:
+        chosen += own
+    again = [folder / _to_reset(folder, word) for word in reset]
+    before = set(folder.glob("*.ipynb"))
+    try:
+        (folder / course.ADDED if own else folder).mkdir(parents=True, exist_ok=True)
+        for name, book in own.items():
+            with rewriting(folder / course.ADDED / name) as out:
+                out.write(json.dumps(book, indent=1).encode())
+        course.choose(folder, chosen)
+    except OSError as e:
+        raise CommandError(
+            f"The lessons cannot be copied to {folder}: {e.strerror}.", "Name another folder."
+        ) from None
+    lines = []
+    for path in again:
+        kept = lessons.start_over(path)
+        lines.append(f"Reset: {path.name}" + (f"; what was written is in {kept.name}" if kept else ""))
+    lines += [f"Kept as it was left: {name}" for name in lessons.lay_out(lessons.shipped(), folder)]
+    if gone := before - set(folder.glob("*.ipynb")):
+        lines.append(f"Took away {count_of(len(gone), 'untouched lesson')}; --only all brings all back.")
+    return [*lines, f"{folder} has {count_of(len(lessons.listed(folder)), 'lesson')}."]
+
+
+def _to_reset(folder: Path, word: str) -> str:
+    """The file that is meant: by the name that a learner gave it, or by the lesson's number."""
+    name = Path(word).name.removesuffix(".ipynb") + ".ipynb"
+    if (folder / name).is_file() and course.name_of(folder / name) in lessons.catalogue(folder):
+        return name
+    return lessons.named(word, folder)
+
+
+def _own(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
+    """The lessons to add, by file name."""
+    books: dict[str, Any] = {}
+    others = lessons.catalogue(folder)
+    for path in paths:
+        if path.name in books:
+            raise CommandError(f"Two lessons are called {path.name}.", "Rename one of them.")
+        books[path.name] = rules.read(path)
+        rules.check_name(path.name)
+        if path.resolve() == (folder / path.name).resolve():
+            raise CommandError(
+                f"{path} lies where its learner's copy has to go.", "Hand out to another folder."
+            )
+        if "lesson" in books[path.name].metadata.get("natslab", {}):
+            raise CommandError(
+                f"{path} is a learner's copy.",
+                "Add the notebook that has the solutions; if this is it, run natslab store on it first.",
+            )
+        rules.check_distinct(path.name, books[path.name], others)
+        others[path.name] = path
+    return books

@@ -1,0 +1,69 @@
+"""The skeleton of a lesson: one of each kind of cell, and a test that passes as it is."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from natslab.authoring import outputs, rules
+from natslab.errors import CommandError
+from natslab.learning.editions import BEGIN, CHECK, END, WRONG
+
+_BET = """%%natslab predict $name-bet
+Two clients listen to news, and one message is published. How many copies arrive?
+- 1
+- 2"""
+_RUN = """ann = %nats sub news --as ann
+ben = %nats sub news --as ben
+%nats pub news hello
+lab.settle()
+%natslab picture routing"""
+_ANSWER = """%%natslab answer $name-bet '{=ann.count + ben.count}'
+{} copies arrived.
+1: One leaves the publisher. The server makes a copy for each listener."""
+_PROOF = """%%natslab proves Each listener gets a copy of its own.
+assert (ann.count, ben.count) == (1, 1)"""
+_TASK = """## Your turn: only sport
+
+Subscribe as `fan` to the subject `sport`, then publish one message there."""
+_CHECK = """%%natslab check $name-task
+assert fan.count > 0, "fan has heard nothing"
+# done: a message reaches who listens at that moment
+# hint: Who listened when the message was published?
+# hint: Subscribe first: `fan = %nats sub sport --as fan`"""
+
+#: Id, type, tags and source.
+_CELLS = [
+    ("title", "markdown", [], "# $title\n\nSay here which question this lesson answers."),
+    ("up", "code", [], "%load_ext natslab\n%natslab up\nimport natslab\n\nlab = natslab.current()"),
+    ("bet", "code", [], _BET),
+    ("run", "code", [], _RUN),
+    ("answer", "code", [], _ANSWER),
+    ("proof", "code", [CHECK], _PROOF),
+    ("task", "markdown", [], _TASK),
+    ("solution", "code", [], f"{BEGIN}\nfan = %nats sub sport --as fan\n%nats pub sport goal\n{END}"),
+    ("wrong", "raw", [WRONG], "%nats pub sport goal\nfan = %nats sub sport --as fan"),
+    ("check", "code", [], _CHECK),
+    ("down", "code", [], "%natslab down"),
+]
+
+
+def new(name: Path) -> Path:
+    """Write the skeleton; returns its file. Raises CommandError when the name is bad, or taken."""
+    import nbformat
+
+    path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
+    rules.check_name(path.name)
+    if path.exists():
+        raise CommandError(f"{path} is there already.", "Go on with it, or choose another name.")
+    number, _, words = path.stem.partition("-")
+    values = {"name": words, "title": words.replace("-", " ").capitalize()}
+    v4: Any = nbformat.v4
+    made = {"markdown": v4.new_markdown_cell, "code": v4.new_code_cell, "raw": v4.new_raw_cell}
+    cells = [
+        made[kind](Template(text).substitute(values), id=f"{number}-{part}", metadata={"tags": tags})
+        for part, kind, tags, text in _CELLS
+    ]
+    outputs.write(path, v4.new_notebook(cells=cells, metadata=outputs.KERNEL))
+    return path

@@ -1,0 +1,52 @@
+"""`natslab lessons`, `natslab new` and `natslab store`. Each loads its part only when it runs."""
+
+from __future__ import annotations
+
+import shlex
+from pathlib import Path
+
+import click
+
+
+@click.command()
+@click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
+@click.option("--only", multiple=True, metavar="00,03", help="These lessons from now on; or all.")
+@click.option("--add", multiple=True, type=click.Path(path_type=Path), help="A lesson of your own.")
+@click.option("--reset", multiple=True, metavar="NAME", help="Put a lesson back; the work is kept beside it.")
+def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: tuple[str, ...]) -> None:
+    """Write learners' copies of the lessons into a folder, never over somebody's work."""
+    from natslab.authoring.handout import hand_out
+
+    words = [word.strip() for listed in only for word in listed.strip(", ").split(",")]
+    for line in hand_out(folder.expanduser(), words, [path.expanduser() for path in add], reset):
+        click.echo(line)
+
+
+@click.command()
+@click.argument("name", type=click.Path(path_type=Path))
+def new(name: Path) -> None:
+    """Write the skeleton of a lesson of your own: natslab new 60-parking-garage."""
+    from natslab.authoring import skeleton
+    from natslab.learning.lessons import catalogue
+
+    path = skeleton.new(name.expanduser())
+    click.echo(f"Wrote {path}, with a bet and a task.")
+    for other in catalogue():
+        if other[:2] == path.name[:2]:
+            click.echo(f"{other} has this number too: where a folder has both, call yours {path.stem}.")
+    click.echo(f"Change it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
+
+
+@click.command()
+@click.argument("notebooks", nargs=-1, required=True, type=click.Path(path_type=Path))
+@click.option("--timeout", type=int, default=60, show_default=True, help="Seconds that a cell may take.")
+def store(notebooks: tuple[Path, ...], timeout: int) -> None:
+    """Run lessons of your own and store their outputs, which `natslab test` compares."""
+    from natslab.authoring import outputs
+
+    for path in notebooks:
+        outputs.store(path.expanduser(), timeout)
+        click.echo(f"Stored the outputs of {path}. If it is open: File, Reload Notebook from Disk.")
+
+
+COMMANDS = (lessons, new, store)

@@ -1,0 +1,25 @@
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from natslab import cli
+
+Typed = Callable[..., str]
+
+
+@pytest.fixture
+def typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Typed:
+    """`typed("natslab new 60-a")`: run a terminal's line in an empty folder; what it said."""
+    monkeypatch.chdir(tmp_path)
+
+    def run(line: str, code: int = 0) -> str:
+        done = CliRunner().invoke(cli.main, shlex.split(line, comments=True)[1:], catch_exceptions=False)
+        assert done.exit_code == code, done.output
+        return done.output
+
+    return run

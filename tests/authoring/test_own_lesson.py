@@ -1,0 +1,66 @@
+"""From `natslab new` to a learner who asks for the solution, as docs/your-own-lesson.md leads there."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import nbformat
+import pytest
+
+from natslab import notebook as books
+from natslab.authoring import outputs
+from natslab.learning import progress
+from tests.authoring.conftest import Typed
+from tests.manual import ROOT, blocks
+
+PAGE = ROOT / "docs" / "your-own-lesson.md"
+
+
+@pytest.mark.timeout(300)  # four kernels, one after the other
+def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+    new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
+    assert "30-authentication.ipynb has this number too" in typed(new)
+    path = Path("30-parking-garage.ipynb")
+    book = books.read(path)
+    sources.insert(4, *blocks(PAGE, "markdown"))
+    for cell, source in zip(book.cells[2:-1], sources, strict=True):
+        cell.source = source
+    book.cells[5] = nbformat.v4.new_code_cell(book.cells[5].source)  # as Jupyter adds one
+    outputs.write(path, book)
+    _, tested = map(typed, store_and_test.splitlines())
+    assert "wrong solution: [/] not yet: the guard hears the south gate too" in tested
+    proof = books.read(path).cells[5]
+    assert proof.id.startswith("30-") and proof.metadata.tags == ["check"] and proof.outputs
+    typed(hand_out)
+
+    path.unlink()
+    copy = Path("workshop").rename("laptop").absolute() / path.name
+    assert "garage.north.*" not in copy.read_text(encoding="utf-8")
+    monkeypatch.setenv("JPY_SESSION_NAME", str(copy))
+    mine = books.read(copy)
+    mine.cells[-3].source = sources[5]
+    asks = ["hint guard", "solution guard", "progress", "lesson 30 --start-over"]
+    mine.cells += [nbformat.v4.new_code_cell(f"%natslab {ask}") for ask in asks]
+    outputs.execute(copy.name, mine, 60)
+    hint, solution, counted, over = (str(cell.outputs) for cell in mine.cells[-4:])
+    assert "Which word" in hint and "garage.north.*" in solution
+    assert "3 lessons: 1 sure" in counted and "Lesson 30 is as it was" in over
+    assert [note.about for note in progress.read(copy.parent)] == ["Your turn: the guard"]
+
+
+@pytest.mark.soak
+def test_the_skeleton_passes_until_its_check_accepts_a_wrong_solution(typed: Typed) -> None:
+    typed("natslab new 60-a")
+    typed("natslab test 60-a.ipynb")
+    path = Path("60-a.ipynb")
+    path.write_bytes(path.read_bytes().replace(b"fan.count > 0", b"fan.count >= 0"))
+    assert "accepts the wrong solution" in typed("natslab test 60-a.ipynb --junit out.xml", 1)
+    assert "<failure" in Path("out.xml").read_text(encoding="utf-8")
+
+
+def test_a_lesson_that_fails_is_not_stored(typed: Typed) -> None:
+    path = Path("60-a.ipynb")
+    outputs.write(path, nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("1/0")]))
+    before = path.read_bytes()
+    assert "the cell `1/0` failed: ZeroDivisionError" in typed(f"natslab store {path}", 1)
+    assert path.read_bytes() == before
