@@ -31,6 +31,7 @@ ORDER = [
     "metrics",
     "attached lab labs",
     "clinic",
+    "classroom",
     "commands",
     "magics",
 ]

@@ -69,7 +69,7 @@ class Answer:
             return len(said) == 1 and low <= _number(said[0]) <= high
         if self.bet.kind == "several":
             return bool(said) and set(said) == set(self.seen)
-        return bool(said) and [_plain(s) for s in said] == [_plain(s) for s in self.seen]
+        return bool(said) and [plain(s) for s in said] == [plain(s) for s in self.seen]
 
     def facts(self) -> str:
         """What was seen, as a sentence that every run writes the same."""
@@ -156,7 +156,7 @@ def _band(text: str) -> tuple[float, float]:
     return float(found[1]), float(found[2])
 
 
-def _plain(text: str) -> str:
+def plain(text: str) -> str:
     """A number however it was typed."""
     number = _number(text)
     return f"{number:g}" if number == number else text.strip()

@@ -253,6 +253,9 @@ class Loaded:
             binary.find()
             for line in ("natslab up", "sub a", "pub a b"):
                 parse(line)  # much of what click needs is made at the first use
+            from natslab.commands.learning import attendance
+
+            attendance.resume()
 
     def connect(self) -> None:
         """Tell commands and lab about this notebook; they are imported now."""

@@ -104,6 +104,7 @@ _NOT_RUN = {
     "sample",
     "permissions",  # starts servers
     "clinic",  # starts servers
+    "class",  # opens a listener, dials a host
     "tap",  # opens listeners
     "browser",  # dials a WebSocket
     "view",

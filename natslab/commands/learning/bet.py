@@ -5,6 +5,7 @@ from __future__ import annotations
 import html
 import json
 import re
+from typing import TYPE_CHECKING
 
 import click
 
@@ -12,13 +13,16 @@ from natslab.commands.cli import shell_words
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import flag
 from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.learning import evidence
+from natslab.commands.learning import attendance, evidence
 from natslab.commands.learning.card import Card, headed, marked_up
 from natslab.commands.learning.evidence import Evidence
 from natslab.commands.learning.lessons import lesson_here
 from natslab.errors import CommandError
 from natslab.learning import bets, editions, progress
 from natslab.learning.bets import Answer, Bet
+
+if TYPE_CHECKING:
+    from natslab.commands.learning.class_cards import Poll
 
 _PICTURE = "\tpicture"  # no option begins with a tab
 
@@ -41,11 +45,23 @@ class BetCard(Card):
         super().__init__()
         self.bet, self.place = bet, place
         self.answer: Answer | None = None
+        self._poll: Poll | None = None
+
+    def poll(self) -> Poll | None:
+        """Its part in the class, if there is one by now."""
+        member = attendance.resume() if _asked.get(self.bet.id) is self else None  # a recall is private
+        if member is not None and (self._poll is None or self._poll.member is not member):
+            from natslab.commands.learning.class_cards import Poll
+
+            self._poll = Poll(member, self.bet, self)
+        return self._poll
 
     def say(self, what: str) -> None:
         """Choose it, or take it back; what was seen is not to be changed."""
-        if self.answer is None:
+        if self.answer is None and not what.startswith("\t"):
             self.bet.say(what)
+        if poll := self.poll():
+            poll.said(what)
 
     def text(self) -> str:
         """The question with its options, the same in each run."""
@@ -63,6 +79,10 @@ class BetCard(Card):
         }
 
     def html(self, live: bool) -> str:
+        """The bet; for a teacher also the votes of the class."""
+        return self.without_votes(live) + (self._poll.html() if self._poll and live else "")
+
+    def without_votes(self, live: bool) -> str:
         """The question; with its answer, when there is one."""
         bet, answer = self.bet, self.answer
         if answer is not None and live:
@@ -141,7 +161,7 @@ class AnswerCard(Card):
     def html(self, live: bool) -> str:
         """The card; where there is no kernel the answer is folded, so that one can still think."""
         if live:
-            return self.of.html(True) + self._picture()
+            return self.of.without_votes(True) + self._picture()
         words = "".join(f"<p>{marked_up(line)}</p>" for line in (self.answer.facts(), *self.answer.why()))
         return f"<details><summary>Answer</summary>{words}</details>"
 
@@ -167,6 +187,7 @@ def predict(context: Context, name: str) -> BetCard:
     if before is not None and before.answer is None:
         bet.goes_on(before.bet)
     card = _asked[name] = BetCard(bet, _place(name))
+    card.poll()
     return card
 
 

@@ -1,0 +1,88 @@
+"""All that crosses between teacher and learners: typed JSON on two subjects."""
+
+from __future__ import annotations
+
+import re
+from typing import Annotated, TypeAlias
+
+import msgspec
+
+from natslab.drawing.scene import Scene
+from natslab.errors import CommandError
+from natslab.text import listed
+
+FROM_TEACHER = "class.teacher"
+FROM_LEARNERS = "class.learners"
+
+HEARTBEAT = 1.0  # seconds
+SILENCE = 5.0  # seconds without one, after which somebody is away
+LONGEST_NAME = 40
+
+FAULTS = ("kill", "freeze", "thaw", "restart", "cut", "hold", "delay", "heal")
+_FAULT_WORD = re.compile(r"--isolate|--for|\w[\w(),.-]{0,199}")
+
+
+class Heartbeat(msgspec.Struct, tag="heartbeat"):
+    """The teacher is there."""
+
+
+class Closed(msgspec.Struct, tag="closed"):
+    """The class is over."""
+
+
+class Picture(msgspec.Struct, tag="picture"):
+    """What the teacher shows, if anything. Of several kernels, the one that began last goes on."""
+
+    since: float
+    scene: Scene | None
+
+
+class Fault(msgspec.Struct, tag="fault"):
+    """A fault for the lab of each learner. It is sent once: who is away does not get it later."""
+
+    id: str
+    verb: str
+    words: list[str]
+
+    def line(self) -> str:
+        """The line that causes it. Raises CommandError for anything else than a fault; both ends ask."""
+        if self.verb not in FAULTS:
+            raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {listed(FAULTS)}.")
+        for word in self.words:
+            if not _FAULT_WORD.fullmatch(word):
+                raise CommandError(
+                    f"{word!r} is neither a server nor a time.", "For example: %natslab class push kill n2"
+                )
+        return " ".join(["natslab", self.verb, *self.words])
+
+
+Broadcast: TypeAlias = Heartbeat | Closed | Picture | Fault
+
+
+class Vote(msgspec.Struct):
+    """What a learner says to a bet. Lessons reuse names of bets, so the question is part of its key."""
+
+    bet: str
+    question: str
+    said: list[str]
+    at: float  # by the learner's clock: of two notebooks, the later vote counts
+
+
+class Outcome(msgspec.Struct):
+    """What became of a pushed fault in one kernel."""
+
+    fault: str
+    text: str  # "" without a lab
+    done: bool = False
+
+
+class Report(msgspec.Struct):
+    """The heartbeat of one kernel of a learner."""
+
+    learner: str
+    kernel: str
+    name: Annotated[str, msgspec.Meta(max_length=LONGEST_NAME)]
+    joined: float
+    votes: list[Vote] = []
+    outcome: Outcome | None = None
+    left: bool = False

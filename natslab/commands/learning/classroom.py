@@ -1,0 +1,188 @@
+"""`%natslab class`: a live class, with the teacher as the hub and learners as its leafnodes."""
+
+from __future__ import annotations
+
+import json
+import re
+import secrets
+import time
+from collections import Counter
+from pathlib import Path
+
+import click
+import msgspec
+
+from natslab import labs
+from natslab.classroom import ticket
+from natslab.classroom.protocol import FAULTS, LONGEST_NAME, Fault
+from natslab.classroom.teacher import Teacher
+from natslab.classroom.ticket import Ticket
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import Number, flag, need_force, switch
+from natslab.commands.cli.registry import NATSLAB
+from natslab.commands.cli.results import Rows, Text
+from natslab.commands.learning import attendance
+from natslab.commands.learning.class_cards import NAME, ClassCard
+from natslab.commands.run import parse
+from natslab.drawing.scene import Scene
+from natslab.errors import CommandError, LabError
+from natslab.files import rewriting
+from natslab.loop import run
+from natslab.servers.process.ports import free_port
+from natslab.text import count_of, listed
+from natslab.views import _contract as views
+
+CLASS = NATSLAB.group("class", help="A live class: votes, the teacher's picture, a fault for all labs.")
+
+_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"  # none that is taken for another on a projector
+_COPY = "Copy the line from the teacher's card, with your name at its end."
+
+
+@CLASS.verb("open", example="%natslab class open", records="")
+@flag("--port", type=Number(1024, 65535), help="where learners join, on 127.0.0.1; a free one if left out")
+def open_(context: Context, port: int | None) -> ClassCard:
+    """Open a class for the notebooks of this folder, and show the line with which learners join."""
+    if attendance.current() is not None:
+        teacher = _teacher()
+        if port not in (None, teacher.ticket.port):
+            raise LabError("The class is open on another port.", "End it first: %natslab class close")
+        return ClassCard(teacher)
+    code = "-".join("".join(secrets.choice(_LETTERS) for _ in range(4)) for _ in range(3))
+    password = secrets.token_hex(16)
+    new = Ticket("127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port())
+    return ClassCard(attendance.enter(new))
+
+
+@CLASS.verb("join", example="%natslab class join 127.0.0.1:7422 CODE YOUR-NAME", records="")
+@click.argument("address")
+@click.argument("code")
+@click.argument("name", nargs=-1)
+def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> ClassCard:
+    """Join a class with all notebooks of this folder.
+
+    The teacher sees your name and votes, and can push faults to your lab.
+    """
+    called, code = " ".join(" ".join(name).split()), code.lower()
+    found = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
+    if found is None or not 0 < int(found[2]) < 65536:
+        raise CommandError("The address of a class is HOST:PORT, and comes first.", _COPY)
+    if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
+        raise CommandError("The code of a class is three groups of four characters.", _COPY)
+    if called in ("", NAME):
+        raise CommandError("Your name is missing.", _COPY)
+    if len(called) > LONGEST_NAME:
+        raise CommandError(f"The name has more than {LONGEST_NAME} characters.", "Use a shorter one.")
+    member = attendance.current()
+    if isinstance(member, Teacher):
+        raise LabError("The notebooks of this folder teach a class.", "Join from one in another folder.")
+    new = Ticket(found[1], int(found[2]), code, secrets.token_hex(16), time.time(), called)
+    if member is not None and member.ticket.code == code:  # the same person, not a second vote
+        new = msgspec.structs.replace(new, secret=member.ticket.secret, issued=member.ticket.issued)
+        if (new.host, new.port) == (member.ticket.host, member.ticket.port):
+            ticket.write(member.path, new)
+            return ClassCard(member)
+    return ClassCard(attendance.enter(new))
+
+
+@CLASS.verb("status", "follow", example="%natslab class follow", records="")
+def status(context: Context) -> ClassCard:
+    """Show the live card: to a learner the teacher's picture, to the teacher who is there."""
+    if (member := attendance.current()) is None:
+        raise LabError("The notebooks of this folder are in no class.", _COPY)
+    return ClassCard(member)
+
+
+@CLASS.verb("show", example="%natslab class show topology", records="")
+@click.argument("view")
+@click.argument("of", nargs=-1)
+def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
+    """Show all learners a view of this notebook's lab, at the moment that you look at; `off` ends that."""
+    teacher = _teacher()
+    if view == "off":
+        run(teacher.show(lambda: None))
+        return Text("The class sees no picture.")
+    views.load(view)
+    labs.current().view(view, *of)
+    run(teacher.show(lambda: _scene(view, of)))
+    return Text(f"The class sees your {view} view, with: %natslab class follow")
+
+
+def _scene(view: str, of: tuple[str, ...]) -> Scene | None:
+    """Of whichever lab is up now; never of an attached NATS."""
+    if (lab := labs.lab) is None:
+        return None
+    at = lab.tape.cursor
+    now = None if at.mode == "paused" else at.t
+    scene = lab.view(view, *of).player.scene(at.n, now=now, mode=at.mode, selection=at.selection)
+    scene.now = 0.0  # or a picture at rest would be news each time
+    return scene
+
+
+@CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {listed(FAULTS)}.")
+@click.argument("fault")
+@click.argument("words", nargs=-1)
+@flag("--isolate", metavar="SERVER", help="of a fault of wires: all wires of this server")
+@flag("--for", "for_", metavar="DURATION", help="of freeze: let it go on after so long")
+def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | None, for_: str | None) -> Rows:
+    """Cause a fault in the lab of every learner; your own stays as it is."""
+    flags = [*(["--isolate", isolate] if isolate else []), *(["--for", for_] if for_ else [])]
+    pushed = Fault(secrets.token_hex(8), fault, [*words, *flags])
+    parse(pushed.line(), python=False)
+    outcomes = run(_teacher().push(pushed))
+    missed = {
+        name: max(one.text for one in own) or "No lab is up." if own else "No answer."
+        for name, own in outcomes.items()
+        if not any(one.done for one in own)
+    }
+    done = len(outcomes) - len(missed)
+    title = f"Done for {done} of {count_of(len(outcomes), 'learner')}."
+    rows = [[str(n), why] for why, n in Counter(missed.values()).most_common()]  # no names: it is saved
+    return Rows(title, ["Learners", "Why not"], rows, {"done": done, "missed": missed}, empty=title)
+
+
+@CLASS.verb("save", example="%natslab class save votes.json", records="")
+@click.argument("file")
+@switch("--force", "-f", help="replace the file")
+def save(context: Context, file: str, force: bool) -> Text:
+    """Write names and votes to a JSON file."""
+    votes = {
+        name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(one.votes.values())]
+        for name, one in run(_teacher().people()).items()
+    }
+    try:
+        path = Path(file).expanduser()
+        need_force(force or not path.exists(), f"{file} exists.", "add -f to replace it.")
+        with rewriting(path) as out:
+            out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
+    except OSError as e:
+        raise LabError(f"{file} cannot be written: {e.strerror}.", "Choose another place.") from None
+    return Text(f"The votes of {count_of(len(votes), 'learner')} are in {file}.")
+
+
+@CLASS.verb("leave", example="%natslab class leave", records="")
+def leave(context: Context) -> Text:
+    """Leave the class, and take your name and votes along."""
+    if (member := attendance.current()) is None:
+        return Text("You are in no class.")
+    if isinstance(member, Teacher):
+        raise LabError("You teach this class.", "End it for all: %natslab class close")
+    run(member.end())
+    return Text("You have left the class.")
+
+
+@CLASS.verb("close", example="%natslab class close", records="")
+def close(context: Context) -> Text:
+    """End the class for all: its login, names and votes are gone."""
+    if attendance.current() is None:
+        return Text("No class is open.")
+    run(_teacher().end())
+    return Text("The class is closed.")
+
+
+def _teacher() -> Teacher:
+    member = attendance.current()
+    if member is None:
+        raise LabError("No class is open.", "Open one: %natslab class open")
+    if not isinstance(member, Teacher):
+        raise LabError("Only the teacher can do that.", "To leave this class: %natslab class leave")
+    return member

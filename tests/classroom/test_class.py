@@ -1,0 +1,205 @@
+"""A class over a real hub and real leafnodes; this process is the teacher, and holds the learners too."""
+
+from __future__ import annotations
+
+import json
+import secrets
+import socket
+import time
+
+import nats
+import pytest
+
+from natslab import Lab, labs
+from natslab.classroom import protocol, ticket
+from natslab.classroom.learner import Learner
+from natslab.classroom.member import Member
+from natslab.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
+from natslab.classroom.roster import Roster
+from natslab.classroom.teacher import Teacher
+from natslab.commands.learning import attendance
+from natslab.commands.learning.class_cards import VOTES, ClassCard
+from natslab.drawing.pen import label
+from natslab.drawing.scene import Scene
+from natslab.errors import LabError, NatslabError
+from natslab.learning import bets
+from natslab.loop import loop, run
+from natslab.servers.process.ports import free_port
+from tests.kit.foreign import Foreign, go, quiet, until
+
+BET = "How many copies?\n- 1\n- 5"
+
+
+@pytest.fixture
+def teacher():
+    return go("natslab class open").member
+
+
+@pytest.fixture
+def join(teacher, tmp_path):
+    joined = []
+
+    def one(name, port=teacher.ticket.port, code=teacher.ticket.code):
+        own = ticket.Ticket("127.0.0.1", port, code, secrets.token_hex(), time.time(), name)
+        learner = Learner(tmp_path / own.secret, own, go)
+        run(learner.enter())
+        joined.append(learner)
+        until(lambda: any(person.joined == own.issued for person in teacher.roster.people().values()))
+        return learner
+
+    yield one
+    for learner in joined:
+        learner.path.unlink(missing_ok=True)
+    until(lambda: all(learner.over for learner in joined))
+
+
+def vote(learner, what):
+    bet = bets.read("copies", BET)
+    bet.say(what)
+    learner.vote(bet)
+
+
+def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, forward, monkeypatch):
+    network = forward(teacher.ticket.port)
+    first, second = join("<b>A"), join("<b>A", network.port)
+    room, card = go("natslab class open"), go("natslab predict copies", BET)
+    assert "&lt;b&gt;A · &lt;b&gt;A (2)" in room.html(True)
+    stored = repr(room._repr_mimebundle_())
+    assert teacher.ticket.code not in stored and "(2)" not in stored
+    shown = card.widget()
+    vote(first, "1")
+    until(lambda: "1 of 2 voted" in shown.html)
+    assert "nl-votes" not in shown.html
+    card.say(VOTES)
+
+    run(network.stop())
+    vote(second, "5")
+    with monkeypatch.context() as patch:
+        patch.setattr(protocol, "SILENCE", 0.5)
+        until(lambda: "Away: &lt;b&gt;A (2)" in room.html(True))
+        until(lambda: "Waiting for the teacher" in ClassCard(second).html(True))
+    run(network.start())
+    until(lambda: shown.html.count("width:50%") == 2)
+
+    run(first.end())
+    until(lambda: teacher.roster.tally(card.bet).counts == {"1": 0, "5": 1})
+    go("natslab class close")
+    until(lambda: second.over)
+    assert not (teacher.roster.people() or teacher.path.exists() or second.path.exists())
+    with pytest.raises(LabError, match="No class answers"):
+        join("late")
+
+
+def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join):
+    curious, other = join("curious"), join("other")
+    overheard, at_hub = [], []
+
+    async def listen(member, into):
+        async def heard(message):
+            into.append(message.subject)
+
+        for subject in (">", protocol.FROM_LEARNERS):
+            await member.client.subscribe(subject, cb=heard)
+        await member.client.flush()
+
+    run(listen(curious, overheard))
+    run(listen(teacher, at_hub))
+    run(curious._send(FROM_TEACHER, Closed()))
+    run(curious.client.publish("orders.new"))
+    run(curious.client.publish(protocol.FROM_LEARNERS, b"no report"))
+    for voted, learner in enumerate((curious, other), 1):
+        vote(learner, "5")
+        until(lambda n=voted: teacher.roster.tally(bets.read("copies", BET)).voted == n)
+    so_far = len(overheard)
+    until(lambda: len(overheard) > so_far + 1)
+    assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
+    assert other.valid()
+
+    with pytest.raises(LabError, match="has another code"):
+        join("mistyped", code="aaaa-aaaa-aaaa")
+    url = f"nats://learner:{teacher.ticket.code}@127.0.0.1:{teacher.ticket.teacher_port}"
+    with pytest.raises(nats.errors.Error, match="Authorization"):
+        run(nats.connect(url, allow_reconnect=False, error_cb=quiet))
+    assert teacher.path.stat().st_mode & 0o077 == 0
+
+
+def test_a_learner_takes_only_faults_and_only_in_the_lab(teacher, join, tmp_path):
+    join("A")
+    with Foreign(tmp_path, jetstream=False) as shop:
+        attached = shop.attach("app")
+        assert go("natslab class push kill e1").facts["missed"] == {"A": "No lab is up."}
+        with Lab.up() as lab:
+            labs.choose(attached)
+            for fault in (Fault("1", "down", []), Fault("2", "kill", ["{='n1'}"])):
+                assert not run(teacher.push(fault))["A"][0].done
+            assert lab.servers["n1"].state == "up"
+            assert repr(go("natslab class push kill n1")) == "Done for 1 of 1 learner."
+            assert lab.servers["n1"].state == "down"
+
+
+def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join):
+    card = ClassCard(join("A"))
+    scene = Scene(view="v", title="<img>", height=130, marks=[label('"><img>', 0, 0, "<img>")])
+    run(teacher.show(lambda: scene))
+    assert "<img" not in until(lambda: "<svg" in (page := card.html(True)) and page)
+    second = Teacher(teacher.path, teacher.ticket)
+    loop().submit(second.attend())
+    run(second.show(lambda: Scene(view="v", title="", height=1, marks=[label("k", 0, 0, "", "jp-Dialog")])))
+    until(lambda: "cannot draw" in card.html(True) and teacher._draw is None)
+    run(teacher._broker.stop())  # of two kernels one gets the port again
+    vote(card.member, "5")
+    until(lambda: all(one.roster.tally(bets.read("copies", BET)).voted for one in (teacher, second)))
+    run(Member.end(second))
+    until(lambda: teacher.over)
+
+
+@pytest.mark.parametrize(
+    ("options", "votes", "counts"),
+    [
+        ("", [["1,000"], ["1000.0"], ["rude"], []], {"1000": 2, "not a number": 1}),
+        ("- [ ] a\n- [ ] b", [["a", "b"], ["a", "a"], ["c"]], {"a": 2, "b": 1}),
+        ("1. a\n2. b", [["b", "a"], ["a"]], {"b → a": 1}),
+    ],
+)
+def test_bars_of_each_kind_of_bet(options, votes, counts):
+    roster = Roster()
+    for n, said in enumerate(votes):
+        roster.fold(Report(str(n), "new", "A", n, [Vote("x", "What?", said, 2), Vote("x", "Who?", ["a"], 3)]))
+        roster.fold(Report(str(n), "old", "A", n, [Vote("x", "What?", ["b"], 1)]))
+    assert roster.tally(bets.read("x", f"What?\n{options}")).counts == counts
+
+
+@pytest.mark.parametrize(
+    ("line", "what"),
+    [
+        ("join aaaa-aaaa-aaaa A", "HOST:PORT"),
+        ("join 127.0.0.1:{} aaaa A", "three groups"),
+        ("join 127.0.0.1:{} aaaa-aaaa-aaaa YOUR-NAME", "name is missing"),
+        ("open --port {}", "cannot listen"),
+        ("push reload n1", "cannot be pushed"),
+        ("push kill n1 n2", "cannot use the words"),
+        ("push cut --isolate leader(ORDERS)", "No class is open"),
+        ("follow", "in no class"),
+    ],
+)
+def test_wrong_lines_leave_nothing(line, what):
+    with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(NatslabError, match=what):
+        go(f"natslab class {line.format(taken.getsockname()[1])}")
+    assert attendance.current() is None
+
+
+def test_yesterday_s_class_is_not_resumed():
+    ticket.write(ticket.place(), ticket.Ticket("127.0.0.1", free_port(), "c", "s", time.time() - 86400, "A"))
+    assert attendance.current() is None and not ticket.place().exists()
+
+
+def test_the_hub_itself_refuses_what_a_leafnode_should_not_have_sent(teacher, join):
+    """A nats-server as leafnode holds such a message back, so the tests above do not reach this guard."""
+    learner = join("A")
+    login = json.dumps({"user": "learner", "pass": teacher.ticket.code, "name": "by hand"})
+    closed = '{"type":"closed"}'
+    with socket.create_connection(("127.0.0.1", teacher.ticket.port), 30) as leaf, leaf.makefile() as said:
+        said.readline()
+        leaf.sendall(f"CONNECT {login}\r\nLMSG {FROM_TEACHER} {len(closed)}\r\n{closed}\r\nPING\r\n".encode())
+        assert "Permissions Violation" in next(line for line in said if line.startswith(("-ERR", "PONG")))
+    assert learner.valid()

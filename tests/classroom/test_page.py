@@ -1,0 +1,73 @@
+"""The lines of "A live class" in docs/teaching.md: the teacher is a kernel, this process a learner."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+
+import pytest
+from jupyter_client.manager import start_new_kernel
+
+from natslab import Lab
+from natslab.errors import LabError
+from natslab.servers.process.ports import free_port
+from tests.kit.foreign import go, until
+from tests.manual import ROOT
+
+PAGE = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
+SECTION = PAGE.partition("## A live class")[2].partition("\n## ")[0]
+
+
+@pytest.fixture
+def kernel(tmp_path):
+    (tmp_path / "teacher").mkdir()
+    manager, client = start_new_kernel(
+        cwd=str(tmp_path / "teacher"), env={**os.environ, "JPY_SESSION_NAME": "class.ipynb"}
+    )
+    yield manager, client
+    client.stop_channels()
+    manager.shutdown_kernel(now=True)
+
+
+def test_the_lines_of_the_page_outlast_labs_and_the_teacher_s_kernel(kernel, forward, tmp_path):
+    manager, client = kernel
+    lines = {line.split()[2]: line for line in re.findall(r"(?m)^%natslab class .*", SECTION)}
+    near, far = re.search(r"(?m)^ssh -N -L (\d+):127.0.0.1:(\d+) ", SECTION).groups()
+    assert far in lines["open"] and near in lines["join"]
+    network = forward(free_port())
+
+    def teacher(cell, value="0"):
+        reply = client.execute_interactive(cell, user_expressions={"v": value}, timeout=60)["content"]
+        assert reply["status"] == "ok", reply
+        return reply["user_expressions"]["v"]["data"]["text/plain"].strip("'")
+
+    teacher("%load_ext natslab")
+    opening = lines.pop("open").replace(far, str(network.to))
+    code = teacher(f"room = {opening}", "room.line.split()[4].upper()")
+    joining = lines.pop("join").replace(near, str(network.port)).replace("CODE", code)
+    go(joining.replace("YOUR-NAME", "mistyped"))
+    go(joining.replace("YOUR-NAME", "first row"))
+    go("natslab predict page", "How many?").say("5")
+    with pytest.raises(LabError, match="Only the teacher"):
+        go(lines["close"])
+
+    manager.restart_kernel(now=True)
+    client.wait_for_ready(60)
+    connections = len(network.writers)
+    teacher("%load_ext natslab")
+    until(lambda: len(network.writers) > connections)  # the hub is back without a line about the class
+
+    teacher(f"%natslab up\n{lines.pop('show')}\n%natslab down\n%natslab up")
+    card = go(lines.pop("follow"))
+    until(lambda: 'data-view="topology"' in card.html(True))
+    until(lambda: teacher("room = %natslab class status", "len(room.member.roster.people())") == "1")
+    with Lab.up(servers=3) as lab:
+        teacher(lines.pop("push"))
+        until(lambda: lab.servers["n2"].state == "down")
+    teacher(lines.pop("save"))
+    saved = json.loads((tmp_path / "teacher" / "votes.json").read_text())
+    assert saved["votes"] == {"first row": [{"bet": "page", "question": "How many?", "said": ["5"]}]}
+    go(lines.pop("leave"))
+    teacher(lines.pop("close"))
+    assert not lines and not list(card.member.path.parent.iterdir())
