@@ -29,7 +29,7 @@ ORDER = [
     "front",
     "playback",
     "metrics",
-    "attached lab labs",
+    "attached lab lab_server labs",
     "clinic",
     "classroom",
     "commands",
