@@ -6,7 +6,9 @@ STAMP := $(VENV)/.installed
 PYTEST := $(BIN)/python -m pytest -p no:nbval
 # What failed while all cores were busy runs once more, alone; a fault fails twice, and both are printed.
 ALONE = [ $$? = 1 ] && $(PYTEST) --last-failed --last-failed-no-failures none
-WORKERS ?= 2
+# Most tests wait for servers, so two cores carry four of them; a browser needs a core.
+WORKERS ?= 4
+BROWSERS ?= 2
 BROWSER_PART := $(shell find labextension/src labextension/style labextension/schema -type f)
 SERVER_TESTS := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=tests/notebooks
 VIEW_TESTS := $(filter-out %_live.py,$(wildcard tests/views/test_*.py)) tests/playback/test_filmstrip.py
@@ -47,11 +49,11 @@ oldest:  ## unit, with the oldest packages that pyproject.toml allows
 	PIP_CONSTRAINT=$(VENV)-oldest/constraints.txt $(MAKE) unit VENV=$(VENV)-oldest
 
 notebooks: $(STAMP)  ## every lesson: each output is what is stored
-	$(BIN)/natslab test --jobs $(WORKERS)
+	$(BIN)/natslab test --jobs $(WORKERS) --retry
 	$(PYTEST) -n $(WORKERS) -m 'not soak' tests/notebooks || { $(ALONE) tests/notebooks; }
 
 browser: $(STAMP)  ## tests in JupyterLab and Chromium
-	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' tests/browser || { $(ALONE) tests/browser; }
+	$(PYTEST) -n $(BROWSERS) --dist loadfile -m 'not soak' tests/browser || { $(ALONE) tests/browser; }
 
 format: $(STAMP)  ## let ruff format the code and mend what it can
 	$(BIN)/ruff format .

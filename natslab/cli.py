@@ -177,7 +177,10 @@ def _chosen(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     help="Write the results as JUnit XML too.",
 )
 @click.option("--verbose", "-v", is_flag=True, help="A line for each cell.")
-def test(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool) -> None:
+@click.option("--retry", is_flag=True, help="Run what failed once more, alone.")
+def test(
+    notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool, retry: bool
+) -> None:
     """Run notebooks as tests: every output must be what is stored. All lessons when none is named.
 
     Of a notebook that stores no output at all, only the errors count. The tasks of your own lessons are
@@ -186,7 +189,7 @@ def test(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | Non
     _module("nbval", "nbval", "ci")
     from natslab.notebook_tests import run
 
-    sys.exit(run(notebooks, timeout, jobs, junit, verbose))
+    sys.exit(run(notebooks, timeout, jobs, junit, verbose, retry))
 
 
 # --- after a lesson --------------------------------------------------------------------------------

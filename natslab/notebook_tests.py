@@ -21,7 +21,14 @@ from natslab.learning.editions import BEGIN
 from natslab.learning.lessons import find, shipped
 
 
-def run(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool) -> int:
+def run(
+    notebooks: tuple[Path, ...],
+    timeout: int,
+    jobs: int,
+    junit: Path | None,
+    verbose: bool,
+    retry: bool = False,
+) -> int:
     """Test these, or all lessons, as `natslab test` says; returns what it exits with."""
     source = shipped()
     chosen = [find(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
@@ -53,6 +60,9 @@ def run(notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None
         if junit is not None:
             runs = [[*run[:-1], f"--junitxml=results-{i}.xml", run[-1]] for i, run in enumerate(runs)]
         codes = _side_by_side(runs, jobs, folder)
+        if retry and (failed := [run for run, code in zip(runs, codes, strict=True) if code]):
+            click.echo("What failed runs once more, alone.")
+            codes = _side_by_side(failed, 1, folder)
         for name in names:
             path = Path(folder) / name
             if not (source / name).exists() and BEGIN.encode() in path.read_bytes():

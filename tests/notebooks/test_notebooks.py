@@ -103,3 +103,11 @@ def test_plain_nbval_knows_what_nats_randomises(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pytest", "-q", "--nbval", "-p", "no:cacheprovider", lesson.name]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout
+
+
+@pytest.mark.parametrize(("failures", "code"), [(1, 0), (2, 1)])
+def test_retry_forgives_one_failure(failures: int, code: int, tmp_path: Path) -> None:
+    cell = f"with open({str(tmp_path / 'runs')!r}, 'a') as f: assert f.tell() + f.write('x') > {failures}"
+    nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell)]), tmp_path / "my.ipynb")
+    done = subprocess.run([sys.executable, "-m", "natslab", "test", "--retry", "my.ipynb"], cwd=tmp_path)
+    assert (done.returncode, (tmp_path / "runs").read_text()) == (code, "xx")
