@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.kit import workshop
+
 ROOT = Path(__file__).parents[1]
 
 
@@ -68,3 +70,15 @@ def test_it_installs_and_teaches_without_node(wheel: Path, tmp_path: Path) -> No
         [python, "-m", "jupyter", "labextension", "list"], env=env, capture_output=True, text=True, timeout=60
     )
     assert "natslab" not in extensions.stdout + extensions.stderr
+
+
+@pytest.mark.soak
+def test_a_workshop_from_a_clean_installation(
+    wheel: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
+    python = tmp_path / "venv" / "bin" / "python"
+    subprocess.run([python, "-m", "pip", "install", "-q", f"{wheel}[lab]"], check=True, timeout=600)
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    monkeypatch.setenv("PATH", str(python.parent))
+    workshop.hold(tmp_path / "room", python)

@@ -6,6 +6,7 @@ import type { Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { FOLDER } from '../bring';
 import { askedOf, FILE, keyOf, standingsOf, type Asked, type Standing } from './known';
+import { sectionsOf, type Timed } from './minutes';
 import { folderOf, isLesson, progressOf, ranWell, titleOf, type Progress } from './progress';
 
 const FOLDERS = ['notebooks/', `${FOLDER}/`]; // below where JupyterLab was started
@@ -24,6 +25,7 @@ interface Measured {
   modified: string;
   progress: Progress;
   asked: Asked[];
+  sections: Timed[];
 }
 
 const ASKS = /^%%natslab (answer|check)\b/;
@@ -114,6 +116,11 @@ export class Lessons {
     this._changed.emit();
   }
 
+  /** The sections of a lesson with their minutes; none until it is read. */
+  sections({ path }: Lesson): Timed[] {
+    return this.read.get(path)?.sections ?? [];
+  }
+
   /** How a bet or a task of a lesson stands. */
   standing(lesson: Lesson, { kind, id }: Asked): Standing {
     return this.known.get(keyOf(lesson.title.slice(0, 2), kind, id)) ?? 'new';
@@ -133,8 +140,9 @@ export class Lessons {
         ? (open.context.model.toJSON() as unknown)
         : ((await this.contents.get(path, { content: true }).catch(() => null))?.content as unknown);
       if (notebook) {
-        const progress = progressOf(notebook as INotebookContent, path);
-        this.read.set(path, { modified: last_modified, progress, asked: askedOf(notebook as INotebookContent) });
+        const content = notebook as INotebookContent;
+        const progress = progressOf(content, path);
+        this.read.set(path, { modified: last_modified, progress, asked: askedOf(content), sections: sectionsOf(content) });
       }
     }
     const measured = this.read.get(path);

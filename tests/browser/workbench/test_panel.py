@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Callable
 
 import pytest
 from playwright.sync_api import expect
 
+from natslab.learning import editions, lessons
+from natslab.learning.sections import sections
 from tests.browser.jupyter import READY, Jupyter
 from tests.browser.workbench.conftest import START, Bench
 
@@ -187,6 +190,17 @@ def test_a_cell_that_is_there_to_fail_counts_and_one_that_somebody_adds_does_not
     b.page.wait_for_function(f"i => {cells}[i].model.outputs.length === 1", arg=failing + 1)
     run(b.page.evaluate(f"() => {cells}.findIndex(c => c.model.type === 'code')"))
     expect(lesson).to_contain_text(f"2 of {of[1]} cells")
+
+
+@pytest.mark.usefixtures("own_page")
+def test_a_learners_copy_shows_its_minutes(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
+    book = editions.learners(lessons.authors("04-queue-groups.ipynb") or {})
+    (jupyter.docs / "04-queue-groups.ipynb").write_text(json.dumps(book), encoding="utf-8")
+    lesson, parts = bench("04-queue-groups.ipynb").row("lesson-04"), sections(book)
+    expect(lesson).to_contain_text(f"about {sum(one.minutes for one in parts)} min", timeout=60_000)
+    expect(lesson.get_by_label("Sections").get_by_role("listitem")).to_have_text(
+        [f"{one.title} {'can be skipped' * one.skippable}{one.minutes} min" for one in parts]
+    )
 
 
 def test_lessons_know_what_has_been_run(bench: Callable[..., Bench]) -> None:

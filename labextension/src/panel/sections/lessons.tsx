@@ -42,6 +42,8 @@ function Entry({ lesson }: { lesson: Lesson }) {
   const words: Record<Standing, string> = { sure: trans.__('sure'), shaky: trans.__('shaky'), new: trans.__('new') };
   const here = links.panel?.context.path === path;
   const number = title.slice(0, 2);
+  const sections = lessons.sections(lesson);
+  const minutes = sections.reduce((sum, one) => sum + one.minutes, 0);
   return (
     <li className="nlp-lesson" data-testid={`lesson-${number}`}>
       <button type="button" className="nlp-open" onClick={() => command('docmanager:open', { path })} title={path}>
@@ -59,7 +61,24 @@ function Entry({ lesson }: { lesson: Lesson }) {
           <path d={`M0 1H${(100 * part).toFixed(1)}`} className="nlp-part" />
         </svg>
       )}
-      {cells && <div className="nlp-under">{cells}</div>}
+      {(minutes > 0 || cells) && (
+        <div className="nlp-under">
+          {minutes > 0 && <span>{trans.__('about %1 min', minutes)}</span>}
+          {cells && <span>{cells}</span>}
+        </div>
+      )}
+      {here && sections.length > 0 && (
+        <ul className="nlp-asked" aria-label={trans.__('Sections')}>
+          {sections.map((one, place) => (
+            <li key={place}>
+              <span>
+                {one.title} {one.skippable && <em>{trans.__('can be skipped')}</em>}
+              </span>
+              <span className="nlp-right">{trans.__('%1 min', one.minutes)}</span>
+            </li>
+          ))}
+        </ul>
+      )}
       {here && asked.length > 0 && (
         <ul className="nlp-asked">
           {asked.map(one => {

@@ -1,0 +1,68 @@
+"""The ninety-minute path, as docs/teaching.md has it, and a class that goes through it."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from natslab.learning import editions, lessons
+from natslab.learning.sections import sections
+from tests.kit.learner import Learner
+
+PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
+TEXT = PAGE.partition("\n## Ninety minutes\n")[2].partition("\n## ")[0]
+_ROWS = re.findall(r"^\| \[.+\]\(\.\./notebooks/(.+?)\) \|(.*)\| (\d+) \|$", TEXT, re.MULTILINE)
+
+#: By the file name of each lesson: the titles of the sections that are skipped, and the minutes of the rest.
+CUTS: dict[str, list[str]] = {name: re.findall(r"\*(.+?)\*", cuts) for name, cuts, _ in _ROWS}
+MINUTES = {name: int(minutes) for name, _, minutes in _ROWS}
+
+#: What each learner tries at every task: one mends a mistake, one leaves it and goes on.
+_TRIES = {**{f"seat{n}": ("right",) for n in range(1, 5)}, "seat5": ("wrong", "right"), "seat6": ("wrong",)}
+
+
+def hold(room: Path, python: Path) -> None:
+    """Hand out, play and report, all with the natslab that is installed for this Python."""
+    (line,) = re.findall(r"^natslab (.+)$", TEXT, re.MULTILINE)
+
+    def natslab(words: list[str], where: Path) -> str:
+        done = subprocess.run([python.parent / "natslab", *words], cwd=where, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def attend(number: int, seat: str) -> Path:
+        (room / seat).mkdir(parents=True)
+        natslab(shlex.split(line), room / seat)
+        (folder,) = (room / seat).iterdir()
+        assert sorted(path.name for path in folder.glob("*.ipynb")) == list(CUTS)
+        for name, titles in CUTS.items():
+            Learner(folder, _TRIES[seat], option=number, python=python).play(name, skip=titles)
+        return folder
+
+    with ThreadPoolExecutor(len(_TRIES)) as pool:
+        folders = list(pool.map(attend, range(len(_TRIES)), _TRIES))
+
+    report = natslab(["progress", *map(str, folders)], room)
+    tables = re.split(r"^Lesson ", report, flags=re.MULTILINE)[1:]
+    for name, table in zip(CUTS, tables, strict=True):
+        for seat in _TRIES:
+            assert re.search(_row(name, seat), table), f"{seat} in lesson {table}"
+    assert "(right)" in report.partition("split the room")[2], report
+
+    written = {path: path.read_bytes() for path in folders[0].glob("*.ipynb")}
+    natslab(shlex.split(line), folders[0].parent)
+    assert all(path.read_bytes() == content for path, content in written.items()), "handed out over work"
+
+
+def _row(name: str, seat: str) -> str:
+    """The pattern of a learner's row in the report: what was skipped is not done, all else is."""
+    book = editions.learners(lessons.authors(name) or {})
+    code = sum(len(one.code) for one in sections(book))
+    ran = {number for one in sections(book) if one.title not in CUTS[name] for number in one.code}
+    done = {"bet": "[+x]", "task": "[+]" if "right" in _TRIES[seat] else "x"}
+    asked = sorted(editions.asked(book), key=lambda one: one.kind)
+    signs = [done[one.kind] if one.cell in ran else "[.]" for one in asked]
+    return r"[ │|]+".join([seat, f"{len(ran)} of {code}", *signs, r"\d"])

@@ -1,0 +1,32 @@
+"""What a lesson says can be skipped, can: each such section alone, and all of them together."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from natslab.learning import editions, lessons
+from natslab.learning.sections import sections
+from tests.kit import workshop
+from tests.kit.learner import Learner
+
+
+def cuts() -> Iterator[object]:
+    for path in sorted(lessons.shipped().glob("*.ipynb")):
+        titles = [one.title for one in sections(json.loads(path.read_bytes())) if one.skippable]
+        if titles:
+            marks = [] if path.name in workshop.CUTS else [pytest.mark.soak]
+            yield pytest.param(path.name, titles, id=f"{path.stem}-together", marks=marks)
+        if len(titles) > 1:
+            for title in titles:
+                yield pytest.param(path.name, [title], id=f"{path.stem}-{title}", marks=pytest.mark.soak)
+
+
+@pytest.mark.parametrize(("name", "titles"), list(cuts()))
+def test_the_rest_of_the_lesson_holds(name: str, titles: list[str], tmp_path: Path) -> None:
+    book = editions.learners(json.loads((lessons.shipped() / name).read_bytes()))
+    (tmp_path / name).write_text(json.dumps(book), encoding="utf-8")
+    Learner(tmp_path).play(name, skip=titles)

@@ -1,0 +1,29 @@
+"""The ninety-minute path of the teacher's page adds up, and a class gets through it."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from natslab.learning import lessons
+from natslab.learning.sections import sections
+from tests.kit import workshop
+
+
+def test_the_page_has_the_lessons_minutes_and_only_cuts_that_they_allow() -> None:
+    shortest = 0
+    for name, cuts in workshop.CUTS.items():
+        parts = sections(lessons.authors(name) or {})
+        assert set(cuts) <= {one.title for one in parts if one.skippable}
+        assert workshop.MINUTES[name] == sum(one.minutes for one in parts if one.title not in cuts), name
+        shortest += sum(one.minutes for one in parts if not one.skippable)
+    whole = sum(workshop.MINUTES.values())
+    assert f"{whole} minutes, and leaves {90 - whole} " in workshop.TEXT
+    assert f": {shortest} minutes." in workshop.TEXT
+
+
+@pytest.mark.timeout(600)  # thirty kernels, beside other tests
+def test_six_learners_at_once_of_whom_two_make_mistakes(tmp_path: Path) -> None:
+    workshop.hold(tmp_path, Path(sys.executable))
