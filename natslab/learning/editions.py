@@ -41,10 +41,7 @@ def learners(notebook: dict[str, Any]) -> dict[str, Any]:
 
     Raises CommandError when the marks of a solution do not pair.
     """
-    from natslab.learning import sections
-
     made = copy.deepcopy(notebook)
-    sections.label(made)
     made["cells"] = [cell for cell in made["cells"] if _AUTHORS.isdisjoint(tags_of(cell))]
     _ask_again(made["cells"])
     for cell in made["cells"]:

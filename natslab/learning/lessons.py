@@ -13,6 +13,7 @@ from natslab.errors import CommandError
 from natslab.files import rewriting
 from natslab.learning import course
 from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
+from natslab.learning.sections import with_minutes
 from natslab.text import available
 
 MANIFEST = ".natslab-lessons.json"
@@ -231,7 +232,7 @@ def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
     """The lesson as a learner should meet it: no answer is there before its question."""
     content = lesson.read_bytes()
     try:
-        notebook = learners(json.loads(content))
+        notebook = learners(with_minutes(json.loads(content)))
     except (ValueError, KeyError, TypeError):
         return content
     ours = notebook.setdefault("metadata", {}).setdefault("natslab", {})

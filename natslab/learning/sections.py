@@ -5,6 +5,7 @@ Minutes are derived from the cells, never stored with them. The rates are stated
 
 from __future__ import annotations
 
+import copy
 import re
 from dataclasses import dataclass, field
 from typing import Any
@@ -59,9 +60,9 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
     return found if found[0].title else []
 
 
-def label(notebook: dict[str, Any]) -> None:
-    """Write the minutes below each heading, and below the first those of the whole lesson."""
-    found, cells = sections(notebook), notebook["cells"]
+def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
+    """The lesson with the minutes below each heading, and below the first those of the whole."""
+    found, cells = sections(notebook), copy.deepcopy(notebook["cells"])
     whole = sum(one.minutes for one in found)
     shortest = sum(one.minutes for one in found if not one.skippable)
     for number in {one.heading[0] for one in found}:
@@ -74,6 +75,7 @@ def label(notebook: dict[str, Any]) -> None:
         number, end = section.heading
         text = cells[number]["source"]
         cells[number]["source"] = f"{text[:end]}\n\n*{line}*\n{text[end:]}"
+    return {**notebook, "cells": cells}
 
 
 def _unlabelled(cell: dict[str, Any]) -> str:

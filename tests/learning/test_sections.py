@@ -35,12 +35,12 @@ def test_a_section_reaches_from_its_heading_to_the_next() -> None:
     ]
 
 
-def test_the_learners_edition_says_the_minutes_once() -> None:
-    made = editions.learners(OWN)
+def test_a_lesson_says_its_minutes_once() -> None:
+    made = sections.with_minutes(OWN)
     first, second = (one["source"] for one in made["cells"][1:3])
     assert "*About 2 min to begin · the whole lesson 6 min, 3 without what can be skipped*" in first
     assert second.endswith("Gate\n\n*About 1 min*\n\n## Your turn\n\n*About 3 min · can be skipped*\n\nPark.")
-    assert editions.learners(made) == made
+    assert sections.with_minutes(made) == made
 
 
 def test_other_rates_renew_untouched_copies_and_keep_changed_ones(

@@ -9,8 +9,8 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import expect
 
-from natslab.learning import editions, lessons
-from natslab.learning.sections import sections
+from natslab.learning import lessons
+from natslab.learning.sections import sections, with_minutes
 from tests.browser.jupyter import READY, Jupyter
 from tests.browser.workbench.conftest import START, Bench
 
@@ -194,7 +194,7 @@ def test_a_cell_that_is_there_to_fail_counts_and_one_that_somebody_adds_does_not
 
 @pytest.mark.usefixtures("own_page")
 def test_a_learners_copy_shows_its_minutes(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
-    book = editions.learners(lessons.authors("04-queue-groups.ipynb") or {})
+    book = with_minutes(lessons.authors("04-queue-groups.ipynb") or {})
     (jupyter.docs / "04-queue-groups.ipynb").write_text(json.dumps(book), encoding="utf-8")
     lesson, parts = bench("04-queue-groups.ipynb").row("lesson-04"), sections(book)
     expect(lesson).to_contain_text(f"about {sum(one.minutes for one in parts)} min", timeout=60_000)
