@@ -6,3 +6,4 @@ import './picture.css';
 import './lesson.css';
 import '../../natslab/drawing/static/stage.css'; // cards of a notebook that has no kernel yet
 import '../../natslab/drawing/static/card.css';
+import './presentation.css';
