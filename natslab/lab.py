@@ -256,6 +256,8 @@ class Lab:
 
     def down(self) -> None:
         """Stop every server and remove what the lab kept; its tape and views stay readable."""
+        for view in self.views:
+            view._lab_ends()
         if labs.lab is self:
             labs.use(None)
         run(self._close())

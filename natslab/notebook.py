@@ -24,9 +24,8 @@ from natslab.playback import html_page as pages
 # form that no notebook has.
 sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]
 
-# Stills fit the page, and are as light as it is whatever the reader's system prefers.
-_STILLS = "max-width: 100%; height: auto; color-scheme: light"
-_FITTING = f"<style>.jp-RenderedSVG svg, .jp-RenderedSVG img {{ {_STILLS} }}</style>"
+# Stills fit the page, and have its theme whatever the reader's system prefers.
+_STILLS = ".jp-RenderedSVG svg, .jp-RenderedSVG img { max-width: 100%%; height: auto; color-scheme: %s }"
 _SCRIPT = re.compile(r"<script\b[^>]*>.*?</script\s*>", re.DOTALL | re.IGNORECASE)
 _FOREIGN = re.compile(r'<script[^>]*\bsrc="https?:[^"]*"[^>]*>\s*</script>')
 _ELSEWHERE = re.compile(r'<link\b[^>]*\bhref="(?:https?:)?//[^"]*"[^>]*>|@import\s+url\([^)]*//[^)]*\)\s*;?')
@@ -168,7 +167,7 @@ async def _execute(book: Any, folder: Path, timeout: int, at: _Place, scrub: boo
 
 
 def _end(book: Any, ends: list[int]) -> None:
-    """A live view shows what it had shown when the next section began."""
+    """A live view shows what it had shown when the next section began, or its lab went down."""
     for cell in book.cells:
         for out in cell.get("outputs", []):
             wanted = out.get("data", {}).get(pages.PLACE, {})
@@ -230,7 +229,7 @@ def _html(book: Any, title: str, theme: str) -> str:
     config = Config({"NbConvertBase": {"display_data_priority": priority}})
     exporter = HTMLExporter(config=config, theme=theme)  # type: ignore[no-untyped-call]
     body, _ = exporter.from_notebook_node(book, resources={"metadata": {"name": title}})
-    return _ELSEWHERE.sub("", body).replace("</head>", f"{_FITTING}</head>", 1)
+    return _ELSEWHERE.sub("", body).replace("</head>", f"<style>{_STILLS % theme}</style></head>", 1)
 
 
 def _write(path: Path, text: str) -> None:

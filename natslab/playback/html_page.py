@@ -53,11 +53,12 @@ figure { margin: 0 0 28px; }
 
 def reel(player: Player, moments: Iterable[int] = (), most: int = MOST) -> dict[str, Any]:
     """What a page carries of one view: at most `most` pictures, those at `moments` among them; its table;
-    and where a step ends."""
-    stops = player.stops()
-    wanted = set(sorted(set(moments))[-most // 2 :])
+    and where a step ends. It ends with the last of `moments`, without any with the tape."""
+    ends = sorted(set(moments)) or [player.tape.head]
+    stops = [(n, turn) for n, turn in player.stops() if n <= ends[-1]]
+    wanted = set(ends[-most // 2 :])
     wanted.update([n for n, _ in stops][-max(1, most // 2 - len(wanted)) :])
-    drawn = _drawn(player, wanted)
+    drawn = _drawn(player, wanted, ends)
     frames = _chosen(drawn, wanted, most)
     while (size := sum(f.size for f in frames)) > BUDGET and most > 20:
         most = max(20, int(most * 0.9 * BUDGET / size))
@@ -137,13 +138,17 @@ def _length(raw: msgspec.Raw) -> int:
     return len(memoryview(raw))
 
 
-def _drawn(player: Player, wanted: set[int]) -> list[_Frame]:
-    """The first picture, and what changed from there on at enough events of the tape."""
+def _drawn(player: Player, wanted: set[int], ends: list[int]) -> list[_Frame]:
+    """The first picture, and what changed from there on at enough events of the tape.
+
+    The way to each of `ends` gets an equal share, or a later flood would leave a dozen messages no steps.
+    """
     tape = player.tape
-    first, last = tape.first, tape.head
+    first, last = tape.first, ends[-1]
     told = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: LOOKED_AT // 4]
-    step = max(1, (last - first) // (LOOKED_AT - len(told) - len(wanted)))
-    places = sorted({*range(first, last, step), *told, *wanted, last})
+    share = max(1, (LOOKED_AT - len(told) - len(wanted)) // len(ends))
+    ways = [range(a, b, max(1, (b - a) // share)) for a, b in itertools.pairwise([first, *ends])]
+    places = sorted({*itertools.chain(*ways), *told, *wanted})
     deltas = Deltas(controls=False, bounded=False)
     frames = []
     for n in places:
@@ -178,13 +183,18 @@ class Sheet:
     def __init__(self) -> None:
         self._tapes: dict[int, str] = {}
         self._reels: dict[tuple[int, str, tuple[str, ...]], tuple[str, Player]] = {}
-        self._moments: dict[str, set[int]] = {}
+        self._moments: dict[str, set[int | None]] = {}  # None is the tape's end
         self._live: list[tuple[str, Tape, Callable[[], None]]] = []
-        #: Up to where each live view goes, in the order in which they were shown.
-        self.ends: list[int] = []
+        #: Up to where each live view goes, in the order in which they were shown; None while it goes on.
+        self.ends: list[int | None] = []
 
     def add(self, player: Player, to: int | None = None) -> dict[str, Any]:
         """What `place` wants to know of a view that is shown up to event `to`."""
+        shown = self._named(player)
+        self._moments[shown["reel"]].add(to)
+        return {**shown, "to": to}
+
+    def _named(self, player: Player) -> dict[str, str]:
         tape = player.tape
         if id(tape) not in self._tapes:
             self._tapes[id(tape)] = f"natslab-tape-{len(self._tapes)}"
@@ -192,31 +202,36 @@ class Sheet:
         if key not in self._reels:
             self._reels[key] = (f"natslab-reel-{len(self._reels)}", player)
         name = self._reels[key][0]
-        if to is not None:
-            self._moments.setdefault(name, set()).add(to)
-        return {"reel": name, "tape": self._tapes[id(tape)], "to": to}
+        self._moments.setdefault(name, set())
+        return {"reel": name, "tape": self._tapes[id(tape)]}
 
     def live(self, player: Player, settle: Callable[[], None]) -> dict[str, Any]:
         """The same of a view that goes on; `live` is its place in `ends`."""
-        shown = self.add(player)
+        shown = self._named(player)
+        self.ends.append(None)
         self._live.append((shown["reel"], player.tape, settle))
         return {**shown, "live": len(self._live) - 1}
 
-    def turn(self) -> None:
-        """A section of the page is over: the live views in it have shown what they show there."""
-        for name, tape, settle in self._live[len(self.ends) :]:
-            settle()
-            self._moments.setdefault(name, set()).add(tape.head)
-            self.ends.append(tape.head)
+    def turn(self, of: Tape | None = None) -> None:
+        """A section of the page is over, or the lab `of` that tape: its live views end here."""
+        for i, (name, tape, settle) in enumerate(self._live):
+            if self.ends[i] is None and of in (None, tape):
+                settle()
+                self.ends[i] = tape.head
+                self._moments[name].add(self.ends[i])
 
     def carried(self) -> dict[str, Any]:
         """Everything that the places need, by the id under which they look for it."""
-        players = {id(p.tape): p.tape for _, p in self._reels.values()}
-        out: dict[str, Any] = {self._tapes[i]: Track(tape).painted() for i, tape in players.items()}
+        out: dict[str, Any] = {}
         for name, player in front.each(
             self._reels.values(), lambda one: " ".join(["for the pictures of", one[1].name, *one[1].of])
         ):
-            out[name] = reel(player, self._moments.get(name, ()))
+            tape, moments = player.tape, self._moments[name]
+            for to in moments:  # each has the time line as it was then
+                track = self._tapes[id(tape)] + ("" if to is None else f"-{to}")
+                if (group := player.scene(to).leads) or track not in out:
+                    out[track] = Track(tape).painted(group, to)
+            out[name] = reel(player, [tape.head if to is None else to for to in moments])
         return out
 
 
@@ -232,19 +247,20 @@ _noted: Sheet | None = None
 def note(player: Player, to: int | None = None, settle: Callable[[], None] | None = None) -> dict[str, Any]:
     """For the bundle of a picture: where its scenes will be, when this kernel runs for an export.
 
-    `settle` is given of a live view, which goes on to the end of its section.
+    `settle` is given of a live view, which goes on to the end of its section or of its lab.
     """
     global _noted
     if not os.environ.get(NOTE):
         return {}
     _noted = _noted or Sheet()
+    player.tape.retained = True  # it is drawn when the notebook has ended
     return {PLACE: _noted.add(player, to) if settle is None else _noted.live(player, settle)}
 
 
-def turn() -> None:
-    """The notebook goes on to its next section."""
+def turn(of: Tape | None = None) -> None:
+    """The notebook goes on to its next section, or the lab `of` that tape is about to go down."""
     if _noted is not None:
-        _noted.turn()
+        _noted.turn(of)
 
 
 def write() -> None:

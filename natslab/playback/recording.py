@@ -8,7 +8,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING
 
-from natslab.errors import LabError
+from natslab.errors import CommandError, LabError
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
 from natslab.views._contract import names
@@ -55,6 +55,21 @@ class Recording:
         from natslab.playback.html_page import export
 
         return export(path, self.tape, list(self._views.values()), self.view, views)
+
+    def _ipython_display_(self) -> None:
+        """As a cell's result: the views that were shown last while it was recorded."""
+        from IPython.display import display
+
+        tape = self._tape
+        if tape.torn or not tape.recorded:
+            print(self)
+        if not tape.recorded:
+            return
+        for words in [one for one in tape.views if one] or [("overview" if tape.foreign else "routing",)]:
+            try:
+                display(self.view(*words))  # type: ignore[no-untyped-call]
+            except CommandError as e:  # a view of a later natslab
+                print(e)
 
     def __repr__(self) -> str:
         views = ", ".join(f".view({name!r})" for name in names())

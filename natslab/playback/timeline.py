@@ -32,10 +32,11 @@ class Track:
         self._leads: dict[str, list[dict[str, Any]]] = {}  # group -> bands
         self._t1 = 0.0
 
-    def painted(self, group: str = "") -> dict[str, Any]:
-        """The message to the stage; with the leaders of `group`."""
+    def painted(self, group: str = "", to: int | None = None) -> dict[str, Any]:
+        """The message to the stage; with the leaders of `group`, and as it was after event `to`."""
         tape = self._tape
-        for event in tape.between(self._n, tape.head):
+        head, now = (tape.head, tape.now()) if to is None else (to, self._t0)
+        for event in tape.between(self._n, head):
             self._n = event.n
             self._t1 = max(self._t1, event.t)
             if isinstance(event, Pub):
@@ -70,8 +71,8 @@ class Track:
         ]
         signs = sorted([*self._signs, *elected], key=lambda s: (s["t"], s["n"])) if elected else self._signs
         return {
-            "op": "track", "n0": tape.first, "head": tape.head,
-            "t0": round(self._t0, 3), "t1": round(max(self._t1, tape.now()), 3),
+            "op": "track", "n0": tape.first, "head": head,
+            "t0": round(self._t0, 3), "t1": round(max(self._t1, now), 3),
             "pubs": self._bars, "beats": self._beats, "signs": signs, "bands": bands,
         }  # fmt: skip
 

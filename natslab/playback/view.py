@@ -93,12 +93,14 @@ class View:
     def picture(self, *, patterns: bool = False) -> Picture:
         """A still of this moment for a cell's output: picture, sentence and table, no widget."""
         svg = self.svg(patterns=patterns)
+        self._shown()
         return Picture(self.name, self.text(), svg, html_page.note(self.player, self.player.tape.head))
 
     def film(self, *, patterns: bool = True) -> Picture:
         """A still of what happened last: a few moments side by side. Raises CommandError if there is none."""
         self._settle()
         made = strip(self.player)
+        self._shown()
         text = f"[{self.name}] {made.sentence}\n\n{made.table.text()}"
         return Picture(self.name, text, to_svg(made.scene, patterns=patterns))
 
@@ -120,6 +122,7 @@ class View:
 
     def widget(self) -> Stage:
         """The live view."""
+        self._shown()
         if self._stage is None:
             from natslab.playback.widget import Stage
 
@@ -130,6 +133,7 @@ class View:
         """The live view for a stage that is no widget of a cell: what `send` takes goes to that stage."""
         made = Frames(self.player, send, self._act, self._watched)
         self._others.add(made)
+        self._shown()
         return made
 
     def show(self, n: int, key: str = "") -> bool:
@@ -146,6 +150,13 @@ class View:
     def stages(self) -> int:
         """How many stages show it live now."""
         return len(self._open())
+
+    def _shown(self) -> None:
+        self.player.tape.show((self.name, *self.player.of))
+
+    def _lab_ends(self) -> None:
+        """An exported page shows the lab at work, not how its servers were stopped."""
+        html_page.turn(self.player.tape)
 
     def _open(self) -> list[Frames]:
         own = [] if self._stage is None else [self._stage.frames]

@@ -24,6 +24,7 @@ from natslab.tape.journal import Journal, mended
 
 RING = 50_000  # events kept in memory
 FORMAT = 1
+VIEWS = 6  # that a tape remembers
 
 
 class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
@@ -34,6 +35,7 @@ class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
     cut: int = 0
     foreign: bool = False
     natslab: str = ""  # the version that wrote it; with it a last line tells how many events there are
+    views: tuple[tuple[str, ...], ...] = ()
 
 
 class _Last(msgspec.Struct, tag="whole", tag_field="kind"):
@@ -62,6 +64,8 @@ class Tape:
         self.started = time.time() if started is None else started
         self.recorded = False  # it was opened, or is a part of another: nothing will happen
         self.torn = False  # it was opened from a file that lacks its end
+        self.retained = False  # its journal outlives its lab
+        self.views: tuple[tuple[str, ...], ...] = ()  # shown last: each a name, and what narrows it
         self.head = 0
         self.cursor = Cursor(self)
         self._first = 0
@@ -123,10 +127,15 @@ class Tape:
         """Call `heard()` after each append, on the appending thread; returns how to stop."""
         return self._listeners.add(heard)
 
+    def show(self, view: tuple[str, ...]) -> None:
+        """Remember that this view of it was shown, so that a recording opens with it."""
+        view = tuple(map(mended, view))
+        self.views = (*(other for other in self.views if other != view), view)[-VIEWS:]
+
     def part(self, first: int, last: int) -> Tape:
         """A tape of its own that shows the events with first < n <= last; it knows what was before."""
         part = Tape(self.lab, self.started, self.foreign)
-        part.recorded = True
+        part.recorded, part.views = True, self.views
         part._first, part._cut = max(first, self.first), self.cut
         for event in self.between(0, last):
             part._take(event)
@@ -143,8 +152,9 @@ class Tape:
             if not self._journal.open:
                 raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
             head = _Head(
-                FORMAT, self.started, mended(self.lab), self._first, self.cut, self.foreign, __version__
-            )
+                FORMAT, self.started, mended(self.lab), self._first, self.cut, self.foreign, __version__,
+                self.views,
+            )  # fmt: skip
             try:
                 with rewriting(target) as out:
                     out.write(_encoder.encode(head) + b"\n")
@@ -182,7 +192,7 @@ class Tape:
         if head.natslab:  # an editor may have added a line end
             lines = [line for line in lines if line.strip()]
         tape = cls(head.lab, head.started, head.foreign)
-        tape.recorded = True
+        tape.recorded, tape.views = True, head.views[-VIEWS:]
         tape._first, tape._cut = head.first, head.cut
         tape._over = 0.0
         tape.torn = _torn(head, lines)
@@ -209,11 +219,12 @@ class Tape:
         with self._lock:
             if self._over is None:
                 self._over = self.now()
-            self._journal.close()
+            if not self.retained:
+                self._journal.close()
 
     def __del__(self) -> None:
         if hasattr(self, "_journal"):
-            self.close()
+            self._journal.close()
 
 
 def _torn(head: _Head, lines: list[bytes]) -> bool:

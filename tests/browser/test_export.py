@@ -153,6 +153,10 @@ CELLS = [
     "%nats pub jobs three",
     "# Then it ends",
     "%nats pub jobs four",
+    "%natslab down\n%natslab up",
+    "%nats sub mail --as ann -q\n%natslab view routing",
+    "%nats pub mail hello",
+    "%natslab picture routing",
     "%natslab down",
 ]
 
@@ -166,16 +170,17 @@ def test_a_notebook_becomes_a_page_that_is_scrubbed(
     nbformat.write(nbformat.v4.new_notebook(cells=cells), source)
     command = [sys.executable, "-m", "natslab", "export", str(source), "-o", str(target), "--theme", "dark"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
-    assert "2 pictures to scrub" in done.stdout
+    assert "4 pictures to scrub" in done.stdout
     page, trouble = offline(target)
     sentences = [s.replace("\xa0", " ") for s in page.locator("[data-key=sentence]").all_text_contents()]
     assert "1 message" in sentences[0], "the still is of its moment"
     assert "3 messages" in sentences[1], "the live view shows all that was in its section"
+    assert "mail reached 1 of 1" in sentences[2], "a second lab has pictures of its own"
     assert page.locator("#mine").count() == 1
-    assert page.locator(".natslab.nl.dark").count() == 2
+    assert page.locator(".natslab.nl.dark").count() == 4
     page.locator(".natslab.nl").nth(1).focus()
     page.keyboard.press("Shift+ArrowLeft")
-    assert page.locator(".nl-pill").all_inner_texts() == ["RECORDED", "PAUSED"]
+    assert page.locator(".nl-pill").all_inner_texts() == ["RECORDED", "PAUSED", "RECORDED", "RECORDED"]
     # What the person's own output would run is not run; the browser says so, and that is all it says.
     assert [t for t in trouble if "Content Security Policy" not in t] == []
     assert target.stat().st_size < 3_000_000

@@ -51,7 +51,7 @@ def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
 @pytest.mark.parametrize("name", views.names())
 def test_a_page_shows_what_the_view_showed(name: str, tape: Tape) -> None:
     player = Player(tape, name)
-    reel = pages.reel(player, [700])
+    reel = pages.reel(player, [700, tape.head])
     assert len(reel["frames"]) <= pages.MOST
     assert len(msgspec.json.encode(reel["frames"])) <= pages.BUDGET
     for n in (0, 700, tape.head):
@@ -185,5 +185,5 @@ def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
     live.append(view._repr_mimebundle_()[0][pages.PLACE]["live"])
     pages.write()
     told = json.loads(note.read_text())
-    assert set(told["carried"]) == {place["tape"], place["reel"]}
+    assert set(told["carried"]) == {place["reel"], *(f"{place['tape']}-{n}" for n in (then, then + 1))}
     assert [told["ends"][n] for n in live] == [then, then + 1], "each goes to the end of its section"

@@ -59,6 +59,7 @@ def save(context: Context, path: Path) -> Text:
 def open_(context: Context, path: Path) -> Recording:
     """Open a saved tape: its views work without a server, rec.view('routing').
 
+    As a cell's last line it shows the views that were shown last before it was saved.
     While no lab is up, %natslab view, picture and export are about it too.
     """
     labs.opened = open_tape(path)

@@ -1,0 +1,106 @@
+"""What people keep of a class: a page that is right at each of its places, and the recording of a demo."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import natslab
+from natslab.playback import html_page as pages
+from natslab.playback.recording import Recording
+from natslab.tape.event import Pub, Server, Sub
+from natslab.tape.tape import Tape
+from tests.kit.replicas import TAPE
+
+PAGE = Path(__file__).parents[2] / "docs" / "teaching.md"
+
+
+def documented(start: str) -> str:
+    [line] = [line for line in PAGE.read_text(encoding="utf-8").splitlines() if line.startswith(start)]
+    return line
+
+
+@pytest.fixture
+def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.Sheet:
+    """As in a kernel that runs for an export."""
+    made = pages.Sheet()
+    monkeypatch.setenv(pages.NOTE, str(tmp_path / "scenes.json"))
+    monkeypatch.setattr(pages, "_noted", made)
+    return made
+
+
+def test_an_early_picture_is_not_spoiled_by_what_comes_later(
+    sheet: pages.Sheet, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("natslab.tape.tape.RING", 100)
+    tape = Tape()
+    view = Recording(tape).view("routing")
+    tape.append(Server(name="n1", state="up"))
+    for i in range(12):
+        tape.append(Sub(client=f"w{i}", sid=1, subject="jobs", t=1.0 + i))
+    early = view.picture()._repr_mimebundle_()[pages.PLACE]
+    for i in range(2_000):
+        tape.append(Pub(id="", client="a", subject="", t=20.0) if i % 20 else Server(name="n1", state="up"))
+    view.picture()
+    tape.close()
+    carried = sheet.carried()
+    assert {frame["n"] for frame in carried[early["reel"]]["frames"]} >= set(range(2, 14))
+    track = carried[f"{early['tape']}-13"]
+    assert (track["t1"], track["pubs"], [sign["n"] for sign in track["signs"]]) == (12.0, [], [1])
+
+
+def test_the_time_line_of_a_page_says_who_led(sheet: pages.Sheet) -> None:
+    place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE]
+    assert sheet.carried()[f"{place['tape']}-{place['to']}"]["bands"]
+
+
+def test_a_live_view_ends_before_its_lab_goes_down(sheet: pages.Sheet) -> None:
+    with natslab.Lab.up() as lab:
+        view = lab.view("topology")
+        view._repr_mimebundle_()
+        working = view.describe()
+    assert sheet.ends[0] is not None
+    assert view.player.describe(sheet.ends[0])[0] in working
+
+
+def ipython(folder: Path, *lines: str) -> str:
+    command = [sys.executable, "-m", "IPython", f"--ipython-dir={folder}", "-c", "\n".join(lines)]
+    return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout
+
+
+def test_a_demo_opens_with_the_views_that_were_shown(tmp_path: Path) -> None:
+    demo = ["%natslab up", "%natslab picture queue jobs", "%natslab picture topology"]
+    ipython(tmp_path, "%load_ext natslab", *demo, documented("%natslab save"))
+    assert Tape.open(tmp_path / "demo").views == (("queue", "jobs"), ("topology",))
+    shown = ipython(tmp_path, documented("import natslab; natslab.open"))
+    assert re.findall(r"\[(\w+)\] the live view", shown) == ["queue", "topology"]
+
+
+@pytest.mark.parametrize(
+    ("views", "names"), [((), ["routing"]), (((),), ["routing"]), ((("later",), ("queue",)), ["queue"])]
+)
+def test_a_tape_of_another_natslab_shows_what_it_can(
+    views: Any, names: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shown: list[Any] = []
+    monkeypatch.setattr("IPython.display.display", shown.append)
+    tape = Tape()
+    tape.views = views
+    natslab.open(tape.save(tmp_path / "demo"))._ipython_display_()
+    assert [view.name for view in shown] == names
+
+
+@pytest.mark.soak
+def test_the_lesson_of_the_teachers_page_is_exported(tmp_path: Path) -> None:
+    subprocess.run([sys.executable, "-m", *documented("natslab export").split()], cwd=tmp_path, check=True)
+    text = next(tmp_path.glob("*.html")).read_text(encoding="utf-8")
+    carried = dict(re.findall(r'id="(natslab-tape[^"]+)"[^>]*>(.*?)</script>', text))
+    places = re.findall(r'data-tape="([^"]+)" data-to="(\d+)"', text)
+    assert len({tape for tape, _ in places}) == 2
+    assert all(json.loads(carried[f"{tape}-{to}"])["head"] == int(to) for tape, to in places)
