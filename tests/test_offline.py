@@ -17,7 +17,7 @@ def test_one_folder_of_wheels_is_enough(tmp_path):
     page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
     lines = page.partition("## Machines")[2].split("```")[1].replace("'.[lab]'", f"'{ROOT}[lab]'")
     older = 'import natslab; print(natslab.Lab.up(version="2.14").server("n1").version)'
-    lines += f"workshop/bin/python -c '{older}'"
+    lines += f"env/bin/python -c '{older}'"
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
     env = os.environ | {"PATH": path, "XDG_CACHE_HOME": str(tmp_path / "cache")}
     done = subprocess.run(["bash", "-ec", lines], cwd=tmp_path, env=env, capture_output=True, text=True)

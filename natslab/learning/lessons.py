@@ -19,6 +19,7 @@ from natslab.text import available
 MANIFEST = ".natslab-lessons.json"
 KEPT = "mine"  # what the name of a lesson begins with that was started over
 
+_NEXT = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
 _LINK = re.compile(rf"\[([^\]]+)\]\(({course.NAME.pattern})(?:#[^)]*)?\)")
 
 
@@ -228,6 +229,15 @@ def _digest(content: bytes) -> str:
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 
+def _next(name: str, chosen: list[str], link: str) -> str:
+    """The link at the end of a lesson, to the next of those that were chosen."""
+    then = min((one for one in chosen if one > name), default=None)
+    if then is None:
+        return "**This was the last lesson of your course.**"
+    title = then.removesuffix(".ipynb").replace("-", " ")
+    return link if f"({then})" in link else f"**Next:** [{title}]({then})"
+
+
 def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
     """The lesson as a learner should meet it: no answer is there before its question."""
     content = lesson.read_bytes()
@@ -242,6 +252,6 @@ def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(
                 lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
-                source_of(cell),
+                _NEXT.sub(lambda link: _next(lesson.name, chosen, link[0]), source_of(cell)),
             )
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()

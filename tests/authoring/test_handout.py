@@ -35,6 +35,7 @@ def test_the_lines_of_the_teachers_page(typed: Typed) -> None:
     lessons.lay_out(lessons.shipped(), Path("workshop"))  # as `natslab lab` does
     assert numbers("workshop") == ["00", "01", "03", "30"]
     assert "](02-" not in Path("workshop/01-publish-subscribe.ipynb").read_text(encoding="utf-8")
+    assert "**Next:** [30 parking garage](30-" in Path("workshop", REPLY.name).read_text(encoding="utf-8")
     assert lessons.named("30", Path("workshop")) == "30-parking-garage.ipynb"
 
 
