@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import gc
+import json
+import socket
 import threading
 import time
 import weakref
@@ -539,13 +542,12 @@ def test_a_cell_and_a_button_that_start_a_lab_at_once_start_one(hub: PanelSessio
 def test_a_slow_consumer_is_an_alarm_for_a_while(hub: PanelSession, lab: Lab) -> None:
     panel = opened(hub)
     panel.wait("state")
-    heard = lab.monitor.heard
-
-    def counted(count: int) -> None:
-        heard["n1"] = heard["n1"]._replace(varz={**heard["n1"].varz, "slow_consumers": count})
-        hub._dirty.set()
-
     panel.wait("state", lambda m: m["servers"]["rows"][0].get("connections") is not None)
-    loop().post(counted, 1)
-    state = panel.wait("state", lambda m: m["alarms"])
+    lab.configure('write_deadline: "100ms"')
+    login = json.dumps({"user": "app", "pass": lab.login["password"], "verbose": False})
+    with socket.create_connection(("127.0.0.1", lab.fleet.server("n1").port)) as deaf:
+        deaf.sendall(f"CONNECT {login}\r\nSUB flood 1\r\n".encode())
+        with contextlib.suppress(ConnectionError):  # it sends to itself and never reads
+            deaf.sendall(b"PUB flood 1000000\r\n%b\r\n" % bytes(1_000_000) * 30)
+        state = panel.wait("state", lambda m: m["alarms"])
     assert state["alarms"] == [{"kind": "slow", "of": "n1"}]
