@@ -121,7 +121,7 @@ class RawClient:
         if len(headers) + len(data) > most:
             raise Trouble(
                 f"A message has {len(headers) + len(data):,} bytes, and the server takes {most:,} at most.",
-                "Give a smaller --size, or raise max_payload in the server's configuration.",
+                "Give a smaller --size, or raise max_payload of the server or the account.",
             )
 
     def inbox(self, below: str = "*") -> str:

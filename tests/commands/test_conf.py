@@ -90,6 +90,7 @@ def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
     ("body", "said"),
     [
         ("max_paylod: 1", "`max_paylod: 1`.*mean max_payload"),
+        ("accounts: [A, B]", "no map"),
         ("max_payload: big", "wrong kind"),
         ("debug: true\naccounts {", "Line 2 .* never closed"),
         ("server_tags: [“a”]", "curly"),

@@ -29,7 +29,7 @@ def too_large(payload: int, block: int, limit: int) -> TooLarge:
         what = f"The payload ({payload} bytes) and headers ({block}) have {payload + block} bytes"
     return TooLarge(
         f"{what}, and the server takes at most {limit} in a message (max_payload).",
-        "Send less, send it in parts, or raise max_payload in the server's configuration.",
+        "Send less, send it in parts, or raise max_payload of the server or the account.",
     )
 
 

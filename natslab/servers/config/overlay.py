@@ -43,7 +43,7 @@ _NAMED = {
 #: By these natslab finds a server, reads its log and removes what it wrote.
 _THE_LABS = (
     "listen port host net client_advertise server_name system_account no_system_account store_dir "
-    "log_file logtime logtime_utc syslog remote_syslog pid_file ports_file_dir prof_port"
+    "log_file logtime logtime_utc syslog remote_syslog pid_file ports_file_dir prof_port resolver"
 ).split()
 _LISTENERS = ("cluster", "gateway", "leafnodes", "websocket", "mqtt")
 _ADDRESS = ("listen", "port", "host", "net", "advertise", "cluster_advertise", "leafnode_advertise")
@@ -90,7 +90,7 @@ def confined(wanted: Settings, running: Settings, *, first: bool) -> tuple[Setti
     A port can be had once: only the `first` server gets it. Raises LabError for an address elsewhere.
     """
     taken = copy.deepcopy(wanted)
-    for user in _users(taken.get("accounts")):
+    for user in _users(taken.get("accounts", {})):
         _spare_own(user)
         _let_traces_pass(user)
     kept = _drop(taken, _THE_LABS)
@@ -123,8 +123,12 @@ def confined(wanted: Settings, running: Settings, *, first: bool) -> tuple[Setti
 
 
 def _users(accounts: Any) -> Iterator[Any]:
-    for account in accounts.values() if isinstance(accounts, dict) else ():
-        users = account.get("users") if isinstance(account, dict) else None
+    if not isinstance(accounts, dict) or not all(isinstance(one, dict) for one in accounts.values()):
+        raise LabError(
+            "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
+        )
+    for account in accounts.values():
+        users = account.get("users")
         yield from users if isinstance(users, list) else ()
 
 
@@ -164,8 +168,6 @@ def _dialled(value: Any, *path: str) -> Iterator[tuple[str, str]]:
             yield from _dialled(one, *path)
     elif path[-1] in _DIALLED:
         yield ".".join(path), str(value)
-    elif path == ("resolver",) and "(" in str(value):
-        yield "resolver", value.partition("(")[2].strip(' )"')
 
 
 def _host(url: str) -> str:

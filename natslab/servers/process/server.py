@@ -503,6 +503,11 @@ class Server:
             disk.write(self._conf_path, old)
             if not isinstance(e, Refused):  # it may have taken it, and thrown out who asked
                 await self._signal(signal.SIGHUP)
+                if overlay is not None:
+                    raise ServerError(
+                        f"With this configuration {self.name} no longer answered, so it is taken back.",
+                        "Leave room for natslab's own connections: put such limits on an account.",
+                    ) from None
             raise
         self.config, self._text, self.overlay = config, own, over
 
