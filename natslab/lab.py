@@ -94,6 +94,7 @@ class Lab:
         self._reports = Clients(fleet, hub, tape)
         self._traces = Traces(fleet, hub, tape)
         self._monitor = Monitor(fleet, hub, tape)
+        self._monitor.rerouting.add(self._traces.flush)
         self._logins = Logins(fleet, tape, self._monitor)
         self._raft = RaftWire(fleet, hub, tape, self._monitor)
         self._streams = Streams(fleet, hub, tape, self._monitor)

@@ -129,6 +129,8 @@ class Monitor:
         self.listed: tuple[float, frozenset[str]] = 0.0, frozenset()
         #: Told after each poll.
         self.polled: Listeners[[]] = Listeners()
+        #: Told before new mappings, exports or imports go on the tape: what the old ones routed comes first.
+        self.rerouting: Listeners[[]] = Listeners()
         self.load = Load(tape)
         self._told: dict[tuple[str, str], dict[str, Any]] = {}
         self._strangers: dict[_Cid, _Stranger] = {}
@@ -378,7 +380,10 @@ class Monitor:
 
     def _accounts(self, server: str, detail: dict[str, Any]) -> None:
         mappings: dict[str, Any] = detail.get("mappings") or {}
-        self._snap(server, "accountz", {"account_name": LEARNER, "mappings": mappings})
+        data = {"account_name": LEARNER, "mappings": mappings}
+        if self._told.get((server, "accountz")) != data:
+            self.rerouting.tell()
+        self._snap(server, "accountz", data)
         self._mappings[server] = {
             source: [str(target.get("subject", "")) for target in targets]
             for source, targets in mappings.items()
@@ -396,6 +401,7 @@ class Monitor:
         if shared != self._shared and all(
             name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
         ):
+            self.rerouting.tell()
             self._shared = shared if len(shared) > 1 else {}
             self._tape.append(
                 Snap(t=self._tape.now(), source="monitor", place=server, what="accounts", data=self._shared)

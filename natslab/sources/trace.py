@@ -73,10 +73,11 @@ class Traces:
         if not self._heard:
             # Later, once for all that came by then: the learner's thread may be waiting for an answer
             # right now, and there is one interpreter for both (measured: half of a request's time).
-            asyncio.get_running_loop().call_later(DELAY, self._tell)
+            asyncio.get_running_loop().call_later(DELAY, self.flush)
         self._heard.append(msg)
 
-    def _tell(self) -> None:
+    def flush(self) -> None:
+        """Put on the tape now what has been heard."""
         heard, self._heard = self._heard, []
         self._hub.flush()  # the publish comes before its steps
         for msg in heard:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from natslab.sources import trace
 from natslab.views import _contract, accounts
 from tests.kit.foreign import until
 from tests.kit.streams import go
@@ -48,6 +49,14 @@ def test_what_crosses_and_what_stays(up: str) -> None:
     assert lab.view("stream").state.streams["JOBS"].kept
     for name in _contract.names():
         assert lab.view(name).svg()
+
+
+def test_a_message_is_explained_by_the_exports_of_its_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(trace, "DELAY", 0.5)  # as on a machine where a reload takes less than this
+    lab = tenants("up")
+    go("pub orders.new x --user ann")
+    share()
+    assert [one.why for one in lab.view("accounts").state.stops.values()] == ["not exported"]
 
 
 def test_many_long_subjects_have_room() -> None:
