@@ -94,6 +94,8 @@ def do(words: list[str]) -> int:
         ) from None
     except NatslabError as e:
         raise _said_here(e) from None
+    finally:
+        front.use(None)
 
 
 def _done(command: Any) -> int:

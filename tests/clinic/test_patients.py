@@ -46,7 +46,10 @@ def test_a_patient(seed):
     lab, name, rule = patient.lab, patient.disease.__name__, patient.case.rule
     ill = symptoms()
     assert ill
-    until(lambda: diagnose(lab) == {name}, 10)
+    try:
+        until(lambda: diagnose(lab) == {name}, 10)
+    except AssertionError:
+        pytest.fail(f"{ill} is diagnosed as {diagnose(lab)}\n{go('natslab log')!r}")
 
     events = lab.tape.between(0, lab.tape.head)
     assert not [event for event in events if isinstance(event, Mark)]

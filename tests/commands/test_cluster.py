@@ -431,7 +431,8 @@ class TestMissing:
         for line in ("pub one x -J", "js stream info ONE", "js stream get ONE 1", "js stream purge ONE -f"):
             error = refusal(f"{line} --timeout 700ms")
             assert error.what == f"Stream ONE is only on {holder}: {holder} is down.", line
-            assert error.hint == f"%natslab restart {holder}"
+            # Until the others miss the route it is a timeout, which adds that it may still be done.
+            assert error.hint.partition(". ")[0] == f"%natslab restart {holder}"
         error = refusal("natslab kill leader(ONE)")
         assert error.what == "No server that runs has a stream called 'ONE'."
         assert error.hint == f"{holder} is down or frozen: %natslab status"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab import terminal
+from natslab import front, terminal
 from natslab.lab import Lab
 from tests.kit.streams import Bench, refusal
 
@@ -62,6 +62,7 @@ def test_selected_for_terminals_and_not_for_cells(
     monkeypatch.setattr("sys.stdin", None)
     assert terminal.do(["pub", "a", "b"]) == 0
     assert "Published 1 byte to a" in capsys.readouterr().out
+    assert not front.prints()
     assert go("ctx -").name == "away"
     assert "unselect" not in repr(go("ctx unselect"))
 
