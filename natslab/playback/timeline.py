@@ -57,6 +57,8 @@ class Track:
                 if event.state == "up" and self._states.get(event.name) == "frozen":
                     glyph = "▶"
                 self._states[event.name] = event.state
+                if event.state == "down":
+                    self._died(event)
                 self._sign(event.n, event.t, glyph, f"{event.name} is {event.state}", event.name)
             elif isinstance(event, Mark) and event.what in ("check", "bet"):
                 self._sign(event.n, event.t, "✓" if event.what == "check" else "?", event.text)
@@ -94,6 +96,12 @@ class Track:
                 "text": f"{event.leader[:20]} leads{term}",
             })  # fmt: skip
             del bands[:-TERMS]
+
+    def _died(self, event: Server) -> None:
+        """Its lead ends with it, seconds before the others notice."""
+        for bands in self._leads.values():
+            if bands and bands[-1]["name"] == event.name[:20]:
+                bands[-1].setdefault("t1", round(event.t, 3))
 
     def _wire(self, event: Link) -> None:
         """A wire was cut, held, slowed or healed; what happens to several at once has one sign."""

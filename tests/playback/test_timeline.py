@@ -23,6 +23,16 @@ def test_who_led_is_told_of_the_group_that_is_asked_for() -> None:
     tape.close()
 
 
+def test_a_lead_ends_when_the_leader_dies() -> None:
+    tape = Tape()
+    tape.append(Leader(t=1.0, group="S", leader="n1", term=1))
+    tape.append(Server(t=2.0, name="n3", state="down"))
+    tape.append(Server(t=3.0, name="n1", state="down"))
+    tape.append(Leader(t=9.0, group="S", leader="n2", term=2))
+    assert [(b["t0"], b.get("t1")) for b in Track(tape).painted("S")["bands"]] == [(1.0, 3.0), (9.0, None)]
+    tape.close()
+
+
 def test_wires_that_change_together_have_one_sign() -> None:
     tape = Tape()
     track = Track(tape)
