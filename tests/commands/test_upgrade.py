@@ -1,5 +1,8 @@
 """Servers of several versions, from their real wheels. Lesson 29 upgrades a cluster under load."""
 
+import socket
+import subprocess
+import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -9,7 +12,7 @@ from natslab import Lab, NatslabError
 from natslab.servers.cluster.upgrading import API_LEVELS
 from natslab.servers.process import binary, releases
 from natslab.text import release
-from tests.kit.foreign import go
+from tests.kit.foreign import go, until
 
 
 def test_a_downgrade_says_what_it_costs():
@@ -83,3 +86,15 @@ def test_the_cache_fills_from_two_sides_and_serves_offline(tmp_path, monkeypatch
     with pytest.raises(NatslabError, match="offline"):
         Lab.up(version="2.14")
     assert list((tmp_path / "natslab").iterdir()) == [path.parent]
+
+
+def test_a_kernel_that_dies_during_the_download_leaves_nothing(tmp_path):
+    with socket.create_server(("127.0.0.1", 0)) as index:  # which never answers
+        index.settimeout(60)
+        env = {"XDG_CACHE_HOME": str(tmp_path), "TMPDIR": str(tmp_path), "PIP_CONFIG_FILE": "/dev/null"}
+        env |= {"PIP_INDEX_URL": f"http://127.0.0.1:{index.getsockname()[1]}", "PIP_NO_CACHE_DIR": "1"}
+        code = "import natslab; natslab.Lab.up(version='2.14')"
+        with subprocess.Popen([sys.executable, "-c", code], env=env) as kernel, index.accept()[0]:
+            assert list(tmp_path.glob("natslab/.install-*"))
+            kernel.kill()
+            until(lambda: [one.name for one in tmp_path.rglob("*")] == ["natslab"], 10)

@@ -70,9 +70,9 @@ class Supervisor:
         """The supervisor's process id."""
         return self._process.pid
 
-    async def make_folder(self, prefix: str = "natslab_") -> Path:
+    async def make_folder(self, prefix: str = "natslab_", within: Path | None = None) -> Path:
         """Make a private temporary folder that goes when this process goes. Raises ServerError."""
-        base = tempfile.gettempdir()
+        base = str(within or tempfile.gettempdir())
         path = Path((await self._ask("folder", base=base, prefix=prefix))["path"])
         self._folders.add(path)
         return path
@@ -109,14 +109,26 @@ class Supervisor:
         """Let go of a store folder; it stays as it is."""
         await self._ask("unlock", path=str(store))
 
-    async def start(self, argv: list[str], output: Path, store: Path | None, heard: Heard) -> int:
-        """Start a server; returns its process id.
+    async def start(
+        self,
+        argv: list[str],
+        output: Path,
+        store: Path | None,
+        heard: Heard,
+        env: dict[str, str] | None = None,
+    ) -> int:
+        """Start a server, or another program that is to end with us; returns its process id.
 
         Its output goes to the file `output`, it shares our lock on `store`, and `heard` is called
         on the loop when it exits, is stopped or goes on. Raises ServerError.
         """
         answer = await self._ask(
-            "start", heard, argv=argv, output=str(output), store=None if store is None else str(store)
+            "start",
+            heard,
+            argv=argv,
+            output=str(output),
+            store=None if store is None else str(store),
+            env=env,
         )
         return int(answer["pid"])
 

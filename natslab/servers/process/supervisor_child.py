@@ -110,7 +110,9 @@ class Supervisor:
             os.close(fd)
         return {}
 
-    def start(self, argv: "list[str]", output: str, store: "str | None") -> "dict[str, object]":
+    def start(
+        self, argv: "list[str]", output: str, store: "str | None", env: "dict[str, str] | None" = None
+    ) -> "dict[str, object]":
         """Start a server; what it says before its log is open goes to the file `output`."""
         me = os.getpid()
         out = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -127,7 +129,7 @@ class Supervisor:
                 os.dup2(out, 2)
                 if store in self.locks:
                     os.set_inheritable(self.locks[store], True)
-                os.execv(argv[0], argv)
+                os.execve(argv[0], argv, env or os.environ)
             except OSError as e:
                 os.write(fail, b"%d" % (e.errno or 0))
             finally:
