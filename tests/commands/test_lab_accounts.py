@@ -152,3 +152,10 @@ def test_what_makes_no_sense_changes_nothing(up: str) -> None:
     }.items():
         assert said in refusal(f"%natslab {line}").what
     assert repr(go("%natslab account ls")) == before
+
+
+def test_the_limit_of_subscriptions_is_named() -> None:
+    tenants("up")
+    go("%natslab account add SHOP --subscriptions 1")
+    for line in ("sub a b", "service serve price"):
+        assert "n1 allows this connection no further subscription" in refusal(f"{line} --user ann").what

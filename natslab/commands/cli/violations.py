@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from natslab.tape.permissions import Permissions
 
 _VIOLATION = re.compile(r'violation for (publish|subscription) to ".*"', re.IGNORECASE)
+_LIMIT = "maximum subscriptions exceeded"  # nats-py closes the connection on it
 
 
 async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
@@ -50,12 +51,21 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
                     # Its connections are in other processes; this one has the same login.
                     async with context.client() as twin:
                         raise await _error(context, cast(Plain, twin), str(e)) from None
+                if isinstance(e, Exception) and any(_LIMIT in str(one.last_error) for one in used):
+                    raise _at_limit(context) from None
                 if isinstance(e, Timeout):
                     _blame_responder(e, used)
                 raise
     if refusals:
         raise await _error(context, *refusals[0])
     return result
+
+
+def _at_limit(context: Context) -> ClientError:
+    return ClientError(
+        f"{context.where} allows this connection no further subscription ({_LIMIT}).",
+        "Use a wildcard or a second connection, or raise the limit of its user, account or server.",
+    )
 
 
 def _blame_responder(error: Timeout, used: list[Plain]) -> None:
