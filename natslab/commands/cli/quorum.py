@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from natslab.errors import NobodyLeads
+from natslab.errors import NobodyLeads, ServerError
+from natslab.loop import run
 from natslab.servers.cluster.reachability import ASLEEP, middle, reached, states, wires
 from natslab.text import listed
 
@@ -24,12 +26,24 @@ def away_from(fleet: Fleet, here: str) -> dict[str, str]:
     return {name: state if state in ASLEEP else away for name, state in found.items() if name not in with_me}
 
 
+async def voters(fleet: Fleet, names: Sequence[str], here: str) -> list[str]:
+    """Those that `here` counts as peers of the meta group: one that was removed has no vote."""
+    from natslab.sources.raft.codec import peer_id  # not for every line of a terminal
+
+    with contextlib.suppress(ServerError, KeyError):
+        group = (await fleet.ask(here, "raftz"))["SYS"]["_meta_"]
+        known = [name for name in names if name == here or peer_id(name) in (group["peers"] or ())]
+        if len(known) == group["size"]:
+            return known
+    return list(names)
+
+
 def without(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
     """The error in other words, when nobody leads because too few servers are there; else the error."""
     here = middle(fleet)
     away = away_from(fleet, here)
     clustered = [one for members in fleet.topology.clusters.values() for one in members]
-    found = sentence("JetStream", clustered, away, here)
+    found = sentence("JetStream", run(voters(fleet, clustered, here)), away, here)
     found = found or sentence(error.group, error.members, away, here)
     if found is None:
         return error

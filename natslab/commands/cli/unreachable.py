@@ -17,7 +17,7 @@ from typing import Any
 import nats.errors
 
 from natslab.commands.cli.context import Context
-from natslab.commands.cli.quorum import away_from, other_side, reasons, remedies, sentence
+from natslab.commands.cli.quorum import away_from, other_side, reasons, remedies, sentence, voters
 from natslab.errors import ClientError, LabError, NatslabError, NoResponders, ServerError, Timeout
 from natslab.servers.clients.jsapi import JetStreamError
 from natslab.servers.clients.jserrors import named_in
@@ -156,8 +156,7 @@ async def _missing(context: Context, error: NatslabError) -> NatslabError | None
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
     domain_of = context.lab.fleet.topology.domain_of
-    peers = {n for n in there_are if domain_of(n) == domain_of(here)}
-    all_of = sorted(peers, key=list(there_are).index)
+    all_of = await voters(context.lab.fleet, [n for n in there_are if domain_of(n) == domain_of(here)], here)
     group = await _group(context, *_about(context, error), here)
     members = [n for n in there_are if n in group.members]
     lost = sentence("JetStream", all_of, away, here)

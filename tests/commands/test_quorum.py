@@ -1,0 +1,18 @@
+"""Who counts when JetStream has no majority."""
+
+from natslab import Lab
+from tests.kit.foreign import until
+from tests.kit.streams import go, refusal
+
+
+def test_a_removed_peer_is_not_missed():
+    with Lab.up(3) as lab:
+        leader, (removed, left) = lab.leader(), lab.followers()
+        lab.server(removed).stop()
+        go(f"server cluster peer-remove {removed} -f")
+        until(lambda: lab.server(left).report("jsz")["meta_cluster"]["cluster_size"] == 2)
+        lab.server(leader).kill()
+        for line in (f"stream ls --on {left} --timeout 500ms", "natslab kill meta"):
+            error = refusal(line)
+            assert f"without 2 of its 2 servers, and {left} is alone: {leader} is down" in error.what
+            assert error.hint == f"%natslab restart {leader}"
