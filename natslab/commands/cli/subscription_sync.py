@@ -27,22 +27,24 @@ async def spread(fleet: Fleet, place: str, subjects: Iterable[str]) -> None:
     """
     if not fleet.links or place not in fleet.servers:
         return
-    wanted, seen, left = set(subjects), {place}, deque([place])
+    wanted, seen, left = set(subjects), {place}, deque([(place, "")])
     try:
         async with asyncio.timeout(WITHIN):
             while left:
-                teller = left.popleft()
+                teller, came_by = left.popleft()
                 for link in fleet.links.values():
                     if teller not in link.names or not link.connected or link.type not in _REPORTS:
                         continue
                     told = link.b if teller == link.a else link.a
                     if told in seen or link.state not in ("open", "delayed"):
                         continue
+                    if came_by == link.type == "route":
+                        continue  # interest takes one route at most, as a message does
                     seen.add(told)
                     if fleet.servers[told].state == "up" and await _told(
                         fleet, link.type, teller, told, wanted
                     ):
-                        left.append(told)
+                        left.append((told, link.type))
     except TimeoutError:
         return
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import nats.errors
 from nats.aio.client import Client
+from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
 from natslab.errors import ServerError
@@ -28,6 +29,20 @@ class _Own(Client):
         """As nats-py's."""
         async with self.gate or contextlib.nullcontext():
             return await super().subscribe(*args, **options)
+
+    async def request(self, *args: Any, **options: Any) -> Msg:
+        """As nats-py's, whose wait_for swallows a cancellation that comes with the answer (Python 3.11).
+
+        A loop that asks until its `asyncio.timeout` would then ask for ever.
+        """
+        task = asyncio.current_task()
+        assert task is not None
+        before = task.cancelling()
+        try:
+            return await super().request(*args, **options)
+        finally:
+            if task.cancelling() > before:
+                raise asyncio.CancelledError
 
     async def _process_connect_init(self) -> None:
         await super()._process_connect_init()

@@ -30,7 +30,8 @@ RUN = """async where => {
 
 STILL = """async () => {
   const ending = document.getAnimations().filter(a => a.effect.getComputedTiming().endTime < 5000);
-  await Promise.allSettled(ending.map(a => a.finished));
+  const longest = new Promise(done => setTimeout(done, 5000)); // one that is paused never finishes
+  await Promise.race([Promise.allSettled(ending.map(a => a.finished)), longest]);
 }"""
 
 
