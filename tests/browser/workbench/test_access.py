@@ -39,6 +39,7 @@ def serious(page: Page, *where: str) -> Any:
     return page.evaluate(RUN, {"include": [[w] for w in where]})
 
 
+@pytest.mark.usefixtures("own_page")
 def test_nothing_serious_in_any_theme(bench: Callable[..., Bench]) -> None:
     if not AXE.is_file():
         pytest.skip("axe-core is not installed: cd labextension && npm ci")

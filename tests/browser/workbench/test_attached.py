@@ -18,6 +18,7 @@ pytestmark = pytest.mark.browser
 ODD = f"-{PASSWORD} it's {{=1}} $HOME"
 
 
+@pytest.mark.usefixtures("own_page")
 def test_attach_look_closer_and_detach(bench: Callable[..., Bench], tmp_path: Path) -> None:
     with Foreign(tmp_path, users=f'{{user: odd, password: "{ODD}"}}') as shop:
         run(troubles.full(shop))
