@@ -1,0 +1,97 @@
+"""Atomic writes and bounded readers."""
+
+from __future__ import annotations
+
+import json
+import random
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from natslab import files
+from natslab.files import MAX_DEPTH, LimitError, load_json, load_yaml
+
+
+def test_interrupted_write_keeps_the_old_file(tmp_path: Path) -> None:
+    path = tmp_path / "a"
+    files.write_atomic(path, "old", 0o600)
+    with pytest.raises(KeyboardInterrupt), files.rewriting(path) as out:  # noqa: PT012
+        out.write(b"new")
+        raise KeyboardInterrupt
+    assert path.read_text() == "old"
+    assert list(tmp_path.iterdir()) == [path]
+
+
+def test_write_keeps_links_and_permissions(tmp_path: Path) -> None:
+    path, link = tmp_path / ("😀" * 60), tmp_path / "link"
+    files.write_atomic(path, "old", 0o600)
+    link.symlink_to(path)
+    files.write_atomic(link, "é")
+    assert link.is_symlink()
+    assert (path.read_bytes(), path.stat().st_mode & 0o777) == ("é".encode(), 0o600)
+
+
+def test_write_error_names_the_target(tmp_path: Path) -> None:
+    with pytest.raises(FileNotFoundError) as raised:
+        files.write_atomic(tmp_path / "missing" / "a", "")
+    assert raised.value.filename == str(tmp_path / "missing" / "a")
+
+
+def test_read_stops_at_the_size_limit(tmp_path: Path) -> None:
+    (tmp_path / "a").write_bytes(b"12345")
+    assert files.read_bytes(tmp_path / "a", 5) == b"12345"
+    for path in (tmp_path / "a", Path("/dev/zero")):
+        with pytest.raises(LimitError):
+            files.read_bytes(path, 4)
+
+
+@pytest.mark.parametrize("load", [load_json, load_yaml])
+@pytest.mark.parametrize(("opening", "closing"), [("[", "]"), ('{"a": ', "}")])
+def test_nesting_limit_is_exact(load: Any, opening: str, closing: str) -> None:
+    assert load(opening * MAX_DEPTH + "1" + closing * MAX_DEPTH)
+    for depth in (MAX_DEPTH + 1, 100_000):
+        with pytest.raises(LimitError):
+            load(opening * depth + "1" + closing * depth)
+
+
+def chain(first: str, link: str, length: int) -> str:
+    """YAML in which each anchor refers to the one before, which `link` calls `*`."""
+    return f"a0: &a0 {first}\n" + "".join(
+        f"a{n + 1}: &a{n + 1} {link.replace('*', f'*a{n}')}\n" for n in range(length)
+    )
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        chain("[]", "[*, *]", 18),
+        chain("{k: v}", "{<<: [*, *]}", 40),
+        chain("x" * 100_000, "[*, *]", 5),
+        chain("[x]", "[*]", MAX_DEPTH),
+        "a: &a [*a]",
+        "a: 1" + ":1" * 100_000,
+        "#" * (files.MAX_YAML_SIZE + 1),
+    ],
+    ids=["doubling", "merges", "long text", "deep", "cycle", "base 60", "size"],
+)
+def test_yaml_expansion_is_refused(text: str) -> None:
+    with pytest.raises(LimitError):
+        load_yaml(text)
+
+
+@pytest.mark.parametrize("text", ["!!bool maybe", "!!timestamp x", "!!int ''", "2024-13-45"])
+def test_bad_yaml_value_is_a_value_error(text: str) -> None:
+    with pytest.raises(ValueError, match=r"."):
+        load_yaml(text)
+
+
+def test_documents_within_the_limits_load_unchanged() -> None:
+    rng = random.Random(1)
+    for _ in range(50):
+        values: list[Any] = [1, "[{", None, 2.5]
+        for _ in range(8):  # shared children become aliases
+            children = rng.choices(values, k=rng.randrange(3))
+            values.append(rng.choice([children, {f"k{n}": child for n, child in enumerate(children)}]))
+        assert load_yaml(yaml.safe_dump(values)) == load_json(json.dumps(values)) == values
