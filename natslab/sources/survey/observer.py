@@ -22,6 +22,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError
+from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
 INBOX = "_INBOX.natslab"
@@ -129,6 +130,29 @@ class Observer:
         recent = [one for one in tuple(self._spent) if time.monotonic() - one[0] < 60]
         return sum(one[1] for one in recent), sum(one[2] for one in recent)
 
+    async def pager(
+        self, report: str, varz: Mapping[str, Json] | None = None, timeout: float = PATIENCE
+    ) -> Pager:
+        """Return a pager, through which every monitoring report but VARZ and STATSZ has to be requested.
+
+        `varz` holds the current VARZ reports by server name. Without them, the servers are found by a roll
+        call on the subject of `report`. `timeout` is in seconds, for each request.
+        """
+        scope = "SERVER" if self.system else "ACCOUNT"
+        if varz:
+            servers = [self.servers[name] for name in varz if name in self.servers]
+        else:
+            replies = await self.gather(f"$SYS.REQ.{scope}.PING.{report}", ROLL_CALL)
+            servers = [reply["server"] for reply in replies if server_of(reply)]
+
+        async def send(subject: str, body: Mapping[str, Any], expect: Collection[str]) -> list[Json]:
+            # A roll call may have missed a slow member of a cluster.
+            gap = 0 if expect and (varz or "server_name" in body) else GAP
+            replies = await self.gather(subject, body, expect=expect, gap=gap, timeout=timeout)
+            return [reply for reply in replies if server_of(reply)]
+
+        return Pager(send, self.info, servers, varz, scope, self.may)
+
     async def ask(
         self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = PATIENCE
     ) -> Json | None:
@@ -173,7 +197,7 @@ class Observer:
 
     async def _came(self, msg: Msg) -> None:
         self._spent.append((time.monotonic(), 0, len(msg.data)))
-        said = _decoded(msg.data)
+        said = decode_reply(msg.data)
         if said is not None and (name := server_of(said)):
             self.servers[name] = said["server"]
         if msg.subject in self._open and (said is not None or (msg.headers or {}).get("Status") == "503"):
@@ -186,7 +210,10 @@ def server_of(answer: Json) -> str:
     return str(server.get("name", "")) if isinstance(server, dict) else ""
 
 
-def _decoded(data: bytes) -> Json | None:
-    with contextlib.suppress(OSError, EOFError, zlib.error, msgspec.DecodeError, UnicodeError):
+def decode_reply(data: bytes) -> Json | None:
+    """Return the JSON object in a reply, which may be gzipped; None if it holds none."""
+    with contextlib.suppress(
+        OSError, EOFError, zlib.error, msgspec.DecodeError, UnicodeError, RecursionError
+    ):
         return msgspec.json.decode(gzip.decompress(data) if data[:2] == b"\x1f\x8b" else data, type=Json)
     return None
