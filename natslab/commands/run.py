@@ -95,6 +95,7 @@ class Command:
             raise
         if isinstance(result, Result):
             result.warn(*parsed.notes)
+            result.notes += context.notes
             result.wire = context.trace
             result.show(as_json=bool(parsed.common.get("json")), quiet=bool(parsed.common.get("quiet")))
         return result

@@ -92,6 +92,7 @@ class Context:
         self.common = common
         self.names = shell_words.names()  # what Python in the cell body may use
         self.trace: list[str] = []  # API requests and replies
+        self.notes: list[str] = []  # added to the command's result
         self.values: dict[str, Any] = {}  # what the verb's arguments and flags say
         self.given: frozenset[str] = frozenset()  # those of them that the line gives
         self.attached: Attached | None = None  # where the line goes, if there

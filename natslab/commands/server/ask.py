@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import json
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import Any, TypeVar, cast
 
 import click
@@ -21,6 +21,8 @@ from natslab.commands.cli.quorum import APART
 from natslab.commands.cli.unreachable import absent, states_of
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, Timeout
+from natslab.sources.survey.observer import decode_reply
+from natslab.sources.survey.paging import ROLL_CALL, SMALL, Json, Pager
 from natslab.tape.subject import matches
 from natslab.text import available, listed
 
@@ -42,6 +44,7 @@ class Answer:
     """What one server said: its `name`, `cluster` and `id`, and the `data`, fields as attributes."""
 
     def __init__(self, said: Mapping[str, Any], rtt: float) -> None:
+        self.reply = dict(said)
         self.server: dict[str, Any] = said.get("server") or {}
         self.facts: dict[str, Any] = said.get("data") or said.get("statsz") or {}
         self.error: str = str((said.get("error") or {}).get("description", ""))
@@ -95,7 +98,10 @@ async def ask_all(
     when none comes.
     """
     subject = f"$SYS.REQ.{about}.PING.{what}"
-    answers = await _gather(context, system, subject, body, expect, first)
+    if context.elsewhere and what not in SMALL:
+        answers = await _paged(context, system, about, what, body, expect)
+    else:
+        answers = await _gather(context, system, subject, body, expect, first)
     if not answers:
         raise Timeout(
             f"No server answered {subject}.",
@@ -106,21 +112,59 @@ async def ask_all(
     return sorted(answers, key=lambda a: (a.name, a.id))
 
 
-async def _gather(
-    context: Context, system: Client, subject: str, body: Mapping[str, Any], expect: int, first: float
+async def _paged(
+    context: Context, client: Client, scope: str, report: str, body: Mapping[str, Any], expect: int
 ) -> list[Answer]:
+    """Request a report from external servers so that no reply can close a leafnode connection."""
+
+    async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
+        answers = await _gather(context, client, subject, options, 0, context.timeout, names, gzip=True)
+        return [answer.reply for answer in answers if answer.id]
+
+    subject = f"$SYS.REQ.{scope}.PING"
+    roll = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, expect, context.timeout)
+    servers = [answer.server for answer in roll if answer.id]
+    watcher = context.attached.survey.system if context.attached else None
+    varz: dict[str, Json] = {}
+    several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
+    if scope == "SERVER" and several_clusters and (watcher is None or watcher.may(f"{subject}.VARZ")):
+        replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
+        varz = {reply["server"]["name"]: reply.get("data") or {} for reply in replies}
+    pager = Pager(send, client._server_info, servers, varz, scope)
+    answers = [Answer(reply, 0.0) for reply in await pager.request(report, body)]
+    context.notes += [note for note in pager.omitted if note not in context.notes]
+    if pager.omitted and not answers:
+        raise ClientError(pager.omitted[0])
+    return answers
+
+
+async def _gather(
+    context: Context,
+    system: Client,
+    subject: str,
+    body: Mapping[str, Any],
+    expect: int,
+    first: float,
+    names: Collection[str] = (),
+    *,
+    gzip: bool = False,
+) -> list[Answer]:
+    """Publish one request; collect `expect` replies, or those of the servers `names`, or all until a gap."""
+    awaited = set(names)
     inbox = system.new_inbox()
     sub = await system.subscribe(inbox)
     begun = time.monotonic()
     answers: list[Answer] = []
     payload = json.dumps(context.accounts.keyed(body)).encode() if body else b""
     try:
-        await system.publish(subject, payload, reply=inbox)
+        await system.publish(
+            subject, payload, reply=inbox, headers={"Accept-Encoding": "gzip"} if gzip else None
+        )
         if context.trace_on:
             context.trace.append(f">>> {subject}: {payload.decode() or '(nothing)'}")
-        while not expect or len(answers) < expect:
+        while awaited if names else (not expect or len(answers) < expect):
             left = begun + (context.timeout if answers else first) - time.monotonic()
-            if answers:
+            if answers and not names:
                 left = min(left, _GAP)
             if left <= 0:
                 break
@@ -130,14 +174,13 @@ async def _gather(
                 break
             if not msg.data:
                 break  # 503: nobody there, or no right to ask
-            try:
-                answer = json.loads(msg.data)
-            except ValueError:
+            if (reply := decode_reply(msg.data)) is None:
                 continue
             if context.trace_on:
-                context.trace.append(f"<<< {msg.data.decode('utf-8', 'replace')[:2000]}")
-            if isinstance(answer, dict):
-                answers.append(Answer(context.accounts.named(answer), time.monotonic() - begun))
+                text = json.dumps(reply) if gzip else msg.data.decode("utf-8", "replace")
+                context.trace.append(f"<<< {text[:2000]}")
+            answers.append(Answer(context.accounts.named(reply), time.monotonic() - begun))
+            awaited.discard(answers[-1].name)
     finally:
         if not system.is_closed:
             await sub.unsubscribe()

@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import difflib
 import json
+import re
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -25,6 +26,10 @@ from natslab.text import command, listed, size
 
 PREFIX = "$JS.API"
 _PAUSE = 0.2  # seconds before a refusal that passes by itself is asked again
+
+_LIST_PAGE, _SUBJECTS_PAGE = 256, 100_000  # the server's fixed page sizes
+_INFO_SIZE = 2048  # bytes assumed for the info of one stream or consumer
+_CONCURRENT_INFOS = 16
 
 
 class JetStreamError(ClientError):
@@ -85,6 +90,32 @@ class Api:
 
         Raises JetStreamError when the server refuses, NoResponders when JetStream is not there, Timeout.
         """
+        if body and any(c in body.get("subjects_filter", "") for c in "*>") and self._is_remote:
+            await self._check_subjects_fit(subject, body)
+        return await self._call(subject, body, timeout)
+
+    @property
+    def _is_remote(self) -> bool:
+        return is_behind_leafnode(self.client, self.prefix)
+
+    async def _check_subjects_fit(self, subject: str, body: dict[str, Any]) -> None:
+        """Raise ClientError if a page of subjects would close the leafnode connection that it crosses."""
+        # The page size is fixed, but an offset at the end gives the total, and one near it a sample.
+        total = (await self._call(subject, body | {"offset": 1 << 40})).get("total", 0)
+        tail = await self._call(subject, body | {"offset": max(0, total - 20)})
+        sample = tail["state"].get("subjects") or {}
+        count = min(total - body.get("offset", 0), _SUBJECTS_PAGE)
+        estimate = 1.25 * count * len(json.dumps(sample)) / max(1, len(sample)) + _INFO_SIZE
+        if estimate > self.client.max_payload:
+            raise ClientError(
+                f"A list of {count:,} subjects could exceed max_payload ({size(self.client.max_payload)}) "
+                "and close the leafnode connection to that JetStream domain.",
+                "Use a narrower subject filter, or connect to a server of that domain.",
+            )
+
+    async def _call(
+        self, subject: str, body: dict[str, Any] | None, timeout: float | None = None
+    ) -> dict[str, Any]:
         data = b"" if body is None else json.dumps(body).encode()
         end = time.monotonic() + (self.timeout if timeout is None else timeout)
         while True:
@@ -165,8 +196,19 @@ class Api:
         """
         found: list[Any] = []
         offset = 0
+
+        async def names(subject: str) -> list[str]:
+            return await self.pages(subject, key, body)
+
+        async def info(subject: str) -> dict[str, Any] | None:
+            try:
+                return await self.call(subject)
+            except (Timeout, JetStreamError):  # no leader, or deleted since it was listed
+                return None
+
+        whole = await list_singly(self.client, self.prefix, subject, names, info)
         while True:
-            said = await self.call(subject, {**(body or {}), "offset": offset})
+            said = whole or await self.call(subject, {**(body or {}), "offset": offset})
             page, missing = said.get(key) or [], said.get("missing") or []
             infos = {one if isinstance(one, str) else _name(one): one for one in page}
             infos |= {name: _unheard(key, name, infos.get(name)) for name in missing}
@@ -176,6 +218,47 @@ class Api:
             offset += len(infos)
             if not infos or offset >= said.get("total", 0):
                 return found
+
+
+def is_behind_leafnode(client: Client, prefix: str) -> bool:
+    """Return whether the JetStream API under `prefix` answers over a leafnode connection.
+
+    The receiving server closes such a connection when a reply exceeds its `max_payload`.
+    """
+    info = getattr(client, "_server_info", {})
+    if domain := re.fullmatch(r"\$JS\.([^.]+)\.API", prefix):
+        return bool(domain[1] != info.get("domain"))
+    return not (info.get("jetstream") or info.get("connect_urls"))
+
+
+async def list_singly(
+    client: Client,
+    prefix: str,
+    subject: str,
+    names: Callable[[str], Awaitable[list[str]]],
+    info: Callable[[str], Awaitable[dict[str, Any] | None]],
+) -> dict[str, Any] | None:
+    """Build the reply to STREAM.LIST or CONSUMER.LIST from one INFO each, if a real page might not fit.
+
+    Returns None where the list can be requested as usual. `subject` has no prefix. `names` returns all
+    names under a NAMES subject, and `info` the reply to an INFO subject, or None.
+    """
+    kind, is_list, stream = subject.partition(".LIST")
+    if not is_list or not is_behind_leafnode(client, prefix) or client.max_payload >= _LIST_PAGE * _INFO_SIZE:
+        return None
+    every_name = await names(f"{kind}.NAMES{stream}")
+    if len(every_name) * _INFO_SIZE <= client.max_payload:
+        return None
+    infos: dict[str, dict[str, Any] | None] = {}
+    for start in range(0, len(every_name), _CONCURRENT_INFOS):
+        batch = every_name[start : start + _CONCURRENT_INFOS]
+        replies = await asyncio.gather(*(info(f"{kind}.INFO{stream}.{name}") for name in batch))
+        infos |= zip(batch, replies, strict=True)
+    return {
+        f"{kind.lower()}s": [reply for reply in infos.values() if reply],
+        "missing": [name for name, reply in infos.items() if not reply],
+        "total": len(infos),
+    }
 
 
 #: What only the leader of a stream or consumer knows of it.
