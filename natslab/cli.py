@@ -13,6 +13,7 @@ import click
 from natslab import __version__, postponed
 from natslab.authoring import verbs as authoring
 from natslab.errors import Cancelled, CommandError, NatslabError, render
+from natslab.escaping import escape_controls
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem, ShellComplete
@@ -25,6 +26,14 @@ _SETTINGS = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false
 
 class Friendly(click.Group):
     """Says what went wrong in a sentence and a hint, never with a traceback."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the program, or answer a shell that asks for completions."""
+        if "_NATSLAB_COMPLETE" in os.environ:
+            from natslab import shells
+
+            shells.register()
+        return super().main(*args, **kwargs)
 
     def invoke(self, ctx: click.Context) -> Any:
         """Run the command; a natslab error ends it with code 1, an interrupt with 130."""
@@ -204,12 +213,11 @@ def progress(folders: tuple[Path, ...]) -> None:
     from natslab.learning import roster
 
     found = roster.read(folders)
-    click.echo(report(found))
+    click.echo(escape_controls(report(found)))
     if found.unread:
-        raise CommandError(
-            "\n".join(one_line(said, 999) for said in found.unread),
-            "All else is shown above; ask for a copy.",
-        )
+        for problem in found.unread:
+            click.echo(one_line(problem, 999), err=True)
+        raise CommandError("All else is shown above; ask for a copy.")
 
 
 @main.command()
@@ -264,19 +272,15 @@ def metrics(words: tuple[str, ...]) -> None:
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def completion(shell: str) -> None:
     """Print what lets a shell complete verbs, flags and names: eval "$(natslab completion bash)"."""
-    script = _completer(shell).source()
-    if shell == "zsh":  # which has no compdef until its completion system is loaded
-        script = script.replace(
-            "\n", "\n(( $+functions[compdef] )) || { autoload -Uz compinit; compinit }\n", 1
-        )
-    if shell == "fish":  # click's script cuts a description at its first comma
-        script = script.replace('string split ","', 'string split --max 1 ","')
-    click.echo(script, nl=False)
+    click.echo(_completer(shell).source(), nl=False)
 
 
 def _completer(shell: str) -> ShellComplete:
     from click.shell_completion import get_completion_class
 
+    from natslab import shells
+
+    shells.register()
     made = get_completion_class(shell)
     assert made is not None
     return made(main, {}, "natslab", "_NATSLAB_COMPLETE")
@@ -291,8 +295,9 @@ class Line(click.Command):
         from natslab.completion import candidates
 
         # Of --flag=value click hands on only the value.
-        _, typed = _completer(os.environ["_NATSLAB_COMPLETE"].partition("_")[0]).get_completion_args()
-        return candidates(list(ctx.params["words"]), typed)
+        shell = os.environ["_NATSLAB_COMPLETE"].partition("_")[0]
+        _, typed = _completer(shell).get_completion_args()
+        return candidates(list(ctx.params["words"]), typed, splits_at_equals=shell == "bash")
 
 
 @main.command(

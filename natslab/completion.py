@@ -22,17 +22,25 @@ _BREAKS = (":", "=", "@")  # where bash begins a new word
 _PATIENCE = "--timeout=500ms"  # of a person who waits for a word
 
 
-def candidates(words: list[str], typed: str) -> list[CompletionItem[str]]:
-    """What may stand in the place of `typed`, behind these words."""
+def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) -> list[CompletionItem[str]]:
+    """Return the unquoted candidates for the incomplete word `typed`, which follows `words`.
+
+    `splits_at_equals`: the shell completes a file name after `--flag=` by itself.
+    """
     if typed in _BREAKS:  # bash puts what is found behind it
         words, typed = [*words, typed], ""
     whole = joined([*words, typed])
     said, last = whole[:-1], whole[-1]
     found, alone = complete("nats", shlex.join([*said, ""])[:-2] + last, Elsewhere(said))
     if not found and not alone:
-        return _files(typed)
+        return [CompletionItem(typed, type="file")] if splits_at_equals else _files(typed)
     begun = len(last) - len(typed)  # what the shell takes for words of their own
-    return [CompletionItem(word[begun:], help=says) for word, says in found]
+    return [
+        CompletionItem(word[begun:], help=description)
+        for word, description in found
+        # Shells print candidates, and a name that begins with a dash would be read as a flag.
+        if word.isprintable() and word.startswith("-") == last.startswith("-")
+    ]
 
 
 def _files(typed: str) -> list[CompletionItem[str]]:
@@ -40,7 +48,7 @@ def _files(typed: str) -> list[CompletionItem[str]]:
     flag, equals, begun = typed.partition("=")
     if not (equals and flag.startswith("--")):
         return [CompletionItem(typed, type="file")]
-    paths = sorted(glob.glob(glob.escape(begun) + "*"))
+    paths = sorted(filter(str.isprintable, glob.glob(glob.escape(begun) + "*")))
     return [CompletionItem(f"{flag}={path}{'/' * Path(path).is_dir()}") for path in paths]
 
 
@@ -84,7 +92,7 @@ class Elsewhere:
 
     def consumers(self, stream: str) -> list[str]:
         """Those of a stream."""
-        return self._names("consumer", "ls", stream)
+        return self._names("consumer", "ls", "--", stream)
 
     def _names(self, *line: str) -> list[str]:
         result: Any = None

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from natslab.escaping import escape_line
 from natslab.secrecy import hidden
 
 
@@ -41,7 +42,7 @@ class NatslabError(Exception):
         self.hint = hint
 
     def __str__(self) -> str:
-        return f"{self.what}\n{self.hint}" if self.hint else self.what
+        return "\n".join(render(self))
 
     def _render_traceback_(self) -> list[str]:
         """IPython shows these lines in place of a traceback."""
@@ -130,5 +131,8 @@ class Cancelled(KeyboardInterrupt):
 
 
 def render(error: NatslabError | Cancelled) -> list[str]:
-    """The lines that a notebook or terminal shows: the sentence, and the hint below it."""
-    return [error.what, error.hint] if error.hint else [error.what]
+    """Return the lines that a notebook or terminal shows: the problem, and the hint below it.
+
+    Both may quote untrusted names, so control characters and line feeds in them are escaped.
+    """
+    return [escape_line(line) for line in (error.what, error.hint) if line]

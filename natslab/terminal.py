@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import atexit
 import contextlib
-import json
 import os
 import re
 import shlex
@@ -23,7 +22,9 @@ from natslab.commands.cli.results import Help, Result
 from natslab.commands.jobs.job import Handle
 from natslab.commands.run import Command
 from natslab.errors import Cancelled, LabError, NatslabError, ServerError, render
+from natslab.escaping import escape_controls, escape_line, json_text
 from natslab.loop import run
+from natslab.text import BRACE
 
 #: Arguments whose text may come through a pipe.
 _PIPED = ("payload", "body", "value")
@@ -165,10 +166,10 @@ def _show(result: Result) -> None:
         sys.stdout.buffer.flush()
         return
     if result.shown_as_json:
-        click.echo(json.dumps(result.cli_json(), indent=2, ensure_ascii=False, default=str))
+        click.echo(json_text(result.cli_json()))
         return
     if text := result.terminal():
-        click.echo(_here(text) if isinstance(result, Help) else text)
+        click.echo(_here(text) if isinstance(result, Help) else escape_controls(text))
 
 
 def _follow(handle: Handle) -> int:
@@ -182,7 +183,7 @@ def _follow(handle: Handle) -> int:
         if not handle.ended:
             handle.stop()
     if handle.broken:
-        _tell(f"{handle.what} ended: {handle.why}.")
+        _tell(escape_line(f"{handle.what} ended: {handle.why}."))
     if handle.dropped:
         _tell(f"{handle.dropped} messages were lost: they came faster than they could be written.")
     return int(handle.broken or handle.dropped > 0)
@@ -191,14 +192,14 @@ def _follow(handle: Handle) -> int:
 def _tell(*lines: str) -> None:
     """Beside what goes into a pipe."""
     for line in lines:
-        click.echo(line, err=True)
+        click.echo(escape_controls(line), err=True)
 
 
 def _here(text: str) -> str:
     """What is said for a notebook, as it is in a terminal."""
     for there, here in _HERE:
         text = there.sub(here, text)
-    return text
+    return text.replace(BRACE, "{=")
 
 
 def _said_here(error: NatslabError) -> NatslabError:

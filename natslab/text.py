@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import datetime
 import re
-import shlex
 from collections.abc import Iterable
+
+from natslab.escaping import shell_word
 
 #: `{=` of a name, as a line has it: in a cell the Python in it gives the brace.
 BRACE = "{=chr(123)}="
@@ -53,12 +54,17 @@ def available(names: Iterable[str], most: int = 8) -> str:
     return f"There are {listed(said)}."
 
 
+def quoted(name: object) -> str:
+    """Quote an untrusted name as one word of a suggested command, for a notebook or a shell."""
+    return shell_word(str(name)).replace("{=", BRACE)
+
+
 def command(verb: str, *names: object, flags: str = "") -> str:
     """A line of ours with names from outside in it, e.g. `command("%js stream rm", name, flags="-f")`.
 
     They stay names: one that begins with a dash is no flag, and {= in one is no Python.
     """
-    words = [shlex.quote(str(name)).replace("{=", BRACE) for name in names]
+    words = [quoted(name) for name in names]
     if any(str(name).startswith("-") for name in names):
         words = [*flags.split(" "), "--", *words] if flags else ["--", *words]
     elif flags:

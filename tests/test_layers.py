@@ -12,6 +12,7 @@ import pytest
 
 ROOT = Path(__file__).parents[1] / "natslab"
 ORDER = [
+    "escaping",
     "text",
     "secrecy",
     "errors",
@@ -45,6 +46,7 @@ TOP = {
     "notebook",
     "notebook_tests",
     "pytest_plugin",
+    "shells",
     "terminal",
     "former_paths",
     "postponed",

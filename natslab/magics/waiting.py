@@ -6,6 +6,8 @@ import itertools
 import sys
 from typing import Any
 
+from natslab.escaping import escape_line
+
 _numbers = itertools.count(1)
 
 
@@ -29,6 +31,7 @@ class Waiting:
 
     def __call__(self, said: str) -> None:
         """Show it in place of the last; "" takes it away."""
+        said = escape_line(said)
         if getattr(self._ip, "kernel", None) is not None:
             if self.person():
                 self._in_notebook(said)

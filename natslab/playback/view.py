@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg
+from natslab.escaping import escape_controls
 from natslab.playback import html_page
 from natslab.playback.filmstrip import strip
 from natslab.playback.player import Player
@@ -183,10 +184,10 @@ class Picture:
         self._more = more or {}
 
     def __repr__(self) -> str:
-        return self.text
+        return escape_controls(self.text)
 
     def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        return {"text/plain": self.text, "image/svg+xml": self.svg, **self._more}
+        return {"text/plain": repr(self), "image/svg+xml": self.svg, **self._more}
 
 
 class Graph(str):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
@@ -11,6 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from natslab.subjects import matches
+from natslab.text import quoted
 
 Operation = Literal["publish", "subscribe"]
 Outcome = Literal["allowed", "answer", "refused"]  # answer: only by allow_responses
@@ -140,7 +140,7 @@ class Permissions(Struct, frozen=True):
     def flags(self) -> str:
         """As flags of `%natslab user add`, which knows only one answer to a request."""
         flags = [
-            f"--{operation[:3]}-{name} {shlex.quote(entry)}"
+            f"--{operation[:3]}-{name} {quoted(entry)}"
             for operation in OPERATIONS
             for name, entries in self.rules(operation).lists().items()
             for entry in entries

@@ -42,7 +42,7 @@ from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import plain, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
-from natslab.text import command
+from natslab.text import command, quoted
 
 REPORTED = "seen in the servers' reports"  # the sources of a view of an attached NATS
 _TENANTS = 2_000  # clients whose account is remembered
@@ -131,7 +131,10 @@ def silent(state: ViewState, places: Iterable[str] = (), names: Iterable[str] = 
 def new_stream(name: str, replicas: int = 1) -> str:
     """The line that makes a stream of that name, with a subject made from it."""
     subject = "".join(c for c in name.lower() if c.isalnum() or c in "-_") or "orders"
-    flags = [f"--subjects '{subject[:40]}.>'", *([f"--replicas {replicas}"] if replicas > 1 else [])]
+    flags = [
+        f"--subjects {quoted(subject[:40] + '.>')}",
+        *([f"--replicas {replicas}"] if replicas > 1 else []),
+    ]
     return command("%js stream add", plain(name)[:40], flags=" ".join([*flags, "--defaults"]))
 
 

@@ -15,7 +15,7 @@ from natslab.commands.cli.flags import FILE, flag, switch
 from natslab.commands.cli.info import Facts
 from natslab.commands.server.ask import ALL, Answer, Servers, polled
 from natslab.errors import ClientError
-from natslab.text import count_of
+from natslab.text import count_of, quoted
 
 _MOST = 100_000  # connections, subscriptions of one server
 #: What is asked for in more detail than usual.
@@ -98,7 +98,7 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     made = Facts(
         {f"{count_of(len(known), 'server')} told what they know": pairs}, {"file": str(output), **counts}
     )
-    made.notes += [*servers.silent(known), f"look through it: %nats audit analyze {output}"]
+    made.notes += [*servers.silent(known), f"look through it: %nats audit analyze {quoted(output)}"]
     return made
 
 

@@ -29,7 +29,7 @@ from natslab.errors import CommandError, NatslabError
 from natslab.files import decoded
 from natslab.servers.authority import claims, store
 from natslab.servers.authority.store import Account
-from natslab.text import count_of
+from natslab.text import count_of, quoted
 
 ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")
 
@@ -285,7 +285,8 @@ async def query(context: Context, account: str, output: Path | None, operator: s
         raise _no_resolver(e) from None
     if not token:
         raise CommandError(
-            f"The servers do not know the account {asked.name}.", f"%nats auth account push {asked.name}"
+            f"The servers do not know the account {asked.name}.",
+            f"%nats auth account push {quoted(asked.name)}",
         )
     if output is not None:
         store.write(output, token)

@@ -17,7 +17,7 @@ from natslab.errors import CommandError
 from natslab.files import decoded
 from natslab.servers.authority.store import Account
 from natslab.servers.clients.subject import check_subject
-from natslab.text import available
+from natslab.text import available, quoted
 
 MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Subjects that lead to others.")
 _SOURCE = click.argument("source", required=False)
@@ -66,7 +66,8 @@ def add(
         known |= _read(config)
     elif source is None or target is None:
         raise CommandError(
-            "A mapping leads from a subject to another.", f"%nats auth account mappings add {owner.name} a b"
+            "A mapping leads from a subject to another.",
+            f"%nats auth account mappings add {quoted(owner.name)} a b",
         )
     else:
         check_subject(source, wildcards=True)

@@ -14,7 +14,7 @@ from natslab.commands.cli.flags import FORCE, JSON, SIZE, Number, flag, many, ne
 from natslab.commands.cli.results import Text, one_line
 from natslab.errors import CommandError
 from natslab.servers.authority import claims, keys, store
-from natslab.text import available, command
+from natslab.text import available, command, quoted
 
 KEYS = ACCOUNT.group("keys", "sk", "s", help="Roles: signing keys that say what their users may do.")
 _CONNECTIONS = {
@@ -60,7 +60,9 @@ def add(
     """Make a role. {{name()}}, {{subject()}} and {{tag(x)}} in a subject stand for the user's own."""
     owner = account_of(operator, account)
     if role is None:
-        raise CommandError("What is the role called?", f"%nats auth account keys add {owner.name} sensor")
+        raise CommandError(
+            "What is the role called?", f"%nats auth account keys add {quoted(owner.name)} sensor"
+        )
     may = claims.permissions()
     may |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
     if bearer:

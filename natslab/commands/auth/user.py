@@ -28,7 +28,7 @@ from natslab.commands.cli.results import Text, one_line
 from natslab.errors import CommandError
 from natslab.servers.authority import store
 from natslab.servers.authority.store import Account, User
-from natslab.text import available, command
+from natslab.text import available, command, quoted
 
 USER = AUTH.group("user", "u", "usr", "users", help="Who logs in, and what they may do.")
 _NAME = click.argument("name", required=False)
@@ -133,7 +133,7 @@ def _written(user: User, credential: Path | None) -> Shown:
     if credential is not None:
         store.write(credential, user.credentials())
         result.notes.append(
-            f"{one_line(str(credential), 200)} logs in: %nats rtt --creds {one_line(str(credential), 200)}"
+            f"{one_line(str(credential), 200)} logs in: %nats rtt --creds {quoted(credential)}"
         )
     return result
 

@@ -20,6 +20,7 @@ from natslab.commands.cli.flags import flag, many, several, switch, together
 from natslab.commands.cli.names import check_name
 from natslab.errors import ClientError, NatslabError
 from natslab.servers.clients.jsapi import Api
+from natslab.text import quoted
 
 _OWN = "nats-bench"  # the consumer that a run makes for itself
 _IDLE = 10 * 10**9  # ns after which the server removes one that was left behind
@@ -171,7 +172,7 @@ async def _get(context: Context, run: str, flags: dict[str, Any]) -> Measured:
         if not there.config.get("allow_direct"):
             raise ClientError(
                 f"{stream} does not allow to be read directly.",
-                f"Allow it: %js stream edit {stream} --allow-direct",
+                f"Allow it: %js stream edit {quoted(stream)} --allow-direct",
             )
         there.need(flags["msgs"], _PUBLISH)
         each = [{"first": there.state["first_seq"]}] * flags["clients"]

@@ -24,7 +24,7 @@ from natslab.servers.clients.js_publish import store
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.subject import check_subject
 from natslab.text import available as there_are
-from natslab.text import command
+from natslab.text import command, quoted
 
 COUNTER = NATS.group("counter", "ctr", help="Counters: streams that add up what is published to a subject.")
 
@@ -97,7 +97,7 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
         if len(found) > 1:
             raise CommandError(
                 f"Several streams have {one_line(subject, 60)}.",
-                f"Say which: --stream {found[0]}",
+                f"Say which: --stream {quoted(found[0])}",
             )
         name = str(found[0])
     config: dict[str, Any] = (await api.call(f"STREAM.INFO.{check_name(name, 'stream')}"))["config"]
@@ -265,7 +265,7 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
             counting = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
             if len(counting) != 1:
                 what = "Which stream?" if counting else "No stream counts yet."
-                there = f"{there_are(counting)} Name one: --stream {counting[0]}" if counting else ""
+                there = f"{there_are(counting)} Name one: --stream {quoted(counting[0])}" if counting else ""
                 raise CommandError(
                     what, there or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
                 )

@@ -41,7 +41,7 @@ from natslab.commands.core.message import HEADER, header_of
 from natslab.errors import ClientError, CommandError
 from natslab.servers.clients.keyvalue import check_bucket
 from natslab.servers.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
-from natslab.text import available, command, size
+from natslab.text import available, command, quoted, size
 
 OBJECT = NATS.group("object", "obj", help="Object stores: files cut into messages of a stream.")
 
@@ -250,7 +250,7 @@ async def _linked(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectSto
     if not link.get("name"):
         raise ClientError(
             f"It is a link to the object store {link.get('bucket')}, not to an object.",
-            f"Look there: %js object ls {link.get('bucket')}",
+            f"Look there: %js object ls {quoted(link.get('bucket'))}",
         )
     source = await ObjectStore.open(objects.api, str(link["bucket"]))
     return source, await source.get(str(link["name"]))

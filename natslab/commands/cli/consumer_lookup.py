@@ -11,7 +11,7 @@ from natslab.commands.cli.names import check_name, pick_stream
 from natslab.commands.cli.replication import SOON, calm
 from natslab.errors import CommandError, NatslabError
 from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.text import available, command
+from natslab.text import available, command, quoted
 
 NO_STREAM, NO_CONSUMER = 10059, 10014
 
@@ -86,7 +86,9 @@ async def missing(api: Api, stream: str, consumer: str, error: JetStreamError) -
             if stream in found:  # a leader has taken the deletion in, and the others have not agreed yet
                 what = f"{stream} is being deleted: it is still listed, and cannot be used."
                 return JetStreamError(what, "See: %js stream ls", error.code, error.status, error.description)
-            line = command("%js stream add", stream, flags=f"--subjects '{stream.lower()}.>' --defaults")
+            line = command(
+                "%js stream add", stream, flags=f"--subjects {quoted(stream.lower() + '.>')} --defaults"
+            )
             none = f"There are no streams: {line}"
             near = difflib.get_close_matches(stream, found, 1, 0.6)
         else:

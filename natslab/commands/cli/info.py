@@ -19,6 +19,7 @@ from natslab.commands.cli.info_pairs import (
 )
 from natslab.commands.cli.json_view import CONSUMER_INFO, STATE, STREAM_INFO, Node, field, wrapped
 from natslab.commands.cli.results import Result, Rows, one_line
+from natslab.escaping import escape_line
 
 __all__ = [
     "CONSUMER_INFO",
@@ -76,7 +77,11 @@ class Info(Result):
 
     def text(self) -> str:
         """Title, headings, names and values."""
-        sections = {h: pairs for h, pairs in self._pairs().items() if pairs}
+        sections = {
+            escape_line(heading): [(one_line(name), value) for name, value in pairs]
+            for heading, pairs in self._pairs().items()
+            if pairs
+        }
         width = max((len(n) for pairs in sections.values() for n, _ in pairs), default=0)
         parts = [self.title] if self.title else []
         for heading, pairs in sections.items():
@@ -100,8 +105,11 @@ class Info(Result):
 
     def terminal(self) -> str:
         """The same with the date on which it was made."""
-        made = str(self.facts.get("created") or "")[:19].replace("T", " ")
-        return repr(self).replace(self.title, f"{self.title} created {made} UTC", 1) if made else repr(self)
+        date = str(self.facts.get("created") or "")[:19].replace("T", " ")
+        if not (date and self.title):
+            return repr(self)
+        label = "" if self.title.endswith(" created") else " created"
+        return repr(self).replace(self.title, f"{self.title}{label} {date} UTC", 1)
 
     def _lead(self) -> str:
         return self.title

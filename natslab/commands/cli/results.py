@@ -22,6 +22,8 @@ from copy import copy
 from dataclasses import dataclass, field
 from typing import Any
 
+from natslab.escaping import escape_controls, escape_line, json_text
+
 _LONG = 200  # characters of one payload in a list
 _LONGEST = 10_000  # of one that stands alone
 # Runs in which repr changes nothing but what is not printable; it is far faster than a loop over characters.
@@ -80,6 +82,10 @@ def rows_html(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
     head, body = cells("th", columns), "".join(f"<tr>{cells('td', row)}</tr>" for row in rows)
     return f'<table class="natslab-result"><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>'
+
+
+def _note(text: str) -> str:
+    return f"Note: {escape_line(text)}"
 
 
 class Result:
@@ -153,22 +159,22 @@ class Result:
 
     def _only_warnings(self) -> None:
         for note in self._warnings:
-            print(f"Note: {note}")
+            print(_note(note))
 
     def aside(self) -> list[str]:
         """What a terminal shows apart from the result, which may go into a pipe: notes, and the wire."""
         notes = self._warnings if self.quiet else self.notes
-        return [*(plain(w) for w in self.wire), *(f"Note: {n}" for n in notes)]
+        return [*(plain(w) for w in self.wire), *map(_note, notes)]
 
     def __repr__(self) -> str:
         if self._show_json:
-            return json.dumps(self.json(), indent=2, ensure_ascii=False, default=str)
+            return json_text(self.json())
         return "\n".join(
             [
                 *(plain(w) for w in self.wire),
                 *([""] if self.wire else []),
-                self.text(),
-                *(f"Note: {n}" for n in self.notes),
+                escape_controls(self.text()),
+                *map(_note, self.notes),
             ]
         ).rstrip("\n")
 
@@ -177,10 +183,10 @@ class Result:
         shown = [] if self._show_json else [t for t in self.tables() if t[2]]
         if shown:
             parts = [
-                (f"<p>{html.escape(lead)}</p>" if lead else "") + rows_html(columns, rows)
+                (f"<p>{html.escape(escape_controls(lead))}</p>" if lead else "") + rows_html(columns, rows)
                 for lead, columns, rows in shown
             ]
-            notes = "".join(f"<p>Note: {html.escape(n)}</p>" for n in self.notes)
+            notes = "".join(f"<p>{html.escape(_note(n))}</p>" for n in self.notes)
             bundle["text/html"] = f'<div class="natslab-result">{"".join(parts)}{notes}</div>'
         return bundle
 
@@ -380,6 +386,10 @@ class Reply(Result):
     def value(self) -> Any:
         """The first answer read as JSON. Raises ValueError when it is none."""
         return self.replies[0].json()
+
+    def raw_bytes(self) -> bytes | None:
+        """With --raw the exact payloads, each followed by a line feed."""
+        return b"".join(m.data + b"\n" for m in self.replies) if self.raw and not self._show_json else None
 
     def text(self) -> str:
         """Headers and payload of each answer."""

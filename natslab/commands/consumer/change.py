@@ -125,7 +125,7 @@ async def pause(
     if not until:
         raise CommandError(
             "consumer pause needs a duration or a time.",
-            f"For example: %js consumer pause {stream or 'ORDERS'} {consumer or 'billing'} 30s",
+            command("For example: %js consumer pause", stream or "ORDERS", consumer or "billing", "30s"),
         )
     at = time_of(until, "until")
     async with context.jetstream() as api:

@@ -20,7 +20,7 @@ from natslab.commands.consumer.manage import CONSUMER, named
 from natslab.commands.jobs.pull import SHORT, Ending, Pull, StreamMessage, answer
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.servers.clients.jsapi import Api
-from natslab.text import command
+from natslab.text import command, quoted
 
 _PIN = ("Nats-Pin-Id",)  # differs from run to run
 HOLDER = "hold"  # the lab's client that keeps what it fetches
@@ -365,7 +365,7 @@ async def _bad_request(api: Api, stream: str, consumer: str, group: str | None, 
             if group
             else "has priority groups, and none was named"
         )
-        return ClientError(f"{consumer} {asked} (400).", f"Name one: --group {groups[0]}")
+        return ClientError(f"{consumer} {asked} (400).", f"Name one: --group {quoted(groups[0])}")
     return ClientError(f"{consumer} refuses the request: {said} (400).", "Check the flags.")
 
 

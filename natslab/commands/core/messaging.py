@@ -33,6 +33,7 @@ from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import ClientError, CommandError, HandlerError, NoResponders, Timeout
 from natslab.servers.clients.client import Client as LabClient
 from natslab.servers.clients.subject import check_subject
+from natslab.text import quoted
 
 
 def _why(line: Context) -> str:
@@ -201,7 +202,9 @@ async def request(
     out = Outgoing(context, subject, body, header, templates=templates, send_on=send_on)
     program = external_program.Program(translate) if translate else None
     if not wait:
-        impossible("A request without waiting is a publish.", f"%nats pub {subject} … --reply SUBJECT")
+        impossible(
+            "A request without waiting is a publish.", f"%nats pub {quoted(subject)} … --reply SUBJECT"
+        )
     result = Reply(subject, [], [], raw, 0 if wait_for_empty else replies)
     async with context.client() as client:
         for to, payload, headers in out.messages(count):
@@ -217,7 +220,7 @@ async def request(
             except (nats.errors.NoRespondersError, NoResponders):
                 raise NoResponders(
                     f"Nobody subscribes to {one_line(to)} (no responders).",
-                    f"Start somebody who answers: %nats reply {one_line(to)} 'an answer'",
+                    f"Start somebody who answers: %nats reply {quoted(one_line(to))} 'an answer'",
                 ) from None
             except (nats.errors.TimeoutError, TimeoutError):
                 if (error := error_after(client, before)) is not None:

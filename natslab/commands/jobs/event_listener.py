@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import re
 from collections.abc import Callable
 from typing import Any
@@ -17,6 +16,7 @@ from natslab.commands.cli.results import Message, one_line
 from natslab.commands.jobs.job import Handle, next_name, sync
 from natslab.commands.jobs.stream_readers import Ordered, Reader, Start, since
 from natslab.errors import CommandError
+from natslab.escaping import escape_json, json_text
 from natslab.servers.clients.jsapi import Api
 
 _SERVER = ("$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR")
@@ -120,8 +120,8 @@ class Events(Handle):
     def printed(self, message: Message, number: int) -> bytes:
         """With --json and --cloudevent the event's JSON."""
         if self._flags["cloudevent"]:
-            return json.dumps(self._decoded(message), indent=2, ensure_ascii=False).encode()
-        return message.data if self.shown_as_json else super().printed(message, number)
+            return json_text(self._decoded(message)).encode()
+        return escape_json(message.text).encode() if self.shown_as_json else super().printed(message, number)
 
     @property
     def events(self) -> list[dict[str, Any]]:

@@ -25,6 +25,7 @@ from natslab.commands.cli.results import Message, Result, one_line, rows_text, w
 from natslab.commands.cli.subscription_sync import spread
 from natslab.commands.jobs.stream_readers import Reader
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
+from natslab.escaping import escape_line
 from natslab.loop import loop, run
 from natslab.servers.clients.client import Client as LabClient
 from natslab.servers.clients.jsapi import Api
@@ -173,7 +174,7 @@ class Handle(Result):
 
     def printed(self, message: Message, number: int) -> bytes:
         """A message as a terminal shows it."""
-        return "  ".join([f"#{number}", *self._row(message, number)]).encode()
+        return escape_line("  ".join([f"#{number}", *self._row(message, number)])).encode()
 
     # waiting and ending
 
@@ -428,7 +429,7 @@ class Handle(Result):
         cells = [[f"#{first + i}", *self._row(m, first + i)] for i, m in enumerate(shown)]
         widths = [max((len(r[i]) for r in cells), default=0) for i in range(2)]
         lines += ["  ".join([r[0].ljust(widths[0]), r[1].ljust(widths[1]), *r[2:]]).rstrip() for r in cells]
-        return "\n".join(lines)
+        return "\n".join(map(escape_line, lines))
 
     def _lead(self) -> str:
         count = f"{self.count} message{'s' if self.count != 1 else ''}"

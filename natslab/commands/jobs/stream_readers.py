@@ -24,7 +24,7 @@ from natslab.loop import loop
 from natslab.servers.clients import direct_get
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.subject import matches
-from natslab.text import command, stamp
+from natslab.text import command, quoted, stamp
 
 _AT_ONCE = 200  # messages a reader asks for
 _EXPIRES = 5.0  # seconds a request of a reader waits
@@ -155,7 +155,9 @@ class Pulled(Reader):
         if groups := about["config"].get("priority_groups"):
             raise CommandError(
                 f"{self.consumer} has priority groups, and a reader has no place in one.",
-                command("%js consumer next", self.stream, self.consumer, flags=f"--group {groups[0]}"),
+                command(
+                    "%js consumer next", self.stream, self.consumer, flags=f"--group {quoted(groups[0])}"
+                ),
             )
         self.over = self.at_end and about["num_pending"] == 0 and about["num_ack_pending"] == 0
 
@@ -317,7 +319,7 @@ class Pushed(Reader):
                 f"{self.consumer} delivers to "
                 + (f"the queue group {there}" if there else "no queue group")
                 + f", not to {one_line(group, 40) or 'none'}.",
-                f"--deliver-group {there}" if there else "Leave out --deliver-group.",
+                f"--deliver-group {quoted(there)}" if there else "Leave out --deliver-group.",
             )
         self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._came)
 
@@ -436,5 +438,6 @@ async def stream_of(api: Api, subjects: tuple[str, ...]) -> str:
             f"No stream has messages on {what}.", "%js stream ls shows the streams and their subjects."
         )
     raise CommandError(
-        f"{what} is in several streams: {', '.join(sorted(found))}.", f"Name one: --stream {min(found)}"
+        f"{what} is in several streams: {', '.join(sorted(found))}.",
+        f"Name one: --stream {quoted(min(found))}",
     )

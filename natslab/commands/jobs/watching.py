@@ -12,6 +12,7 @@ from natslab.commands.cli.context import Context
 from natslab.commands.cli.results import Message, Result
 from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
+from natslab.escaping import escape_controls, escape_line
 from natslab.front import looked_at
 from natslab.loop import loop
 
@@ -60,7 +61,7 @@ class Watching(Handle):
 
     async def _again(self) -> None:
         self.latest = await self._look()
-        self._keep(Message("", self.latest.terminal().encode()))
+        self._keep(Message("", escape_controls(self.latest.terminal()).encode()))
 
     async def finish(self, why: str) -> None:
         """End it, on natslab's loop."""
@@ -90,7 +91,7 @@ class Watching(Handle):
         """The newest report."""
         lines = [self.latest.text()] if self.latest is not None else []
         if self.trouble:
-            lines.append(f"The last look failed: {self.trouble}")
+            lines.append(f"The last look failed: {escape_line(self.trouble)}")
         if not self.ended:
             lines.append(f"\nIt goes on: %natslab stop {self.id}")
         return "\n".join(lines)

@@ -15,6 +15,7 @@ from natslab.commands.cli.results import Text
 from natslab.errors import CommandError
 from natslab.lab import open as open_tape
 from natslab.playback.recording import Recording
+from natslab.text import quoted
 from natslab.views import _contract as views
 
 
@@ -50,7 +51,9 @@ def save(context: Context, path: Path) -> Text:
     cut = lab.tape.cut
     less = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
     return Text(
-        f"The tape is in {path}.{less} Look at it again: %natslab open {path}", path=str(saved), cut=cut
+        f"The tape is in {path}.{less} Look at it again: %natslab open {quoted(path)}",
+        path=str(saved),
+        cut=cut,
     )
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json as jsons
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -11,6 +10,14 @@ import click
 
 from natslab.commands.cli.flags import FILE, flag, together
 from natslab.commands.cli.results import Result, one_line, rows_text
+from natslab.escaping import (
+    escape_line,
+    json_text,
+    nagios_label,
+    nagios_text,
+    prometheus_label,
+    prometheus_name,
+)
 from natslab.servers.process.disk import write
 
 CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2}
@@ -30,9 +37,14 @@ class Perf:
 
     def nagios(self) -> str:
         """name=value;warn;crit"""
-        number = f"{self.value:.4f}" if self.unit == "s" else f"{self.value:g}"
-        limits = f";{self.warn:g};{self.crit:g}" if self.warn or self.crit else ""
-        return f"{self.name}={number}{self.unit}{limits}"
+        number = f"{self.value:.4f}" if self.unit == "s" else _decimal(self.value)
+        limits = f";{_decimal(self.warn)};{_decimal(self.crit)}" if self.warn or self.crit else ""
+        return f"{nagios_label(self.name)}={number}{self.unit}{limits}"
+
+
+def _decimal(value: float) -> str:
+    """Format a number with all its whole digits and no exponent, which Nagios cannot read."""
+    return f"{value:.9f}".rstrip("0").rstrip(".")
 
 
 class Check(Result):
@@ -121,24 +133,24 @@ class Check(Result):
             *(f"Warn:{t}" for t in self.warnings),
             *(f"OK:{t}" for t in self.oks),
         ]
-        line = " ".join([self.status, self.name, *said])
+        line = nagios_text(one_line(" ".join([self.status, self.name, *said]), 2000))
         numbers = " ".join(p.nagios() for p in self.perf if p.steady)
-        return one_line(f"{line} | {numbers}" if numbers else line, 2000)
+        return f"{line} | {numbers}" if numbers else line
 
     def _json(self) -> str:
-        return jsons.dumps(self.json(), indent=2, ensure_ascii=False)
+        return json_text(self.json())
 
     def _prometheus(self) -> str:
-        item = self.name.replace('"', ".").replace("\\", ".").replace("\n", " ")
+        item = prometheus_label(self.name)
         lines = []
         for p in sorted(self.perf, key=lambda p: p.name):
-            name = f"{self.namespace}_{self.suite}_{p.name}"
+            name = prometheus_name(f"{self.namespace}_{self.suite}_{p.name}")
             lines += [
                 f"# HELP {name} {p.help}",
                 f"# TYPE {name} gauge",
-                f'{name}{{item="{item}"}} {p.value:g}',
+                f'{name}{{item="{item}"}} {_decimal(p.value)}',
             ]
-        name = f"{self.namespace}_{self.suite}_status_code"
+        name = prometheus_name(f"{self.namespace}_{self.suite}_status_code")
         lines += [
             f"# HELP {name} Nagios compatible status code for {self.suite}",
             f"# TYPE {name} gauge",
@@ -152,9 +164,11 @@ class Check(Result):
             *(["Warning", t] for t in self.warnings),
             *(["Critical", t] for t in self.criticals),
         ]
-        numbers = [[p.name, f"{p.value:g}", p.unit, f"{p.crit:g}", f"{p.warn:g}", p.help] for p in self.perf]
+        numbers = [
+            [p.name, _decimal(p.value), p.unit, _decimal(p.crit), _decimal(p.warn), p.help] for p in self.perf
+        ]
         heads = ["Metric", "Value", "Unit", "Critical Threshold", "Warning Threshold", "Description"]
-        parts = [f"{self.name}: {self.status}"]
+        parts = [f"{escape_line(self.name)}: {self.status}"]
         parts += ["Status Detail\n\n" + rows_text(["Status", "Message"], said)] if said else []
         parts += ["Check Metrics\n\n" + rows_text(heads, numbers)] if numbers else []
         return "\n\n".join(parts)

@@ -20,7 +20,7 @@ from natslab.commands.server.report import OURS
 from natslab.commands.server.request import tell
 from natslab.errors import CommandError, Timeout
 from natslab.servers.clients.jsapi import Api
-from natslab.text import available
+from natslab.text import available, quoted
 
 CLUSTER = SERVER.group(
     "cluster", "r", "raft", help="The meta group of JetStream, and connections in a cluster."
@@ -168,7 +168,7 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     need_force(
         force,
         f"peer-remove would take {peer} out of JetStream; what has its only replica there is lost.",
-        f"%nats server raft peer-remove {peer} -f",
+        f"%nats server raft peer-remove {quoted(peer)} -f",
     )
     async with context.system() as system:
         await _api(context, system).call("SERVER.REMOVE", {"peer": peer})

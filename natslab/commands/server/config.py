@@ -17,7 +17,7 @@ from natslab.commands.server.ask import Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.request import tell
 from natslab.errors import CommandError, ServerError
-from natslab.text import available, size
+from natslab.text import available, quoted, size
 
 CONFIG = SERVER.group("config", help="The configuration of servers.")
 
@@ -53,7 +53,7 @@ async def reload(context: Context, id: str, force: bool) -> Text:
     need_force(
         force,
         f"reload would let {one.name} read its configuration again.",
-        f"%nats server config reload {one.name} -f",
+        f"%nats server config reload {quoted(one.name)} -f",
     )
     await tell(context, one.id, "RELOAD", {}, one.name)
     return Text(f"{one.name} read its configuration again", server=one.name)

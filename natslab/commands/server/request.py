@@ -20,6 +20,7 @@ from natslab.commands.server.ask import ALL, ARCHIVE, Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.report import health_body, usual_account
 from natslab.errors import ClientError, CommandError, Timeout
+from natslab.escaping import json_text
 from natslab.servers.process.disk import write
 from natslab.text import available, listed
 
@@ -74,7 +75,7 @@ class Answers(Result):
 
     def terminal(self) -> str:
         """The JSON of each server on a line of its own."""
-        return "\n".join(json.dumps(a.json(), ensure_ascii=False) for a in self.answers)
+        return "\n".join(json_text(a.json(), indent=None) for a in self.answers)
 
     def __iter__(self) -> Iterator[Answer]:
         return iter(self.answers)

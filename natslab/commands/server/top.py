@@ -19,6 +19,7 @@ from natslab.commands.jobs.watching import Watching
 from natslab.commands.server.ask import Servers, polled
 from natslab.commands.server.report import OURS
 from natslab.errors import CommandError
+from natslab.escaping import csv_cell, escape_controls
 from natslab.servers.process.disk import write
 from natslab.text import listed, size
 
@@ -119,14 +120,16 @@ async def top(
     if output is None:
         return await Watching(context, "top", look, interval, max(0, max_refresh)).go()
     found: Rows = await look()
-    text = found.text()
+    text = escape_controls(found.text())
     if delimiter is not None:
         if len(delimiter) != 1:
             raise CommandError(
                 f"--delimiter is one character, not {one_line(delimiter, 20)!r}.", "For example: ','"
             )
         table = io.StringIO()
-        csv.writer(table, delimiter=delimiter).writerows([found.columns, *found.rows])
+        csv.writer(table, delimiter=delimiter).writerows(
+            map(csv_cell, row) for row in [found.columns, *found.rows]
+        )
         text = table.getvalue()
     write(output, text + ("" if text.endswith("\n") else "\n"))
     found.notes.append(f"this was written to {output}.")

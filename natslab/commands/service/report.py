@@ -120,7 +120,8 @@ class _Info(Facts):
             for e in stats["endpoints"]
         ]
         started = str(stats.get("started", ""))[:19].replace("T", " ")
-        return "\n".join([self.text(), "", f"Instance {stats.get('id', '')}, started {started} UTC", *lines])
+        instance = one_line(f"Instance {stats.get('id', '')}, started {started} UTC")
+        return "\n".join([self.text(), "", instance, *lines])
 
 
 @SERVICE.verb(

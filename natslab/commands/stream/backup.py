@@ -37,7 +37,7 @@ from natslab.servers.clients.client import untraced
 from natslab.servers.clients.jsapi import Api, JetStreamError, refusal
 from natslab.servers.clients.jserrors import explain
 from natslab.servers.process.disk import folder, refused
-from natslab.text import size
+from natslab.text import quoted, size
 
 _INNER = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 
@@ -248,7 +248,7 @@ async def restored(
     if await found(api, name) is not None:
         raise CommandError(
             f"Stream {name} is there already, and a backup is restored only where none is.",
-            f"Remove it first: %js stream rm {name} -f. The backup stays as it is.",
+            f"Remove it first: %js stream rm {quoted(name)} -f. The backup stays as it is.",
         )
     try:
         said = await _send(api, name, {"config": wanted, "state": head["state"]}, file / DATA)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -41,10 +40,11 @@ from natslab.commands.stream.config_flags import (
 )
 from natslab.commands.stream.loss import loss, subjects_of
 from natslab.errors import CommandError, Timeout
+from natslab.escaping import json_text
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.process.disk import write
-from natslab.text import command, figure, listed, size
+from natslab.text import command, figure, listed, quoted, size
 
 STREAM = NATS.group(
     "stream", "str", "st", "ms", "s", help="Streams: what JetStream stores.", shared=among_all
@@ -79,7 +79,7 @@ def named(line: Context) -> str:
 
 
 def _indented(body: Mapping[str, Any]) -> str:
-    return json.dumps(body, indent=2, ensure_ascii=False)
+    return json_text(body)
 
 
 async def info_of(api: Api, name: str | None, all: bool = False, **ask: Any) -> StreamInfo:
@@ -143,7 +143,8 @@ async def add(
     if context.body is None and said["config"] is None and not _fed(config):
         raise CommandError(
             f"stream add {name} does not say which messages it takes.",
-            f"Name subjects: --subjects '{name.lower()}.>'; or what it copies: --mirror or --source",
+            f"Name subjects: --subjects {quoted(name.lower() + '.>')}; "
+            "or what it copies: --mirror or --source",
         )
     if validate:
         return Text(f"The configuration of stream {name} can be read", valid=True, config=config)
@@ -619,7 +620,7 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
         if await found(api, destination) is not None:
             raise CommandError(
                 f"Stream {destination} is there already.",
-                f"Take another name, or change it: %js stream edit {destination}",
+                f"Take another name, or change it: %js stream edit {quoted(destination)}",
             )
         made = StreamInfo(await made_of(api, wanted))
     made.heading = f"Stream {destination} was created"

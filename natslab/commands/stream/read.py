@@ -23,6 +23,7 @@ from natslab.servers.clients.direct_get import Reader
 from natslab.servers.clients.headers import without_trace
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.subject import check_subject
+from natslab.text import quoted
 
 
 class StoredMessage(Message):
@@ -62,6 +63,11 @@ class Stored(Result):
         self.messages = messages
         self.raw = raw
         self.more = False  # whether there were more than were asked for
+
+    def raw_bytes(self) -> bytes | None:
+        """With --raw the exact payloads, each followed by a line feed."""
+        exact = self.raw and self.messages and not self.shown_as_json
+        return b"".join(m.data + b"\n" for m in self.messages) if exact else None
 
     def text(self) -> str:
         """Sequence and subject, headers, payload of each; with --raw payloads only."""
@@ -269,13 +275,13 @@ async def _explained(
     state = (await api.call(f"STREAM.INFO.{stream}"))["state"]
     first, last = state["first_seq"], state["last_seq"]
     if subject is not None:
-        what, hint = f"to {one_line(subject)}", f"Its subjects: %js stream subjects {stream}"
+        what, hint = f"to {one_line(subject)}", f"Its subjects: %js stream subjects {quoted(stream)}"
     elif id is not None and id > last:
         what, hint = str(id), f"The last one is {last}." if last else "Nothing was stored yet."
     elif id is not None and id < first:
         what, hint = str(id), f"It is gone: the first one is {first}."
     else:
-        what, hint = str(id), f"It was removed: %js stream gaps {stream}"
+        what, hint = str(id), f"It was removed: %js stream gaps {quoted(stream)}"
     error.what = f"Stream {stream} has no message {what} (error {error.code})."
     error.hint = hint
     error.args = (error.what, hint)

@@ -48,7 +48,11 @@ def matches(context: Any) -> dict[str, Any]:
     typed = fragment(text)[1]
     token = context.token
     skip = len(typed) - len(token) if typed.endswith(token) else 0
-    found = [SimpleCompletion(text=word[skip:], type=kind) for word, kind in candidates]
+    found = [
+        SimpleCompletion(text=word[skip:], type=kind)
+        for word, kind in candidates
+        if word.isprintable() and "{=" not in word  # in a line, that would be Python
+    ]
     return {"completions": found, "suppress": alone or bool(found), "ordered": True}
 
 

@@ -7,12 +7,11 @@ that a newer server has, the server's own words are shown.
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
-from natslab.text import command
+from natslab.text import command, quoted
 
 _NOTHING = "Nothing was changed."
 _CLUSTER = (
@@ -504,7 +503,7 @@ _LINE = re.compile(r"(%js [a-z-]+ [a-z-]+)((?: \{(?:stream|consumer)\})+)((?: --
 
 
 def _hint(text: str, names: Mapping[str, str]) -> str:
-    subject = {"subject": shlex.quote(names["subject"])}
+    subject = {"subject": quoted(names["subject"])}
     return _fill(_LINE.sub(partial(_line, names), text), {**names, **subject})
 
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import re
-import shlex
+
+from natslab.text import quoted
 
 _NUMBER = re.compile(r"(\d+)\s*$")
 
@@ -49,7 +50,7 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
         return (
             f"The message was meant for the stream {said.get('nats-expected-stream', '?')}, and another "
             f"stream takes {subject}: it was not stored (error {code}).",
-            f"Which one does? %js stream find --subject {shlex.quote(subject)}",
+            f"Which one does? %js stream find --subject {quoted(subject)}",
         )
     return None
 

@@ -18,7 +18,7 @@ from natslab.servers.cluster.credentials import Credentials
 from natslab.servers.config import tenancy
 from natslab.servers.config.server import LAB, LEARNER, SYS, Account, Export, Import, Limits, User
 from natslab.subjects import overlaps
-from natslab.text import available, listed
+from natslab.text import available, listed, quoted
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -88,7 +88,8 @@ class Accounts:
             if streams := await self._streams(name):
                 raise LabError(
                     f"The account {name} still has {listed(streams)}.",
-                    f"Remove its streams first, as its user: %js stream rm {streams[0]} -f --user NAME",
+                    "Remove its streams first, as its user: "
+                    f"%js stream rm {quoted(streams[0])} -f --user NAME",
                 )
             for other in list(new.values()):
                 # A private export that names nobody would be public.

@@ -15,7 +15,7 @@ from natslab.servers.authority import claims, keys
 from natslab.servers.authority.claims import Claims
 from natslab.servers.authority.store import Operator
 from natslab.servers.logins.attempt import NOT_PUSHED, UNKNOWN_ACCOUNT, Attempt, Reason, Verdict
-from natslab.text import command
+from natslab.text import command, quoted
 
 _LIMITS = (*claims.permissions(), "src", "times", "resp", "bearer_token", "allowed_connection_types")
 _ANEW = "Write new ones: %nats auth user credential FILE USER ACCOUNT"
@@ -53,7 +53,7 @@ class Chain:
         name = account.get("name", "")
         if account["iss"] not in _signers(self.operator):
             why = f"its account {name} is signed by a key that the server does not trust"
-            add = command("%nats auth account add", name, flags=f"--operator {trusted}")
+            add = command("%nats auth account add", name, flags=f"--operator {quoted(trusted)}")
             return Reason("wrong issuer", why, f"Let the operator {trusted} sign it: {add}")
         if self.kept(key) is None:
             return Reason(NOT_PUSHED, f"its account {name} is signed but was never pushed", _push(name))

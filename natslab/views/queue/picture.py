@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path
@@ -11,7 +9,7 @@ from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, 
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.subject import matches
-from natslab.text import command, count_of
+from natslab.text import command, count_of, quoted
 from natslab.views._contract import blank
 from natslab.views.queue.counted import chart_of
 from natslab.views.queue.lanes import Lanes
@@ -53,7 +51,7 @@ def _controls(state: State) -> list[Action]:
             for n in (10, 100, 1000)
         ]
     for pattern in patterns[:1]:
-        flags = f"--queue {shlex.quote(group.name)}"
+        flags = f"--queue {quoted(group.name)}"
         out.append(Action(command("nats sub", pattern, flags=flags), "Add a member"))
     return out
 

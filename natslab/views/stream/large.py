@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
-
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import RECENTLY, WIDTH, Action, Flight, Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, command, count_of
+from natslab.text import amount, command, count_of, quoted
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row, place_reasons, reader_rows
 from natslab.views.stream.plan import (
@@ -166,7 +164,7 @@ class Large:
                 pen.label("size", LABEL, y + 15, count_of(n, "message"), "t11 num ink2")
             title = f"{short_name(subject, 80) if own else words}: {count_of(n, 'message')}"
             title += f", {amount(most)} fit on its shelf." if most and own else "."
-            line = command("js stream purge", stream.name, flags=f"--subject {shlex.quote(subject)} -f")
+            line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
             actions = [Action(line, f"Purge {short_name(subject, 24)}")] if own and subject else []
             marks.append(pen.group(title, state={"messages": n}, actions=actions))
         return marks
