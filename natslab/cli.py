@@ -43,6 +43,12 @@ class Friendly(click.Group):
             for text in render(e):
                 click.echo(text, err=True)
             ctx.exit(1)
+        except BrokenPipeError:
+            raise  # click ends quietly
+        except OSError as e:  # a full disk under a temporary folder, for example
+            where = f"{e.filename}: " if e.filename else ""
+            click.echo(f"{where}{e.strerror or e}.\nCheck the free disk space and permissions.", err=True)
+            ctx.exit(1)
         except (Cancelled, KeyboardInterrupt):
             ctx.exit(130)
 
@@ -78,6 +84,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     import subprocess
     import tempfile
 
+    from natslab.files import write_atomic
     from natslab.learning.lessons import lay_out, listed, shipped
 
     _module("jupyterlab", "JupyterLab", "lab")
@@ -95,7 +102,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     with tempfile.TemporaryDirectory(prefix="natslab-") as config:
         defaults = Path(config) / "labconfig" / "default_setting_overrides.json"
         defaults.parent.mkdir()
-        defaults.write_text(json.dumps(_SETTINGS), encoding="utf-8")
+        write_atomic(defaults, json.dumps(_SETTINGS))
         path = os.pathsep.join(p for p in (config, os.environ.get("JUPYTER_CONFIG_PATH", "")) if p)
         process = subprocess.Popen(
             [*command, *jupyter], cwd=folder, env={**os.environ, "JUPYTER_CONFIG_PATH": path}

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import codecs
 import contextlib
+import fcntl
+import io
 import json
 import os
 import re
 import secrets
-from collections.abc import Iterable, Iterator
+import shutil
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, TYPE_CHECKING, Any, cast
 
 if TYPE_CHECKING:
     import yaml
@@ -21,6 +24,11 @@ MAX_DEPTH = 100
 MAX_FILE_SIZE = 256 * MB
 MAX_YAML_SIZE = 1 * MB
 MAX_YAML_VALUES = 100_000
+MAX_GUNZIP_SIZE = 128 * MB
+MAX_DAMAGED_LINES = 10_000  # after which a reader of JSON lines gives up
+
+_TEMPORARY = ".natslab-tmp"
+_DESCRIPTOR = re.compile(r"/dev/(?:std(?:out|err)$|fd/)")  # may lead to a file that the shell has open
 
 
 class LimitError(ValueError):
@@ -30,49 +38,169 @@ class LimitError(ValueError):
     """
 
 
+class Batch:
+    """Files that are written under temporary names and take their places together; see `writing_together`."""
+
+    def __init__(self) -> None:
+        self._staged: list[tuple[Path | None, Path]] = []  # temporary file (None to remove), target
+
+    @contextlib.contextmanager
+    def open(self, path: Path, mode: int = 0o666, *, follow_link: bool = True) -> Iterator[IO[bytes]]:
+        """Open the future content of `path` for writing. Raises OSError.
+
+        An existing file keeps its permissions; a new one gets `mode`, less the umask. A symbolic link is
+        followed unless `follow_link` is false. A device or pipe has no old state and is written directly.
+        """
+        replace_link = not follow_link and path.is_symlink()
+        if _DESCRIPTOR.match(str(path)) or (path.exists() and not path.is_file() and not replace_link):
+            with path.open("ab") as out:
+                yield out
+            return
+        target = Path(os.path.realpath(path)) if follow_link and path.is_symlink() else path
+        temporary = _temporary_name(target)
+        self._staged.append((temporary, target))
+        try:
+            with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as out:
+                replaces_file = not replace_link and target.exists()
+                if replaces_file:
+                    os.chmod(temporary, target.stat().st_mode & 0o777)
+                yield out
+                if replaces_file:  # a power cut must not trade the old content for an empty file
+                    out.flush()
+                    os.fsync(out.fileno())
+        except BaseException as error:
+            _remove([temporary])
+            self._staged.remove((temporary, target))
+            if isinstance(error, OSError) and error.filename in (temporary, str(temporary)):
+                error.filename = str(path)
+            raise
+
+    def write(self, path: Path, content: str | bytes, mode: int = 0o666) -> None:
+        """Set the future content of `path` (text as UTF-8). Raises OSError."""
+        with self.open(path, mode) as out:
+            out.write(content.encode() if isinstance(content, str) else content)
+
+    def remove(self, path: Path) -> None:
+        """Remove the file `path` when the batch is committed."""
+        self._staged.append((None, path))
+
+    def commit(self) -> None:
+        """Rename all files into place. If a rename fails or is interrupted, undo the earlier ones."""
+        if len(self._staged) == 1:
+            _replace(*self._staged[0])
+            return
+        originals: list[tuple[Path, Path | None]] = []  # target, and where its old content is
+        try:
+            for temporary, target in self._staged:
+                original = _temporary_name(target) if os.path.lexists(target) else None
+                originals.append((target, original))
+                if original is not None:
+                    try:
+                        os.link(target, original, follow_symlinks=False)
+                    except OSError:  # a file system without hard links
+                        os.replace(target, original)
+                _replace(temporary, target)
+        except BaseException:
+            for target, original in reversed(originals):
+                with contextlib.suppress(OSError):
+                    if original is None:
+                        target.unlink()
+                    else:
+                        os.replace(original, target)
+                        original.unlink()  # renaming one link of a file onto another leaves both
+            raise
+        _remove(original for _, original in originals)
+
+    def discard(self) -> None:
+        """Remove the temporary files that were not committed."""
+        _remove(temporary for temporary, _ in self._staged)
+
+
 @contextlib.contextmanager
-def rewriting(path: Path, mode: int = 0o666) -> Iterator[IO[bytes]]:
+def writing_together() -> Iterator[Batch]:
+    """Write several files, all or none: they are replaced only if the block ends without an exception."""
+    batch = Batch()
+    try:
+        yield batch
+        batch.commit()
+    finally:
+        batch.discard()
+
+
+@contextlib.contextmanager
+def rewriting(path: Path, mode: int = 0o666, *, follow_link: bool = True) -> Iterator[IO[bytes]]:
     """Open a temporary file that replaces `path` when the block ends without an exception.
 
-    After an error or an interrupt, `path` is unchanged. An existing file keeps its permissions; a new one
-    gets `mode`, less the umask. A symbolic link is followed; a device or pipe is written directly.
-
+    After an error or an interrupt, `path` is unchanged. See `Batch.open` for permissions, links and devices.
     Raises OSError, on entry if the folder is not writable.
     """
-    if path.exists() and not path.is_file():
-        with path.open("wb") as out:
-            yield out
-        return
-    target = Path(os.path.realpath(path)) if path.is_symlink() else path
-    temporary = _temporary_name(target)
-    try:
-        with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as out:
-            if target.exists():
-                os.chmod(temporary, target.stat().st_mode & 0o777)
-            yield out
-            out.flush()
-            os.fsync(out.fileno())  # some file systems report a full disk only now
-        os.replace(temporary, target)
-    except BaseException as error:
-        with contextlib.suppress(OSError):
-            temporary.unlink()
-        if isinstance(error, OSError) and error.filename in (temporary, str(temporary)):
-            error.filename = str(path)
-        raise
+    with writing_together() as batch, batch.open(path, mode, follow_link=follow_link) as out:
+        yield out
 
 
 def write_atomic(path: Path, content: str | bytes, mode: int = 0o666) -> None:
-    """Replace `path` with `content` (text as UTF-8), or leave it unchanged and raise OSError.
+    """Replace `path` with `content` (text as UTF-8), or leave it unchanged and raise OSError."""
+    with writing_together() as batch:
+        batch.write(path, content, mode)
 
-    See `rewriting` for `mode`, links and devices.
+
+@contextlib.contextmanager
+def creating_folder(path: Path, mode: int = 0o777) -> Iterator[Path]:
+    """Yield a temporary folder that becomes the new folder `path` if the block ends without an exception."""
+    temporary = _temporary_name(path)
+    try:
+        temporary.mkdir(mode)
+        yield temporary
+        temporary.rename(path)
+    finally:
+        shutil.rmtree(temporary, ignore_errors=True)
+
+
+def append_line(path: Path, line: str, header: str = "") -> None:
+    """Append a line to a text file, or leave the file as it was and raise OSError.
+
+    An empty file gets the line `header` first. A last line that was cut off is ended first, so that it does
+    not damage the new one. The file keeps its encoding, and concurrent callers take turns.
     """
-    with rewriting(path, mode) as out:
-        out.write(content.encode() if isinstance(content, str) else content)
+    with path.open("a+b", buffering=0) as file:
+        with contextlib.suppress(OSError):  # some network file systems have no locks
+            fcntl.flock(file, fcntl.LOCK_EX)
+        size = file.seek(0, os.SEEK_END)
+        encoding = _encoding(os.pread(file.fileno(), 4, 0))
+        newline = "\n".encode(encoding)
+        lines = [header, line] if header and not size else [line]
+        content = "".join(f"{text}\n" for text in lines).encode(encoding, "replace")
+        if size and os.pread(file.fileno(), len(newline), max(0, size - len(newline))) != newline:
+            content = bytes(-size % len(newline)) + newline + content  # the padding completes a character
+        try:
+            while content:
+                content = content[file.write(content) :]
+        except BaseException:
+            file.truncate(size)
+            raise
+
+
+def is_temporary(path: Path) -> bool:
+    """Whether `path` is named like the temporary file of a write that is running, or was killed."""
+    return path.name.startswith(".") and path.name.endswith(_TEMPORARY)
 
 
 def _temporary_name(target: Path) -> Path:
     # 50 characters of four bytes each still fit into a file name.
-    return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}")
+    return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}{_TEMPORARY}")
+
+
+def _replace(temporary: Path | None, target: Path) -> None:
+    if temporary is None:
+        target.unlink(missing_ok=True)
+    else:
+        os.replace(temporary, target)
+
+
+def _remove(paths: Iterable[Path | None]) -> None:
+    for path in filter(None, paths):
+        with contextlib.suppress(OSError):
+            path.unlink()
 
 
 def read_bytes(path: Path, max_size: int = MAX_FILE_SIZE) -> bytes:
@@ -92,6 +220,18 @@ def read_stream(source: IO[bytes], max_size: int = MAX_FILE_SIZE) -> bytes:
             raise _too_large(max_size)
         chunks.append(chunk)
     return b"".join(chunks)
+
+
+def gunzip(content: bytes) -> bytes:
+    """Decompress gzip data. Raises ValueError if it is damaged, LimitError beyond MAX_GUNZIP_SIZE bytes."""
+    import gzip
+    import zlib
+
+    try:
+        with gzip.open(io.BytesIO(content)) as source:
+            return read_stream(cast("IO[bytes]", source), MAX_GUNZIP_SIZE)
+    except (OSError, EOFError, zlib.error) as error:
+        raise ValueError("its compressed data is damaged") from error
 
 
 def read_json(path: Path, max_size: int = MAX_FILE_SIZE) -> Any:
@@ -204,6 +344,12 @@ def _check_yaml_events(events: Iterable[Any]) -> None:
         parent.depth = max(parent.depth, node.depth + 1)
 
 
+def describe_lines(numbers: Sequence[int]) -> str:
+    """Name line numbers for a message: "line 3", "lines 3, 7", "lines 1, 2, 3, 4, 5 and 20 more"."""
+    more = f" and {len(numbers) - 5:,} more" if len(numbers) > 5 else ""
+    return f"line{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers[:5]))}{more}"
+
+
 def _too_deep() -> LimitError:
     return LimitError(f"it is nested more than {MAX_DEPTH} levels deep")
 
@@ -213,21 +359,21 @@ def _too_large(max_size: int) -> LimitError:
     return LimitError(f"it is larger than {size}")
 
 
-def decoded(content: bytes) -> str:
-    """The text of a file: UTF-8, or UTF-16 and UTF-32 with their mark, as Windows shells write them.
+def decoded(content: bytes, errors: str = "strict") -> str:
+    """Decode the content of a text file: UTF-8, or UTF-16 or UTF-32 with a byte order mark, which is removed.
 
-    Raises UnicodeDecodeError, a ValueError, for what is no text.
+    `errors` is as in `bytes.decode`. Raises UnicodeDecodeError, a ValueError.
     """
-    for mark, encoding in _MARKS:
-        if content.startswith(mark):
-            return content.decode(encoding)
-    return content.decode("utf-8")
+    return content.decode(_encoding(content), errors).removeprefix("\ufeff")
+
+
+def _encoding(content: bytes) -> str:
+    return next((encoding for mark, encoding in _MARKS if content.startswith(mark)), "utf-8")
 
 
 _MARKS = (
-    (codecs.BOM_UTF8, "utf-8-sig"),
-    (codecs.BOM_UTF32_LE, "utf-32"),  # before UTF-16, whose mark it begins with
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
+    (codecs.BOM_UTF32_LE, "utf-32-le"),  # before UTF-16, whose mark it begins with
+    (codecs.BOM_UTF32_BE, "utf-32-be"),
+    (codecs.BOM_UTF16_LE, "utf-16-le"),
+    (codecs.BOM_UTF16_BE, "utf-16-be"),
 )

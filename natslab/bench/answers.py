@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import re
 
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import Message, RawClient, Trouble
+from natslab.files import load_json
 
 #: What a stream says of a message that it has newly stored.
 _SAID = rb'\{"stream":"[^"]*", ?"seq":\d+(?:, ?"domain":"[^"]*")?\}'
@@ -47,7 +47,7 @@ def judged(message: Message, meter: Meter) -> int:
     """
     status(message)
     try:
-        said = json.loads(message.data)
+        said = load_json(message.data)
         if "error" not in said and not said["stream"]:
             raise KeyError
     except (ValueError, KeyError, TypeError):
@@ -68,7 +68,7 @@ def flow(message: Message, meter: Meter) -> tuple[int, int]:
     That is 0 when the batch has ended. Raises Trouble for a gap or a refusal.
     """
     with contextlib.suppress(ValueError, KeyError, TypeError):
-        said = json.loads(message.data)
+        said = load_json(message.data)
         if said["type"] == "ack":
             return said["seq"], said["msgs"]
         if said["type"] == "gap":

@@ -11,7 +11,7 @@ from natslab.classroom.protocol import FROM_LEARNERS, FROM_TEACHER
 from natslab.classroom.ticket import Ticket
 from natslab.errors import ServerError
 from natslab.servers.config.quoting import quote
-from natslab.servers.process import binary
+from natslab.servers.process import binary, disk
 from natslab.servers.process.supervisor import supervisor
 
 USER = "owner"
@@ -55,7 +55,7 @@ class Broker:
         """Start it anew; False when it does not come up, as when its port is taken. Raises ServerError."""
         await self.stop()
         folder = self._folder = await supervisor().make_folder()
-        (folder / "class.conf").write_text(configuration, encoding="utf-8")
+        disk.write(folder / "class.conf", configuration)
         ended = self._ended = asyncio.Event()
 
         def heard(what: str, code: int) -> None:

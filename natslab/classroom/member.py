@@ -104,7 +104,7 @@ class Member(ABC):
         decoder = msgspec.json.Decoder(kind)
 
         async def decode(message: Msg) -> None:
-            with contextlib.suppress(msgspec.DecodeError):
+            with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):
                 heard(decoder.decode(message.data))
 
         await self.client.subscribe(subject, cb=decode)

@@ -43,7 +43,7 @@ def read(path: Path) -> Ticket | None:
         if time.time() - found.issued < LIFETIME:
             return found
         path.unlink()
-    except (OSError, ValueError, msgspec.DecodeError):
+    except (OSError, ValueError, msgspec.DecodeError, RecursionError):
         pass
     return None
 

@@ -16,6 +16,7 @@ from natslab.commands.cli.registry import (
     Verb,
     flags_of,
 )
+from natslab.files import write_atomic
 
 HEAD = """\
 # Commands
@@ -116,4 +117,4 @@ def _flags(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
 
 
 if __name__ == "__main__":
-    Path("docs/commands.md").write_text(page(), encoding="utf-8")
+    write_atomic(Path("docs/commands.md"), page())

@@ -94,7 +94,9 @@ class Command:
                 ) from None
             raise
         if isinstance(result, Result):
-            result.warn(*parsed.notes)
+            result.warn(*parsed.notes, *dict.fromkeys(context.problems))
+            if context.problems and not result.exit_status:
+                result.exits(1)
             result.notes += context.notes
             result.wire = context.trace
             result.show(as_json=bool(parsed.common.get("json")), quiet=bool(parsed.common.get("quiet")))

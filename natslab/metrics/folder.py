@@ -7,7 +7,7 @@ from pathlib import Path
 import yaml
 
 from natslab.errors import CommandError
-from natslab.files import rewriting
+from natslab.files import writing_together
 
 _OURS = "Written by natslab, which overwrites this file while this line is in it."
 
@@ -36,8 +36,8 @@ def write(folder: Path, port: int, token: str, rules: str) -> None:
             if path.exists() and _OURS.encode() not in path.read_bytes():
                 raise CommandError(f"{path} is there already, and is not natslab's.", "Name another folder.")
         folder.mkdir(parents=True, exist_ok=True)
-        for path, text in files.items():
-            with rewriting(path, 0o600 if token in text else 0o666) as out:
-                out.write(text.encode())
+        with writing_together() as batch:
+            for path, text in files.items():
+                batch.write(path, text, 0o600 if token in text else 0o666)
     except OSError as e:
         raise CommandError(f"{folder} cannot be written: {e.strerror}.", "Name another folder.") from None

@@ -23,7 +23,7 @@ import msgspec
 from natslab import front
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import LabError
-from natslab.files import rewriting
+from natslab.files import rewriting, write_atomic
 from natslab.playback.player import Player
 from natslab.playback.scene_diff import Deltas
 from natslab.playback.timeline import Track
@@ -268,7 +268,7 @@ def write() -> None:
     if _noted is not None:
         _noted.turn()
         told = {"carried": _noted.carried(), "ends": _noted.ends}
-        Path(os.environ[NOTE]).write_bytes(msgspec.json.encode(told))
+        write_atomic(Path(os.environ[NOTE]), msgspec.json.encode(told))
 
 
 def data(carried: dict[str, Any]) -> str:

@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING
 
 from natslab.errors import CommandError, LabError
+from natslab.files import describe_lines
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
 from natslab.views._contract import names
@@ -61,7 +62,7 @@ class Recording:
         from IPython.display import display
 
         tape = self._tape
-        if tape.torn or not tape.recorded:
+        if tape.torn or tape.damaged_lines or not tape.recorded:
             print(self)
         if not tape.recorded:
             return
@@ -73,10 +74,12 @@ class Recording:
 
     def __repr__(self) -> str:
         views = ", ".join(f".view({name!r})" for name in names())
-        if self._tape.torn:  # not `tape`: a block that is being recorded has none yet
-            after = f"what came after {self._tape.now():.1f} s is missing"
-            return f"a recording; its file was cut off, and {after}; its views: {views}"
-        return f"a recording; its views: {views}"
+        tape, parts = self._tape, ["a recording"]  # not `self.tape`: a block being recorded has none yet
+        if tape.torn:
+            parts.append(f"its file was cut off, and what came after {tape.now():.1f} s is missing")
+        if tape.damaged_lines:
+            parts.append(f"damaged in its file, and skipped: {describe_lines(tape.damaged_lines)}")
+        return "; ".join([*parts, f"its views: {views}"])
 
 
 class Block(Recording):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 import math
 import time
 from collections import deque
@@ -15,6 +14,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab.errors import NatslabError
+from natslab.files import load_json
 from natslab.servers.clients.records import Delivered
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
@@ -649,6 +649,6 @@ def _delay(text: str) -> float:
     """Seconds of `{"delay": <ns>}` or of a Go duration, e.g. 1.5s; 0 for what is neither."""
     if text.startswith("{"):
         with contextlib.suppress(ValueError, TypeError, AttributeError):
-            return max(0.0, float(json.loads(text).get("delay", 0)) / 1e9)
+            return max(0.0, float(load_json(text).get("delay", 0)) / 1e9)
         return 0.0
     return seconds(text)

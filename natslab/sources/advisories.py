@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 import time
 from datetime import datetime
 from typing import Any
 
 from nats.aio.msg import Msg
 
+from natslab.files import load_json
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
@@ -67,8 +67,8 @@ class Advisories:
 
     async def _hear(self, msg: Msg) -> None:
         if ".METRIC.CONSUMER.ACK." in msg.subject:
-            with contextlib.suppress(ValueError, KeyError, TypeError):
-                said = json.loads(msg.data)
+            with contextlib.suppress(ValueError, KeyError, TypeError, OverflowError):
+                said = load_json(msg.data)
                 seconds = int(said["ack_time"]) / 1e9
                 self._acks.measured(said["stream"], said["consumer"], int(said["consumer_seq"]), seconds)
             return
@@ -91,9 +91,9 @@ class Advisories:
         self._hub.flush()
         for msg in heard:
             try:
-                said = json.loads(msg.data)
+                said = load_json(msg.data)
                 self._tell(said)
-            except (ValueError, KeyError, TypeError, AttributeError):
+            except (ValueError, KeyError, TypeError, AttributeError, OverflowError):
                 continue  # anybody may publish here; a server's announcement has the form of one
 
     def _tell(self, said: dict[str, Any]) -> None:
@@ -167,12 +167,12 @@ class Advisories:
             body = known.decode(errors="replace") if known is not None else None
         answer: dict[str, Any] = {}
         with contextlib.suppress(ValueError):
-            answer = json.loads(data.get("response") or "{}")
+            answer = load_json(data.get("response") or "{}")
         if "error" in answer:
             return None
         request: Any = body[:LONG] if body is not None else None
         with contextlib.suppress(ValueError):
-            decoded = json.loads(body) if body and len(body) <= LONG else None
+            decoded = load_json(body) if body and len(body) <= LONG else None
             request = decoded if isinstance(decoded, dict) else request
         audited = {"subject": subject, "request": request, "client": label}
         return audited | ({"purged": answer["purged"]} if "purged" in answer else {})

@@ -83,7 +83,7 @@ class Traces:
         for msg in heard:
             try:
                 said = _decoder.decode(msg.data)
-            except msgspec.DecodeError:
+            except (msgspec.DecodeError, UnicodeError, RecursionError):
                 continue  # anybody may publish here; a server's report has this form
             message = "c/" + msg.subject.removeprefix(TRACE_PREFIX).replace(".", "/")
             journey = self._journeys.setdefault(message, Journey())

@@ -5,18 +5,28 @@ Memory holds the newest events; a journal on disk holds all of them, within a li
 
 from __future__ import annotations
 
-import contextlib
 import os
+import re
 import threading
 import time
 from collections import deque
 from collections.abc import Callable
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 
 from natslab.errors import LabError
-from natslab.files import decoded, rewriting
+from natslab.files import (
+    MAX_DAMAGED_LINES,
+    MAX_DEPTH,
+    MB,
+    LimitError,
+    check_depth,
+    decoded,
+    read_bytes,
+    rewriting,
+)
 from natslab.listeners import Listeners
 from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
@@ -25,6 +35,10 @@ from natslab.tape.journal import Journal, mended
 RING = 50_000  # events kept in memory
 FORMAT = 1
 VIEWS = 6  # that a tape remembers
+MAX_SIZE = 512 * MB  # twice the journal's limit
+
+_BAD_LINE = (msgspec.DecodeError, ValueError, RecursionError)
+_UNKNOWN = re.compile(r"Invalid (?:enum )?value ")  # msgspec's words for an unknown kind or choice
 
 
 class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
@@ -44,6 +58,7 @@ class _Last(msgspec.Struct, tag="whole", tag_field="kind"):
     events: int
 
 
+_Line = TypeVar("_Line", _Head, _Last)
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(Event)
 
@@ -64,6 +79,7 @@ class Tape:
         self.started = time.time() if started is None else started
         self.recorded = False  # it was opened, or is a part of another: nothing will happen
         self.torn = False  # it was opened from a file that lacks its end
+        self.damaged_lines: list[int] = []  # numbers of the lines of its file that could not be read
         self.retained = False  # its journal outlives its lab
         self.views: tuple[tuple[str, ...], ...] = ()  # shown last: each a name, and what narrows it
         self.head = 0
@@ -169,48 +185,68 @@ class Tape:
     def open(cls, path: str | os.PathLike[str]) -> Tape:
         """A saved tape, to be looked at; of one that lacks its end (`torn`) all that is there.
 
-        Raises LabError when the file is missing, is not a tape, or has events that are not understood.
+        Damaged lines are skipped and listed in `damaged_lines`. Raises LabError when the file is missing, too
+        large, not a tape, or has events of a newer natslab.
         """
         source = Path(path)
         try:
-            content = source.read_bytes()
+            content = read_bytes(source, MAX_SIZE)
         except OSError as e:
             raise LabError(f"The tape {source} cannot be read: {e.strerror}.", "Check the path.") from None
+        except LimitError as e:
+            raise LabError(f"The tape {source} cannot be read: {e}.", "Check the path.") from None
         if not content.startswith(b"{"):  # a program has saved it again, with a mark
-            with contextlib.suppress(ValueError):
-                content = decoded(content).encode()
+            content = decoded(content, "replace").encode()
         lines = content.split(b"\n")
-        try:
-            head = msgspec.json.decode(lines[0], type=_Head)
-        except msgspec.DecodeError:
-            raise LabError(f"{source} is not a natslab tape.", "Save one with: %natslab save FILE") from None
+        while len(lines) > 1 and not lines[-1].strip() and not lines[-2].strip():
+            lines.pop()
+        last = next((_decode(line, _Last) for line in reversed(lines) if line.strip()), None)
+        head, damaged = _decode(lines[0], _Head), []
+        if head is None and last is not None:  # the last line still identifies it as a tape
+            head, damaged = _Head(FORMAT, 0.0, "lab", natslab="unknown"), [1]
+        if head is None:
+            raise LabError(f"{source} is not a natslab tape.", "Save one with: %natslab save FILE")
         if head.format != FORMAT:
             raise LabError(
                 f"{source} has tape format {head.format}, this natslab reads format {FORMAT}.",
                 "Open it with the natslab that saved it.",
             )
-        if head.natslab:  # an editor may have added a line end
-            lines = [line for line in lines if line.strip()]
+        if head.natslab and not lines[-1].strip():  # an editor may have added a line end
+            lines.pop()
         tape = cls(head.lab, head.started, head.foreign)
         tape.recorded, tape.views = True, head.views[-VIEWS:]
         tape._first, tape._cut = head.first, head.cut
         tape._over = 0.0
-        tape.torn = _torn(head, lines)
-        for number, line in enumerate(lines[1:], 2):
-            if not line:
+        tape.damaged_lines = damaged
+        events = 0
+        for number, line in enumerate(lines[1:-1] if last else lines[1:], 2):
+            if not line.strip():
                 continue
             try:
-                event = _decoder.decode(line)
-            except msgspec.DecodeError:
-                if number == len(lines):
+                event = _event(line)
+            except _BAD_LINE as e:
+                if number == len(lines):  # cut off
                     break
-                raise LabError(
-                    f"{source} cannot be read: this natslab does not understand its line {number}.",
-                    "Open it with the natslab that saved it.",
-                ) from None
+                if _UNKNOWN.match(str(e)):
+                    raise LabError(
+                        f"{source} cannot be read: this natslab does not understand its line {number}.",
+                        "Open it with the natslab that saved it.",
+                    ) from None
+                damaged.append(number)
+                if len(damaged) > MAX_DAMAGED_LINES:
+                    raise LabError(
+                        f"{source} cannot be read: more than {MAX_DAMAGED_LINES:,} of its lines are damaged.",
+                        "Copy or save it again.",
+                    ) from None
+                continue
+            events += 1
             event.n = max(event.n, tape.head + 1)
             tape._take(event)
             tape._over = max(tape._over, event.t)
+        if head.natslab:
+            tape.torn = last is None or (events != last.events and not damaged)
+        else:  # it states no number of events; a whole one ends with a line end
+            tape.torn = lines[-1] != b""
         tape._first = min(tape._first, tape.head)
         return tape
 
@@ -227,11 +263,17 @@ class Tape:
             self._journal.close()
 
 
-def _torn(head: _Head, lines: list[bytes]) -> bool:
-    """Whether the end of a saved tape is missing, as after a copy that was interrupted."""
-    if not head.natslab:  # one that tells no number of events; a whole one ends with a line end
-        return lines[-1] != b""
+def _decode(line: bytes, kind: type[_Line]) -> _Line | None:
+    """Decode the first or last line of a tape; None if it is not such a line."""
     try:
-        return msgspec.json.decode(lines[-1], type=_Last).events != len(lines) - 2
-    except msgspec.DecodeError:
-        return True
+        return msgspec.json.decode(line, type=kind) if b'"kind"' in line else None
+    except _BAD_LINE:
+        return None
+
+
+def _event(line: bytes) -> Event:
+    """Decode one event. Raises one of _BAD_LINE."""
+    event = _decoder.decode(line)
+    if len(line) > 2 * MAX_DEPTH and line.count(b"[") + line.count(b"{") > MAX_DEPTH:
+        check_depth(msgspec.json.decode(line))
+    return event

@@ -82,8 +82,12 @@ async def backup(
 @flag("--cluster", help="in this cluster")
 @many("--tag", help="on servers with this tag")
 async def restore(context: Context, directory: Path, cluster: str | None, tag: tuple[str, ...]) -> Listing:
-    """Make all streams of a backup, where none of them is there yet."""
-    names = _streams_in(directory)
+    """Make all streams of a backup, where none of them is there yet.
+
+    A stream whose backup is damaged is reported, and the others are restored.
+    """
+    failures: list[NatslabError] = []
+    names = _streams_in(directory, failures)
     async with context.jetstream() as api:
         there = [name for name in await api.pages("STREAM.NAMES", "streams") if name in names]
         if there:
@@ -91,20 +95,38 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
                 f"{listed(there)} {'is' if len(there) == 1 else 'are'} there already; nothing was restored.",
                 f"Restore one alone: {command('%js stream restore', directory / 'NAME')}",
             )
-        made = [await restored(api, path, {}, cluster, tag) for path in names.values()]
+        made = []
+        for path in names.values():
+            try:
+                made.append(await restored(api, path, {}, cluster, tag))
+            except NatslabError as e:
+                failures.append(e)
+    if not made:
+        raise failures[0]
     rows = [[one.name, f"{one.state.messages:,}", size(one.state.bytes)] for one in made]
     result = Listing(f"Restored from {directory}", _COLUMNS, rows, [one.facts for one in made])
     for one in made:
         result.warn(*(f"{one.name}: {note}" for note in one.notes))
+    context.problems += [failure.what for failure in failures]
     return result
 
 
-def _streams_in(directory: Path) -> dict[str, Path]:
-    """The streams of a backup, and the folder of each. Raises CommandError."""
+def _streams_in(directory: Path, failures: list[NatslabError]) -> dict[str, Path]:
+    """Map each stream of a backup to its folder; damaged ones go to `failures`. Raises CommandError."""
     hint = "A backup is a folder that %nats account backup wrote."
     if not directory.is_dir():
         raise CommandError(f"There is no folder {directory}.", hint)
     folders = sorted(path for path in directory.iterdir() if not path.name.startswith("."))
     if not folders:
         raise CommandError(f"{directory} is empty.", hint)
-    return {str(head_of(path)["config"].get("name")): path for path in folders}
+    streams: dict[str, Path] = {}
+    for path in [path for path in folders if path.is_dir()] or folders:
+        try:
+            name = str(head_of(path)["config"].get("name"))
+            if streams.setdefault(name, path) != path:
+                raise CommandError(f"{path} was not restored: {streams[name]} holds stream {name} too.", hint)
+        except CommandError as e:
+            failures.append(e)
+    if not streams:
+        raise failures[0]
+    return streams

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +16,7 @@ from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import FILE, JSON, NUMBER, flag, many, several, switch
 from natslab.commands.cli.results import Result, Rows, one_line
 from natslab.errors import CommandError
-from natslab.files import decoded
+from natslab.files import LimitError, read_json
 from natslab.servers.process.disk import write
 
 _OUTCOMES = ("PASS", "WARN", "FAIL", "SKIP")  # in the order of the command line's numbers
@@ -77,30 +78,38 @@ def analyze(
         raise CommandError(
             f"There is no check {one_line(min(unknown), 40)}.", "See them all: %nats audit checks"
         )
-    facts = _loaded(load) if load is not None else _analysed(Capture(archive or Path()), left_out)
+    problems = context.problems
+    facts = _loaded(load) if load is not None else _analysed(Capture(archive or Path()), left_out, problems)
     if save is not None:
         write(save, json.dumps(facts, indent=2) + "\n")
     return Analysis(facts, max_examples, markdown)
 
 
 def _loaded(path: Path) -> dict[str, Any]:
+    hint = "Make one: %nats audit analyze ARCHIVE --save FILE"
     try:
-        facts = json.loads(decoded(path.read_bytes()))
+        facts = read_json(path)
         if facts["type"] == "io.nats.audit.v1.analysis" and isinstance(facts["checks"], list):
+            Analysis(facts, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
             return dict(facts)
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the name of the file.") from None
-    except (ValueError, KeyError, TypeError):
+    except LimitError as e:
+        raise CommandError(f"{path} cannot be read: {e}.", hint) from None
+    except (ValueError, KeyError, TypeError, AttributeError):
         pass
-    raise CommandError(f"{path} is no saved analysis.", "Make one: %nats audit analyze ARCHIVE --save FILE")
+    raise CommandError(f"{path} is no saved analysis.", hint)
 
 
-def _analysed(archive: Capture, left_out: set[str]) -> dict[str, Any]:
-    results = [_result(check, archive) for check in CHECKS if check.code not in left_out]
+def _analysed(archive: Capture, left_out: set[str], problems: list[str]) -> dict[str, Any]:
+    """Run the checks, and add a sentence to `problems` for each answer or check that had to be skipped."""
+    results = [_result(check, archive, problems) for check in CHECKS if check.code not in left_out]
+    about = archive.about
+    problems += archive.problems
     return {
         "type": "io.nats.audit.v1.analysis",
-        "time": archive.about.get("capture_timestamp", ""),
-        "metadata": archive.about,
+        "time": about.get("capture_timestamp", ""),
+        "metadata": about,
         "skipped_checks": sorted(left_out),
         "skipped_suites": [],
         "checks": results,
@@ -108,12 +117,15 @@ def _analysed(archive: Capture, left_out: set[str]) -> dict[str, Any]:
     }
 
 
-def _result(check: Check, archive: Capture) -> dict[str, Any]:
+def _result(check: Check, archive: Capture, problems: list[str]) -> dict[str, Any]:
     try:
         found = list(check.look(archive, check.limits))
         worst = {how for how, _ in found}
         outcome = FAIL if FAIL in worst else WARN if worst else "PASS"
     except NoData:
+        found, outcome = [], "SKIP"
+    except (LookupError, TypeError, AttributeError, ValueError):
+        problems.append(f"{check.code} was skipped: an answer in {archive.path} lacks what it needs.")
         found, outcome = [], "SKIP"
     examples = {"examples": [what for _, what in found]} if found else {}
     return {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import io
 import math
 import secrets
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 from natslab.bench.meter import DECADE, Meter
 from natslab.commands.cli import client_errors
 from natslab.errors import ClientError
+from natslab.files import write_atomic
 
 _COLUMNS = ["#RunID", "ClientID", "MsgCount", "MsgBytes", "MsgsPerSec", "BytesPerSec", "DurationSecs"]
 _WAITS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]
@@ -19,13 +21,14 @@ def write(path: Path, meters: list[Meter]) -> None:
     """One line for each client. Raises ClientError."""
     waits = any(meter.waits for meter in meters)
     run = secrets.token_hex(11)
+    table = io.StringIO()
+    out = csv.writer(table)
+    out.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _WAITS if waits)])
+    for number, one in enumerate(meters):
+        rate = [round(one.rate), one.rate * one.bytes / max(1, one.count), one.seconds]
+        out.writerow([run, number, one.count, one.bytes, *rate, *(_waits(one) if waits else ())])
     try:
-        with path.open("w", newline="", encoding="utf-8") as file:
-            out = csv.writer(file)
-            out.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _WAITS if waits)])
-            for number, one in enumerate(meters):
-                rate = [round(one.rate), one.rate * one.bytes / max(1, one.count), one.seconds]
-                out.writerow([run, number, one.count, one.bytes, *rate, *(_waits(one) if waits else ())])
+        write_atomic(path, table.getvalue())
     except OSError as e:
         raise ClientError(
             f"{str(path)!r} cannot be written: {client_errors.said(e.strerror or e)}.", "Name another file."

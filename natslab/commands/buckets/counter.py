@@ -5,7 +5,6 @@ Values are whole numbers of any size; they go over the wire as texts.
 
 from __future__ import annotations
 
-import json
 import re
 from typing import Any
 
@@ -19,6 +18,7 @@ from natslab.commands.cli.protocol_lines import INBOX, ask, frame, value_of
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
+from natslab.files import load_json
 from natslab.servers.clients.direct_get import Kept, Reader
 from natslab.servers.clients.js_publish import store
 from natslab.servers.clients.jsapi import Api, JetStreamError
@@ -111,7 +111,7 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
 
 def _value(kept: Kept, stream: str) -> int:
     try:
-        return int(json.loads(kept.data)["val"])
+        return int(load_json(kept.data)["val"])
     except (ValueError, TypeError, KeyError):
         raise ClientError(
             f"The last message of {one_line(kept.subject, 60)} in {stream} is no counter.",
@@ -175,7 +175,7 @@ async def view(context: Context, subject: str, stream: str | None) -> Counted:
     """Show the value of a counter, its last increment, and what other streams contribute."""
     name, kept = await _last(context, subject, stream)
     try:
-        sources = json.loads(kept.headers.get("Nats-Counter-Sources", "{}"))
+        sources = load_json(kept.headers.get("Nats-Counter-Sources", "{}"))
     except ValueError:
         sources = {}
     return Counted(name, subject, _value(kept, name), kept.headers.get("Nats-Incr", ""), sources)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import os
-import tempfile
+import sys
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import Any
 
 import click
 
+from natslab import front
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -39,6 +41,7 @@ from natslab.commands.cli.replication import SOON, calm
 from natslab.commands.cli.results import Result, Text, one_line
 from natslab.commands.core.message import HEADER, header_of
 from natslab.errors import ClientError, CommandError
+from natslab.files import rewriting
 from natslab.servers.clients.keyvalue import check_bucket
 from natslab.servers.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
 from natslab.text import available, command, quoted, size
@@ -146,8 +149,11 @@ async def put(
     progress: bool,
     force: bool,
 ) -> ObjectFacts:
-    """Store a file, or with --name the cell body, cut into chunks."""
-    if (file is None) == (context.body is None):
+    """Store a file, cut into chunks; with --name and no file, the cell body or a terminal's input."""
+    from_stdin = file is None and context.body is None and front.prints() and sys.stdin is not None
+    if from_stdin and name is None:
+        raise CommandError("An object from standard input needs a name.", "Add --name NAME, or name a file.")
+    if (file is None) == (context.body is None) and not from_stdin:
         what = "no file" if file is None else "a file in the line and a content in the cell body"
         raise CommandError(f"There is {what}.", "Name a file; or write the content in the cell, with --name.")
     if name is None and file is None:
@@ -170,11 +176,24 @@ async def put(
                 made = await objects.put(
                     name, pieces(chunk), description=description or "", headers=headers, chunk=chunk
                 )
+        elif from_stdin:
+            made = await objects.put(
+                name, _stdin_chunks(chunk), description=description or "", headers=headers, chunk=chunk
+            )
         else:
             data = shell_words.as_bytes(context.body or "")
             cut = (data[i : i + chunk] for i in range(0, len(data), chunk))
             made = await objects.put(name, cut, description=description or "", headers=headers, chunk=chunk)
     return ObjectFacts(made)
+
+
+async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
+    """Read standard input on a thread, so that a slow pipe blocks neither the connection nor Ctrl-C."""
+    try:
+        while piece := await asyncio.to_thread(sys.stdin.buffer.read, chunk):
+            yield piece
+    except OSError as e:
+        raise ClientError(f"Standard input cannot be read: {e.strerror}.", "Name a file instead.") from None
 
 
 def _named(file: Path | None) -> str:
@@ -269,30 +288,19 @@ def _target(found: ObjectInfo, output: Path | None) -> Path:
 
 
 async def _save(objects: ObjectStore, found: ObjectInfo, path: Path) -> None:
-    try:
-        # In the same folder, so that it takes the name at once and only when all of it is right.
-        handle, temporary = tempfile.mkstemp(prefix=".natslab-", dir=path.parent)
-    except OSError as e:
+    """Write the object to `path`, which changes only once the digest has been verified."""
+    if not path.parent.is_dir():
         raise CommandError(
-            f"There can be no file in {str(path.parent)!r}: {e.strerror}.",
+            f"There can be no file in {str(path.parent)!r}: there is no such folder.",
             "Name another place: --output FILE",
-        ) from None
+        )
     try:
-        with os.fdopen(handle, "wb") as file:
+        # The object's name is untrusted, so a link of that name must not redirect the write.
+        with rewriting(path, 0o600, follow_link=False) as file:
             async for piece in objects.read(found):
                 file.write(piece)
-        os.replace(temporary, path)
     except OSError as e:
-        _remove(temporary)
         raise ClientError(f"{str(path)!r} cannot be written: {e.strerror}.", "Name another file.") from None
-    except BaseException:
-        _remove(temporary)
-        raise
-
-
-def _remove(path: str) -> None:
-    with contextlib.suppress(OSError):
-        os.unlink(path)
 
 
 def _delete_wire(line: Context) -> list[str]:

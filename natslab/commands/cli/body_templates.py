@@ -36,15 +36,19 @@ class Template:
     def __init__(self, text: str, *, request: bool = False) -> None:
         self.unknown: list[str] = []
         self._pieces: list[str | Piece] = []
-        at = 0
+        at = expansion = 0
         for sign in _SIGN.finditer(text):
             piece = self._piece(sign[1], _ARGUMENT.findall(sign[2]), request)
             if piece is None:
                 self.unknown.append(sign[0])
                 continue
+            expansion += _requested_length(sign[1], sign[2])
+            if expansion > _LONGEST:
+                raise _too_long()
             self._pieces += [text[at : sign.start()], piece]
             at = sign.end()
         self._pieces.append(text[at:])
+        self._requests = sum(sign[0].count("Request") for sign in _SIGN.finditer(text)) if request else 0
 
     def counting(self) -> bytes | None:
         """A format for `% (count, ...)` when the message number is all that changes: 10 times as quick."""
@@ -62,7 +66,12 @@ class Template:
         return len(self._pieces) == 1
 
     def render(self, count: int, request: str = "") -> str:
-        """The text of message number `count`, as an answer to the payload `request`."""
+        """The text of message number `count`, as an answer to the payload `request`.
+
+        Raises CommandError if repeating the request would make it too long.
+        """
+        if self._requests > 1 and self._requests * len(request) > _LONGEST:
+            raise _too_long()
         return "".join(p if isinstance(p, str) else p(count, request) for p in self._pieces)
 
     @staticmethod
@@ -70,10 +79,11 @@ class Template:
         if name == "Random":
             if len(args) != 2 or not all(a.isdecimal() for a in args):
                 return None
-            low, high = sorted(int(a) for a in args)
+            low, high = sorted(map(_length, args))
             if high > _LONGEST:
                 raise CommandError(
-                    f"{{{{Random {low} {high}}}}} would be longer than 8 MiB.", "Ask for a shorter text."
+                    f"{{{{Random {args[0][:20]} {args[1][:20]}}}}} would be longer than 8 MiB.",
+                    "Ask for a shorter text.",
                 )
             return lambda _c, _r: _random(low, high)
         if name == "printf" and args:
@@ -85,6 +95,23 @@ class Template:
         if name == "Request" and request:
             return lambda _c, r: r
         return _PLAIN.get(name)
+
+
+def _length(digits: str) -> int:
+    """A length as a number; Python refuses to convert thousands of digits."""
+    return int(digits.lstrip("0")[:12] or 0)
+
+
+def _requested_length(name: str, arguments: str) -> int:
+    """The most characters that a `Random`, or the field widths of a `printf`, ask for."""
+    if name == "Random":
+        return max(map(_length, arguments.split()))
+    widths = (verb.strip("%-")[:-1] for verb in _VERB.findall(arguments))
+    return sum(map(_length, widths))
+
+
+def _too_long() -> CommandError:
+    return CommandError("The templates would expand to more than 8 MiB.", "Use fewer or shorter templates.")
 
 
 def _random(low: int, high: int) -> str:

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import json
 import zipfile
+import zlib
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
 from natslab.commands.cli import client_errors
 from natslab.errors import ClientError, CommandError
-from natslab.files import rewriting
+from natslab.files import MAX_FILE_SIZE, MB, LimitError, load_json, read_stream, rewriting
 
 #: What is asked for, and what the archive calls the answer.
 OF_SERVERS = {
@@ -30,7 +31,9 @@ STREAM = "stream_info"
 ALONE = "unclustered"
 _MANIFEST = "capture/misc/manifest.json"
 _ABOUT = "capture/misc/audit_gather_metadata.json"
-_LARGEST = 256 * 1024 * 1024  # bytes of one file in it
+_MAX_RATIO = 200  # monitoring data compresses about 10 to 50 times
+_ANY_RATIO = 16 * MB  # up to this size the ratio does not matter
+_DAMAGE = (KeyError, ValueError, EOFError, OSError, RuntimeError, zipfile.BadZipFile, zlib.error)
 
 Tags = dict[str, str]
 
@@ -93,32 +96,76 @@ class Writer:
             ) from None
 
 
+def _too_compressed(size: int, compressed: int) -> bool:
+    return size > max(_ANY_RATIO, _MAX_RATIO * compressed)
+
+
+def _oversized(member: zipfile.ZipInfo) -> bool:
+    return member.file_size > MAX_FILE_SIZE or _too_compressed(member.file_size, member.compress_size)
+
+
 class Capture:
-    """An archive that is read. Raises ClientError, CommandError for what is none."""
+    """An audit archive opened for reading. Raises ClientError, or CommandError if the file is no archive.
+
+    A damaged answer is skipped; `problems` has a sentence about each one that was met so far.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
+        self._damaged: dict[str, str] = {}  # member name, reason
         hint = "Make one: %nats audit gather"
         try:
             self._archive = zipfile.ZipFile(path)
+            total = sum(member.file_size for member in self._archive.infolist() if not _oversized(member))
+            if _too_compressed(total, path.stat().st_size):
+                raise LimitError(f"it expands to more than {_MAX_RATIO} times its size")
             manifest = self._read(_MANIFEST)
-            self._tags = {name: {t["Name"]: t["Value"] for t in tags} for name, tags in manifest.items()}
+            self._tags = {name: {t["Name"]: str(t["Value"]) for t in tags} for name, tags in manifest.items()}
         except FileNotFoundError:
             raise CommandError(f"There is no file {path}.", hint) from None
         except OSError as e:
             raise ClientError(f"{path} cannot be read: {client_errors.said(e)}.", hint) from None
-        except (zipfile.BadZipFile, KeyError, TypeError, AttributeError, ValueError):
+        except LimitError as e:
+            raise CommandError(f"{path} cannot be read: {e}.", hint) from None
+        except (*_DAMAGE, TypeError):
             raise CommandError(f"{path} is no audit archive.", hint) from None
 
-    def _read(self, name: str) -> Any:
-        if self._archive.getinfo(name).file_size > _LARGEST:
+    @property
+    def problems(self) -> list[str]:
+        """One sentence for each answer that was skipped."""
+        return [f"{name!r} in {self.path} was skipped: {why}." for name, why in self._damaged.items()]
+
+    def _read(self, name: str) -> dict[str, Any]:
+        member = self._archive.getinfo(name)
+        if _oversized(member):
+            raise LimitError(
+                f"it expands to more than {MAX_FILE_SIZE // MB} MB or {_MAX_RATIO} times its size"
+            )
+        if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+            raise LimitError(
+                "it uses a compression other than deflate"
+            )  # zipfile expands those without bound
+        with self._archive.open(member) as source:  # in chunks, since the declared size may be false
+            content = load_json(read_stream(source))
+        if not isinstance(content, dict):
             raise ValueError(name)
-        return json.loads(self._archive.read(name))
+        return content
+
+    def _read_or_skip(self, name: str) -> dict[str, Any] | None:
+        if name not in self._damaged:
+            try:
+                content = self._read(name)
+                if not all(isinstance(content.get(key) or {}, dict) for key in ("server", "data")):
+                    raise ValueError(name)
+                return content
+            except _DAMAGE as e:
+                self._damaged[name] = str(e) if isinstance(e, LimitError) else "it is damaged or missing"
+        return None
 
     @property
     def about(self) -> dict[str, Any]:
         """When it was made, by whom, and over which server."""
-        return dict(self._read(_ABOUT)) if _ABOUT in self._tags else {}
+        return (self._read_or_skip(_ABOUT) or {}) if _ABOUT in self._tags else {}
 
     def each(self, what: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
         """Each answer of that type with its tags; of several pages, one after the other."""
@@ -126,12 +173,9 @@ class Capture:
         for name in sorted(self._tags):
             said = self._tags[name]
             if all(said.get(k) == v for k, v in wanted.items()):
-                try:
-                    yield said, self._read(name)
-                except (KeyError, ValueError, zipfile.BadZipFile):
-                    raise CommandError(
-                        f"{name} in {self.path} is damaged.", "Make the archive anew."
-                    ) from None
+                content = self._read_or_skip(name)
+                if content is not None:
+                    yield said, content
 
     def answers(self, what: str, account: str = "") -> list[dict[str, Any]]:
         """What each server answered; pages are put together. Raises CommandError when it is not in there."""
@@ -142,9 +186,10 @@ class Capture:
             )
         found: dict[str, dict[str, Any]] = {}
         for tags, said in self.each(kind, **({"account": account} if account else {})):
-            first = found.setdefault(tags["server"], said)
+            first = found.setdefault(tags.get("server", ""), said)
             if first is not said:
                 for key, more in (said.get("data") or {}).items():
                     if isinstance(more, list):
-                        first["data"][key] = [*(first["data"].get(key) or []), *more]
+                        data = first["data"] = first.get("data") or {}
+                        data[key] = [*(data.get(key) or []), *more]
         return list(found.values())

@@ -12,6 +12,7 @@ import yaml
 
 from natslab.commands.cli.config_value import Scalar
 from natslab.errors import CommandError
+from natslab.files import LimitError, load_json, load_yaml
 
 _JSON = re.compile(r'\s*\{\s*(?:"|\})')
 _PYTHON = re.compile(r"\s*\{\s*'")  # a dict as it is printed: None is nothing there, and a text in YAML
@@ -33,12 +34,16 @@ def document(text: str, what: str) -> Any:
     problem: Exception | None = None
     if _JSON.match(text):  # tabs, and letters written as two escapes, are good JSON and bad YAML
         try:
-            return json.loads(text, object_pairs_hook=_once, parse_int=_number, parse_float=_number)
-        except (ValueError, RecursionError) as e:
+            return load_json(text, object_pairs_hook=_once, parse_int=_number, parse_float=_number)
+        except LimitError as e:
+            raise _beyond_limit(e, what) from None
+        except ValueError as e:
             problem = e
     try:
-        found = yaml.load(text, Loader=_Loader)
-    except (yaml.YAMLError, ValueError, RecursionError) as e:
+        found = load_yaml(text, _Loader)
+    except LimitError as e:
+        raise _beyond_limit(e, what) from None
+    except (yaml.YAMLError, ValueError) as e:
         found, problem = None, problem or e
     if not isinstance(found, dict) and _BLANK in text:  # as web pages have them
         return document(text.replace(_BLANK, " "), what)
@@ -99,6 +104,13 @@ for _tag in _PLAIN:
 _Loader.add_constructor(f"{_TAG}str", _text)
 _Loader.add_constructor(f"{_TAG}map", _mapping)
 _Loader.add_implicit_resolver(f"{_TAG}float", re.compile(r"[-+]?\d+[eE][-+]?\d+$"), list("-+0123456789"))
+
+
+def _beyond_limit(error: LimitError, what: str) -> CommandError:
+    return CommandError(
+        f"The configuration of the {what} cannot be read: {error}.",
+        "Write only its fields, with plain values.",
+    )
 
 
 def _unreadable(error: Exception, what: str) -> CommandError:

@@ -15,7 +15,6 @@ What a verb returns is one of these, or its own kind of one:
 from __future__ import annotations
 
 import html
-import json
 import re
 from collections.abc import Iterator, Sequence
 from copy import copy
@@ -23,6 +22,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from natslab.escaping import escape_controls, escape_line, json_text
+from natslab.files import load_json
 
 _LONG = 200  # characters of one payload in a list
 _LONGEST = 10_000  # of one that stands alone
@@ -221,8 +221,8 @@ class Message:
         return decoded(self.data)
 
     def json(self) -> Any:
-        """The payload, read as JSON. Raises ValueError when it is none."""
-        return json.loads(self.data)
+        """The payload, read as JSON. Raises ValueError if it is invalid or nested too deeply."""
+        return load_json(self.data)
 
     def __repr__(self) -> str:
         headers = f", headers={self.headers!r}" if self.headers else ""

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 import re
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, cast
@@ -15,6 +14,7 @@ from natslab import labs
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.results import plain
 from natslab.errors import ClientError, NatslabError, Timeout
+from natslab.files import load_json
 from natslab.servers.clients.connection import Plain
 
 if TYPE_CHECKING:
@@ -101,5 +101,5 @@ async def _asked(context: Context) -> Permissions | None:
     with contextlib.suppress(NatslabError, nats.errors.Error, OSError, ValueError, KeyError, TypeError):
         async with context.client() as client:
             answer = await client.request(USER_INFO, timeout=0.5)
-            return Permissions.read(json.loads(answer.data)["data"]["permissions"])
+            return Permissions.read(load_json(answer.data)["data"]["permissions"])
     return None

@@ -32,6 +32,7 @@ from natslab.commands.consumer.config_flags import (
 )
 from natslab.commands.stream.config_flags import but_metadata
 from natslab.errors import CommandError, NatslabError
+from natslab.files import write_atomic
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.text import command
 
@@ -153,7 +154,7 @@ def _complete(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict
 
 def _written(config: dict[str, Any], path: Path) -> Text:
     try:
-        path.write_text(json.dumps(config, indent=2) + "\n", encoding="utf-8")
+        write_atomic(path, json.dumps(config, indent=2) + "\n")
     except OSError as e:
         raise CommandError(f"{path} cannot be written: {e.strerror}.", "Name another file.") from None
     return Text(f"The configuration is in {path}; nothing was made.", path=str(path), config=config)

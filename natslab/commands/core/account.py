@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import nats.errors
@@ -12,6 +11,7 @@ from natslab.commands.cli.info import Facts
 from natslab.commands.cli.protocol_lines import requested
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import one_line
+from natslab.files import load_json
 from natslab.text import size
 
 ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
@@ -85,7 +85,7 @@ async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:
     if context.trace_on:
         context.trace.append(f"<<< {answer.data.decode('utf-8', 'replace')[:2000]}")
     try:
-        said = json.loads(answer.data)
+        said = load_json(answer.data)
     except ValueError:
         return {}
     return said if isinstance(said, dict) else {}

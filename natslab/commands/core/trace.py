@@ -14,6 +14,7 @@ from natslab.commands.cli.context import Context, error_after
 from natslab.commands.cli.results import Hop, Traced, one_line
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, Timeout
+from natslab.files import load_json
 from natslab.servers.clients.client import TRACE, TRACE_PREFIX
 from natslab.servers.clients.client import Client as LabClient
 from natslab.text import natural, release
@@ -80,7 +81,7 @@ async def _collect(came: asyncio.Queue[Msg], subject: str, timeout: float) -> li
         async with asyncio.timeout(timeout):
             while not _complete(events):
                 try:
-                    events.append(json.loads((await came.get()).data))
+                    events.append(load_json((await came.get()).data))
                 except ValueError:
                     raise ClientError("The server's trace is no JSON.", "Is that a nats-server?") from None
     except TimeoutError:

@@ -18,6 +18,7 @@ from natslab.commands.jobs import external_program
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.pull import StreamMessage
 from natslab.errors import CommandError, NatslabError
+from natslab.files import write_atomic
 from natslab.servers.process.disk import folder
 
 
@@ -85,7 +86,7 @@ class Subscribed(Handle):
 
     def _write(self, path: Path, message: Message) -> None:
         try:
-            path.write_text(json.dumps(_dumped(message)), encoding="utf-8")
+            write_atomic(path, json.dumps(_dumped(message)))
         except OSError as e:
             self.errors.append(
                 CommandError(f"{path} cannot be written: {e.strerror}.", "Name another folder.")

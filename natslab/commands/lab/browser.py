@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import json
 from typing import Any
 
 from natslab import labs
@@ -12,6 +11,7 @@ from natslab.commands.cli.flags import flag
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Text
 from natslab.errors import ClientError, LabError
+from natslab.files import load_json
 from natslab.lab import Lab
 from natslab.servers.clients.subject import check_subject
 
@@ -54,7 +54,7 @@ class Chat(Text):
         fleet = self._lab.fleet
         # Behind an SSH tunnel 127.0.0.1 is another machine, where anything may listen.
         with contextlib.suppress(ValueError, LookupError, TypeError):
-            said = json.loads(info)
+            said = load_json(info)
             if said["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
                 return connect_line("browser", fleet.login(self._user), said.get("nonce", ""))
         raise ClientError("What answered the browser is no server of this lab.", "Start the lab again.")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import html
-import json
 import re
 from typing import TYPE_CHECKING
 
@@ -18,6 +17,7 @@ from natslab.commands.learning.card import Card, headed, marked_up
 from natslab.commands.learning.evidence import Evidence
 from natslab.commands.learning.lessons import lesson_here
 from natslab.errors import CommandError
+from natslab.files import load_json
 from natslab.learning import bets, editions, progress
 from natslab.learning.bets import Answer, Bet
 
@@ -243,7 +243,7 @@ def _values(words: tuple[str, ...]) -> list[str]:
     found: list[str] = []
     for word in words:
         try:
-            inside = json.loads(word) if word.startswith("[") else word
+            inside = load_json(word) if word.startswith("[") else word
         except ValueError:
             inside = word
         found += map(str, inside) if isinstance(inside, list) else [word]

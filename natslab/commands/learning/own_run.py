@@ -17,6 +17,7 @@ from natslab import labs
 from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.loop import loop
+from natslab.servers.process import disk
 from natslab.servers.process.supervisor import supervisor
 
 _LONGEST = 20  # seconds that a run may take
@@ -46,7 +47,7 @@ async def _run(cell: str) -> list[str]:
 
     folder = await looks_after.make_folder()
     try:
-        (folder / "cell").write_text(cell, encoding="utf-8")
+        disk.write(folder / "cell", cell)
         root = str(Path(natslab.__file__).parents[1])
         # -P: a file json.py beside the lesson is not meant
         argv = [sys.executable, "-P", "-c", _CHILD, root, str(folder)]
@@ -70,7 +71,7 @@ def main(folder: str) -> None:
     os.environ.pop("JPY_SESSION_NAME", None)  # no lesson runs here
     shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
     seen = answer(shell, Path(folder, "cell").read_text(encoding="utf-8"))
-    Path(folder, "seen").write_text(json.dumps(seen), encoding="utf-8")
+    disk.write(Path(folder, "seen"), json.dumps(seen))
 
 
 def answer(shell: Any, cell: str) -> list[str]:

@@ -17,7 +17,7 @@ from natslab.commands.cli.results import Text, one_line
 from natslab.commands.schema import SCHEMA
 from natslab.commands.schema.messages import MESSAGES, schema
 from natslab.errors import CommandError
-from natslab.files import decoded
+from natslab.files import LimitError, decoded, load_json, read_bytes, read_stream
 
 _TYPE = click.argument("schema")
 
@@ -74,11 +74,15 @@ def validate(context: Context, schema: str, file: str) -> Facts:
     """Check a JSON file against a type of message."""
     known = _known(schema)
     try:
-        content = sys.stdin.buffer.read() if file == "-" else Path(file).expanduser().read_bytes()
-        said = json.loads(decoded(content))
+        content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
+        said = load_json(decoded(content))
     except OSError as e:
         raise CommandError(
             f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check its name."
+        ) from None
+    except LimitError as e:
+        raise CommandError(
+            f"{one_line(file, 200)} cannot be read: {e}.", "Check a smaller part of it."
         ) from None
     except ValueError as e:
         raise CommandError(f"{one_line(file, 200)} is no JSON: {e}.", "Mend it there.") from None
@@ -95,7 +99,7 @@ async def request(context: Context, subject: str, body: str, schema: str | None,
     async with context.client() as client:
         answer = await client.request(subject, body.encode(), timeout=context.timeout)
     try:
-        said = json.loads(answer.data)
+        said = load_json(answer.data)
         type = str(said["type"])
     except (ValueError, KeyError, TypeError):
         raise CommandError("The answer does not say of which type it is.", "See it: %nats request") from None

@@ -262,6 +262,9 @@ class Servers:
         account = str(body.get("account") or "") if what in ("ACCOUNTZ", "RAFTZ") else ""
         # What STATSZ says is in VARZ too.
         said = capture.answers("VARZ" if what == "STATSZ" else what, account)
+        self.line.problems += capture.problems
+        if capture.problems and not said:
+            raise CommandError(capture.problems[0], "Make the archive again: %nats audit gather")
         answers = sorted((Answer(one, 0.0) for one in said), key=lambda a: (a.name, a.id))
         wanted = {"name" if k == "server_name" else k: v for k, v in self.filter.items()}
         tags = set(wanted.pop("tags", ()))

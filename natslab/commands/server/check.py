@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import binascii
-import json
 import re
 import time
 from pathlib import Path
@@ -22,6 +21,7 @@ from natslab.commands.server.ask import Servers
 from natslab.commands.server.check_result import Check, Perf, formatting
 from natslab.commands.server.listing import SERVER
 from natslab.errors import ClientError, CommandError, LabError, NatslabError
+from natslab.files import load_json
 from natslab.servers.clients.direct_get import moment
 from natslab.servers.clients.subject import check_subject
 
@@ -349,5 +349,5 @@ async def credential(
 
 def _claims(token: str) -> dict[str, Any]:
     body = token.split(".")[1]
-    said: dict[str, Any] = json.loads(base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)))
+    said: dict[str, Any] = load_json(base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)))
     return said

@@ -21,6 +21,7 @@ from natslab.commands.server.listing import SERVER
 from natslab.commands.server.report import health_body, usual_account
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.escaping import json_text
+from natslab.files import load_json
 from natslab.servers.process.disk import write
 from natslab.text import available, listed
 
@@ -337,7 +338,7 @@ async def tell(context: Context, id: str, what: str, body: Mapping[str, Any], na
             ) from None
         if context.trace_on:
             context.trace.append(f"<<< {one_line(answer.data)}")
-    said: dict[str, Any] = json.loads(answer.data)
+    said: dict[str, Any] = load_json(answer.data)
     if error := said.get("error"):
         why = str(error.get("description", "no reason given")).rstrip(".")
         raise ClientError(f"{name} refused: {why}.", "Nothing was changed.")

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from typing import Any
 
 import nats.errors
@@ -12,6 +11,7 @@ from natslab.commands.cli.protocol_lines import INBOX, requested
 from natslab.commands.cli.results import one_line
 from natslab.commands.core.messaging import answers
 from natslab.errors import CommandError, NoResponders
+from natslab.files import load_json
 from natslab.servers.clients.subject import check_subject
 from natslab.tape.event import Snap
 from natslab.text import command
@@ -55,7 +55,7 @@ async def ask(
                 if context.trace_on:
                     context.trace.append(f"<<< {one_line(message.data)}")
                 try:
-                    said = json.loads(message.data)
+                    said = load_json(message.data)
                 except ValueError:
                     continue
                 # Who else answers there is no service.

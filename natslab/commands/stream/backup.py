@@ -11,11 +11,9 @@ import contextlib
 import errno
 import json
 import re
-import shutil
-import tempfile
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import click
 import nats.errors
@@ -32,7 +30,14 @@ from natslab.commands.cli.results import Result
 from natslab.commands.stream.config_flags import place
 from natslab.commands.stream.manage import STREAM, found, info_of, named
 from natslab.errors import ClientError, CommandError, Timeout
-from natslab.files import decoded
+from natslab.files import (
+    LimitError,
+    creating_folder,
+    is_temporary,
+    load_json,
+    read_json,
+    writing_together,
+)
 from natslab.servers.clients.client import untraced
 from natslab.servers.clients.jsapi import Api, JetStreamError, refusal
 from natslab.servers.clients.jserrors import explain
@@ -111,16 +116,18 @@ async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) 
     info = await info_of(api, stream)
     _usable(target, info.name)
     folder(target.parent)
-    # Beside the target, so that a folder that is there is a whole backup.
-    made = Path(tempfile.mkdtemp(prefix=f".{target.name}-", dir=target.parent))
     try:
-        said = await _receive(api, info.name, body, made / DATA)
-        head = {k: said[k] for k in ("config", "state")}
-        total = _place(made, head, target)
+        with _backup_folder(target) as destination, writing_together() as batch:
+            with batch.open(destination / DATA) as file:
+                response = await _receive(api, info.name, body, file)
+                total = file.tell()
+            head = {k: response[k] for k in ("config", "state")}
+            description = json.dumps(head, indent=2) + "\n"
+            batch.write(destination / META, description)
+            total += len(description)
+            _usable(target, info.name)  # it may have changed during the transfer
     except OSError as e:
         raise refused(target, e.errno or errno.EIO) from None
-    finally:
-        shutil.rmtree(made, ignore_errors=True)
     return Backup(
         {
             "stream": info.name,
@@ -133,23 +140,15 @@ async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) 
     )
 
 
-def _place(made: Path, head: Mapping[str, Any], target: Path) -> int:
-    """Let what was made be the target; returns its bytes."""
-    (made / META).write_text(json.dumps(head, indent=2) + "\n", encoding="utf-8")
-    total = sum(f.stat().st_size for f in made.iterdir())
-    _usable(target, head["config"]["name"])
-    if target.is_dir():
-        for name in (DATA, META):
-            (made / name).replace(target / name)
-    else:
-        made.rename(target)
-    return total
+def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
+    """The folder to write into. A new one gets its name only when the backup is complete."""
+    return contextlib.nullcontext(target) if target.is_dir() else creating_folder(target, 0o700)
 
 
 def _usable(target: Path, stream: str) -> None:
     """Refuse a target that holds anything but a backup of this stream. Raises CommandError."""
     try:
-        full = target.exists() and (not target.is_dir() or any(target.iterdir()))
+        full = target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
         held = head_of(target)["config"].get("name") if full and (target / META).exists() else ""
     except OSError as e:
         raise refused(target, e.errno or errno.EIO) from None
@@ -160,7 +159,7 @@ def _usable(target: Path, stream: str) -> None:
         )
 
 
-async def _receive(api: Api, stream: str, body: Mapping[str, Any], path: Path) -> dict[str, Any]:
+async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[bytes]) -> dict[str, Any]:
     """Write the snapshot to the file; returns the server's description of it.
 
     The server sends chunks, each to be answered, and ends with an empty one that says how it went.
@@ -176,21 +175,20 @@ async def _receive(api: Api, stream: str, body: Mapping[str, Any], path: Path) -
         heard = await client.subscribe(inbox, cb=arrived)
         try:
             said = await api.call(f"STREAM.SNAPSHOT.{stream}", {**body, "deliver_subject": inbox})
-            with path.open("wb") as file:
-                while True:
-                    try:
-                        chunk = await asyncio.wait_for(chunks.get(), api.timeout)
-                    except TimeoutError:
-                        raise Timeout(
-                            f"The backup of {stream} stopped: the server sent nothing for {api.timeout:g} s.",
-                            "Nothing was written. %natslab status shows the server; --timeout waits longer.",
-                        ) from None
-                    if not chunk.data:
-                        _check_end(stream, chunk)
-                        return said
-                    file.write(chunk.data)
-                    if chunk.reply:
-                        await client.publish(chunk.reply, b"")
+            while True:
+                try:
+                    chunk = await asyncio.wait_for(chunks.get(), api.timeout)
+                except TimeoutError:
+                    raise Timeout(
+                        f"The backup of {stream} stopped: the server sent nothing for {api.timeout:g} s.",
+                        "Nothing was written. %natslab status shows the server; --timeout waits longer.",
+                    ) from None
+                if not chunk.data:
+                    _check_end(stream, chunk)
+                    return said
+                file.write(chunk.data)
+                if chunk.reply:
+                    await client.publish(chunk.reply, b"")
         finally:
             with contextlib.suppress(nats.errors.Error):
                 await heard.unsubscribe()
@@ -274,15 +272,19 @@ def head_of(path: Path) -> dict[str, Any]:
     try:
         if not path.is_dir():
             raise CommandError(f"There is no folder {path}.", hint)
-        head = json.loads(decoded((path / META).read_bytes()))
+        head = read_json(path / META)
         if not (path / DATA).is_file() or not (path / DATA).stat().st_size:
             raise CommandError(f"{path} is not a whole backup: {DATA} is missing or empty.", hint)
     except FileNotFoundError:
         raise CommandError(f"{path} is no backup: there is no {META} in it.", hint) from None
+    except LimitError as e:
+        raise CommandError(f"{path} is a broken backup: {META} cannot be read: {e}.", hint) from None
     except (ValueError, OSError):
         raise CommandError(f"{path} is a broken backup: {META} cannot be read.", hint) from None
     if not isinstance(head, dict) or not all(isinstance(head.get(k), dict) for k in ("config", "state")):
         raise CommandError(f"{path} is a broken backup: {META} has no config and state.", hint)
+    if not isinstance(head["state"].get("messages", 0), int):
+        raise CommandError(f"{path} is a broken backup: the message count in {META} is not a number.", hint)
     return head
 
 
@@ -294,7 +296,7 @@ async def _send(api: Api, stream: str, body: dict[str, Any], path: Path) -> dict
     async def ask(data: bytes) -> dict[str, Any]:
         with untraced():
             answer = await api.client.request(to, data, timeout=api.timeout)
-        told = json.loads(answer.data) if answer.data else {}
+        told = load_json(answer.data) if answer.data else {}
         if isinstance(told, dict) and "error" in told:
             raise refusal(f"STREAM.RESTORE.{stream}", body, told["error"])
         return told if isinstance(told, dict) else {}

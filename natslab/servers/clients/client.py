@@ -13,7 +13,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
-import json
 import re
 import time
 from collections import deque
@@ -26,6 +25,7 @@ from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription as NatsSubscription
 
 from natslab.errors import ClientError, NoResponders, Timeout
+from natslab.files import load_json
 from natslab.servers.clients import js_publish, records
 from natslab.servers.clients.batch import frames
 from natslab.servers.clients.connection import Connection
@@ -653,7 +653,7 @@ class Client(Connection):
 def _subjects(answer: bytes) -> list[str]:
     """What the stream takes that an answer of the JetStream API is about."""
     try:
-        said = json.loads(answer)
+        said = load_json(answer)
         return [str(subject) for subject in said["config"].get("subjects") or []]
     except (ValueError, TypeError, KeyError, AttributeError):
         return []

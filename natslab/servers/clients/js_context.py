@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -13,6 +12,7 @@ from nats.aio.msg import Msg
 from nats.js.api import PubAck as NatsPubAck
 from nats.js.errors import APIError, NoStreamResponseError
 
+from natslab.files import load_json
 from natslab.servers.clients.in_flight import PendingRequest, asking
 from natslab.servers.clients.js_publish import DECODER, PubAck
 
@@ -111,10 +111,10 @@ def _acknowledged(data: bytes) -> NatsPubAck:
     """What a stream answered, as nats-py has it; raises what nats-py would raise for anything else."""
     try:
         said = DECODER.decode(data)
-    except (msgspec.MsgspecError, ValueError):
+    except (msgspec.MsgspecError, ValueError, RecursionError):
         said = None
     if said is None or said.error is not None or not said.stream:
-        raw = json.loads(data)
+        raw = load_json(data)
         if "error" in raw:
             raise APIError.from_error({**raw["error"], "stream": raw.get("stream")})
         return NatsPubAck.from_response(raw)

@@ -215,7 +215,7 @@ def _read(
         said = DECODER.decode(data)
         if said.error is None and not said.stream:
             raise ValueError
-    except (msgspec.MsgspecError, ValueError):
+    except (msgspec.MsgspecError, ValueError, RecursionError):
         raise ClientError(
             f"What answered on {subject} is no stream: {data[:60]!r}.",
             "A subscriber answers there. Publish without -J.",

@@ -19,6 +19,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
+from natslab.files import load_json
 from natslab.servers.clients.in_flight import untraced
 from natslab.servers.clients.jserrors import explain, named_in
 from natslab.text import available as there_are
@@ -121,7 +122,7 @@ class Api:
         while True:
             answer = await self.raw(subject, data, timeout=timeout)
             try:
-                said: dict[str, Any] = json.loads(answer.data)
+                said: dict[str, Any] = load_json(answer.data)
             except ValueError:
                 raise ClientError(
                     f"What answered on {self.prefix}.{subject} is not JetStream.", "Is the API prefix right?"

@@ -11,12 +11,13 @@ import contextlib
 import datetime
 import hashlib
 import json
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterable, AsyncIterator, Iterable
 from typing import Any
 
 from nats.nuid import NUID
 
 from natslab.errors import ClientError, CommandError, NatslabError
+from natslab.files import load_json
 from natslab.servers.clients.direct_get import Kept, Reader
 from natslab.servers.clients.js_publish import store
 from natslab.servers.clients.jsapi import Api, JetStreamError
@@ -136,7 +137,7 @@ class ObjectStore:
     async def put(
         self,
         name: str,
-        pieces: Iterable[bytes],
+        pieces: Iterable[bytes] | AsyncIterable[bytes],
         *,
         description: str = "",
         headers: dict[str, str] | None = None,
@@ -154,7 +155,7 @@ class ObjectStore:
         nuid = NUID().next().decode()
         digest, size, chunks = hashlib.sha256(), 0, 0
         try:
-            for piece in pieces:
+            async for piece in pieces if isinstance(pieces, AsyncIterable) else _asynchronous(pieces):
                 await self._store(self._chunks(nuid), piece)
                 digest.update(piece)
                 size += len(piece)
@@ -215,9 +216,14 @@ class ObjectStore:
         await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", {"filter": self._chunks(nuid)})
 
 
+async def _asynchronous(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
+    for piece in pieces:
+        yield piece
+
+
 def _facts(data: bytes, bucket: str) -> dict[str, Any]:
     try:
-        facts = json.loads(data)
+        facts = load_json(data)
     except ValueError:
         facts = None
     if not isinstance(facts, dict):

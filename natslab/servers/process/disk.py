@@ -7,6 +7,7 @@ import os
 from pathlib import Path
 
 from natslab.errors import ServerError
+from natslab.files import write_atomic
 
 _WHY = {
     errno.ENOSPC: ("the disk is full", "Free some space there, or give a folder on another disk."),
@@ -28,18 +29,13 @@ def refused(path: str | Path, number: int) -> ServerError:
 
 
 def write(path: Path, text: str | bytes) -> None:
-    """Write `text` to `path` in one step, readable by its owner alone.
+    """Write `text` to `path` atomically; a new file is readable by its owner alone.
 
     Raises ServerError when the disk refuses; the old file is then still there.
     """
-    new = path.with_name(path.name + ".new")
     try:
-        fd = os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-        with os.fdopen(fd, "wb") as file:
-            file.write(text if isinstance(text, bytes) else text.encode())
-        os.replace(new, path)
+        write_atomic(path, text, 0o600)
     except OSError as e:
-        new.unlink(missing_ok=True)
         raise refused(path, e.errno or errno.EIO) from None
 
 

@@ -55,10 +55,15 @@ class Supervisor:
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         content = text.encode(errors="replace")
         try:
-            with open(path, "xb") as out:
-                out.write(content)
+            out = open(path, "xb")  # noqa: SIM115
         except FileExistsError:
             return {"made": False}
+        try:
+            with out:
+                out.write(content)
+        except OSError:  # a full disk: a partial file would pass for the user's own
+            os.unlink(path)
+            raise
         self.files.setdefault(folder, {})[path] = content
         return {"made": True}
 

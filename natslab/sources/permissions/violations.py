@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import json
 import re
 
 from msgspec.structs import replace
 
+from natslab.files import load_json
 from natslab.servers.clients.connection import Plain
 from natslab.servers.clients.usage import Usage
 from natslab.servers.config.server import TRACES
@@ -32,7 +32,7 @@ def refused(said: str) -> Right:
 def unquoted(text: str) -> str:
     """What a server wrote in quotes."""
     with contextlib.suppress(ValueError):
-        return str(json.loads(text))
+        return str(load_json(text))
     return text[1:-1]
 
 

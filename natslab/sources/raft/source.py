@@ -22,7 +22,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import json
 from collections import deque
 from collections.abc import Callable
 from typing import Any
@@ -33,6 +32,7 @@ from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
 from natslab.errors import NatslabError
+from natslab.files import load_json
 from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import SYS
@@ -212,7 +212,7 @@ class RaftWire:
     def _said(self, msg: Msg) -> dict[str, Any] | None:
         """An announcement that was not heard before; each server tells of it."""
         with contextlib.suppress(ValueError):
-            said = json.loads(msg.data)
+            said = load_json(msg.data)
             if isinstance(said, dict) and str(said.get("id")) not in self._announced:
                 self._announced.append(str(said.get("id")))
                 return said

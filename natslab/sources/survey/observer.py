@@ -7,11 +7,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import gzip
 import itertools
 import json
 import time
-import zlib
 from collections import deque
 from collections.abc import Collection, Mapping
 from typing import Any
@@ -22,6 +20,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError
+from natslab.files import gunzip
 from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
@@ -212,8 +211,6 @@ def server_of(answer: Json) -> str:
 
 def decode_reply(data: bytes) -> Json | None:
     """Return the JSON object in a reply, which may be gzipped; None if it holds none."""
-    with contextlib.suppress(
-        OSError, EOFError, zlib.error, msgspec.DecodeError, UnicodeError, RecursionError
-    ):
-        return msgspec.json.decode(gzip.decompress(data) if data[:2] == b"\x1f\x8b" else data, type=Json)
+    with contextlib.suppress(ValueError, msgspec.DecodeError, RecursionError):
+        return msgspec.json.decode(gunzip(data) if data[:2] == b"\x1f\x8b" else data, type=Json)
     return None

@@ -43,7 +43,7 @@ class Traces:
         """The messages in these reports. A sample cuts ways apart, so of it only whole ones are told."""
         left = []
         for report in reports:
-            with contextlib.suppress(msgspec.DecodeError, UnicodeError):  # anybody may publish there
+            with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):  # untrusted
                 left.append(msgspec.json.decode(report, type=Report))
         ways = [_way(root, left) for root in tuple(left) if not root.hop and root.events]
         if sampled:
