@@ -89,8 +89,11 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
 
     _module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
-    for name in lay_out(shipped(), folder):
+    problems: list[str] = []
+    for name in lay_out(shipped(), folder, problems):
         click.echo(f"Kept as you left it: {name}")
+    for problem in problems:
+        click.echo(problem, err=True)
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
     if names := listed(folder):
@@ -241,7 +244,10 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
     for one in lessons or (shipped(),):
         numbered = [path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(one).zfill(2)]
         chosen += sorted(one.glob("[0-9][0-9]-*.ipynb")) if one.is_dir() else numbered or [find(one)]
-    click.echo(f"{count_of(write(chosen, output), 'lesson')} → {output}")
+    problems: list[str] = []
+    click.echo(f"{count_of(write(chosen, output, problems), 'lesson')} → {output}")
+    if problems:
+        raise CommandError("\n".join(problems), "The sheet has all other lessons.")
 
 
 # --- doctor and nats -------------------------------------------------------------------------------

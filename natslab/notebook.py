@@ -16,8 +16,10 @@ from pathlib import Path
 from typing import Any
 
 from natslab import front
+from natslab.authoring import nbval_marks
 from natslab.errors import CommandError
-from natslab.files import decoded, rewriting
+from natslab.files import LimitError, decoded, load_json, read_bytes, rewriting
+from natslab.learning import notebook_file
 from natslab.playback import html_page as pages
 
 # nbformat checks notebooks by jsonschema, and that imports this if it is there: seconds, for addresses of a
@@ -30,7 +32,7 @@ _SCRIPT = re.compile(r"<script\b[^>]*>.*?</script\s*>", re.DOTALL | re.IGNORECAS
 _FOREIGN = re.compile(r'<script[^>]*\bsrc="https?:[^"]*"[^>]*>\s*</script>')
 _ELSEWHERE = re.compile(r'<link\b[^>]*\bhref="(?:https?:)?//[^"]*"[^>]*>|@import\s+url\([^)]*//[^)]*\)\s*;?')
 _CARD = re.compile(r"%%natslab (predict|answer|check)\b")
-_MERGE = re.compile(r"^<{7} .*^={7}$.*^>{7} ", re.DOTALL | re.MULTILINE)
+_MERGE = [re.compile(mark, re.MULTILINE) for mark in (r"^<{7} ", r"^={7}\r?$", r"^>{7} ")]
 _HEADING = re.compile(r"^ {0,3}#{1,6} ", re.MULTILINE)
 _PLACE = re.compile(r'<div class="[^"]*"([^>]*)>\s*(<div class="natslab-place")')
 
@@ -49,28 +51,32 @@ def read(path: Path) -> Any:
     import nbformat
 
     try:
-        text = decoded(path.read_bytes())
+        text = decoded(read_bytes(path))
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Name a notebook.") from None
+    except LimitError as e:
+        raise CommandError(f"{path} cannot be read: {e}.", "Clear its outputs and save it again.") from None
     except ValueError:
         raise CommandError(
             f"{path} is no notebook: it is no text.", "Name a file that ends in .ipynb."
         ) from None
     if not text.strip():
         raise CommandError(f"{path} is empty.", "Save the notebook again, or take it from a copy.")
-    if _MERGE.search(text):
+    if all(mark.search(text) for mark in _MERGE):
         raise CommandError(
             f"{path} has the marks of a merge conflict (<<<<<<<).",
             "Choose one side of each of them.",
         )
     try:
-        json.loads(text)
+        load_json(text)
     except ValueError as e:
         raise CommandError(f"{path} is not a notebook: {e}.", "Name a file that ends in .ipynb.") from None
     try:
-        return nbformat.reads(text, as_version=4)  # type: ignore[no-untyped-call]
+        book = nbformat.reads(text, as_version=4)  # type: ignore[no-untyped-call]
+        notebook_file.check_shape(book)
     except Exception:
         raise CommandError(f"{path} is not a notebook.", "Name a file that ends in .ipynb.") from None
+    return book
 
 
 def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light") -> Done:
@@ -89,7 +95,7 @@ def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: s
     begun = time.monotonic()
     failed: CommandError | None = None
     at = _Place(sum(cell.cell_type == "code" for cell in book.cells))
-    with _noting(scrub) as note:
+    with _noting(scrub) as note, nbval_marks.for_nbclient(book, (nbval_marks.RAISES,)):
         try:
             at.run(_execute(book, path.parent, timeout, at, scrub))
         except CellExecutionError as e:

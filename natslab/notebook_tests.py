@@ -3,21 +3,22 @@
 from __future__ import annotations
 
 import json
-import shutil
 import subprocess
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 import click
 
 from natslab import notebook as books
+from natslab.authoring import nbval_marks
 from natslab.authoring.attempts import attempted
 from natslab.errors import CommandError
-from natslab.files import decoded, rewriting
-from natslab.learning.editions import BEGIN
+from natslab.files import rewriting, write_atomic
+from natslab.learning import marks
 from natslab.learning.lessons import find, shipped
 
 
@@ -35,13 +36,20 @@ def run(
     if not chosen:
         raise CommandError(f"There are no notebooks in {source}.", "Name one: natslab test my.ipynb")
     with tempfile.TemporaryDirectory(prefix="natslab-test-") as folder:
-        names = []
+        notebooks_by_name: dict[str, Any] = {}
+        unreadable = []
         for path in chosen:
             target = Path(folder) / path.name
             if target.exists():
                 raise CommandError(f"Two notebooks are called {path.name}.", "Test them one after the other.")
-            target.write_bytes(_plain(path.read_bytes()))
-            names.append(path.name)
+            try:
+                book = notebooks_by_name[path.name] = books.read(path)
+            except CommandError as e:
+                unreadable.append(_report(target, [("file", "it cannot be tested", f"{e.what} {e.hint}")]))
+                continue
+            nbval_marks.for_nbval(book)
+            write_atomic(target, json.dumps(book))  # nbval reads only UTF-8 without a byte order mark
+        names = list(notebooks_by_name)
         command = [sys.executable, "-m", "pytest", "-v" if verbose else "-q"]
         command += ["-p", "no:cacheprovider", "-p", "no:xdist"]
         command.append("--continue-on-collection-errors")  # of one that is broken
@@ -50,8 +58,9 @@ def run(
         rules = source / "sanitize.cfg"
         if rules.is_file():
             # A copy: pytest looks for settings beside every path it is given.
-            command += ["--nbval-sanitize-with", shutil.copy(rules, folder)]
-        strict = [n for n in names if _has_outputs(Path(folder) / n)]
+            write_atomic(Path(folder, rules.name), rules.read_bytes())
+            command += ["--nbval-sanitize-with", str(Path(folder, rules.name))]
+        strict = [n for n in names if any(cell.get("outputs") for cell in notebooks_by_name[n].cells)]
         lax = [n for n in names if n not in strict]
         runs = [[*command, "--nbval", *strict]] if strict else []
         runs += [[*command, "--nbval-lax", *lax]] if lax else []
@@ -63,13 +72,12 @@ def run(
         if retry and (failed := [run for run, code in zip(runs, codes, strict=True) if code]):
             click.echo("What failed runs once more, alone.")
             codes = _side_by_side(failed, 1, folder)
-        for name in names:
-            path = Path(folder) / name
-            if not (source / name).exists() and BEGIN.encode() in path.read_bytes():
-                codes.append(_tasks(path, timeout))
+        for name, book in notebooks_by_name.items():
+            if not (source / name).exists() and any(map(marks.is_marked, book.cells)):
+                codes.append(_tasks(Path(folder) / name, timeout))
         if junit is not None:
             _joined(sorted(Path(folder).glob("results-*.xml")), junit)
-    return max(codes)
+    return max(codes + unreadable)
 
 
 def _tasks(lesson: Path, timeout: int) -> int:
@@ -81,6 +89,11 @@ def _tasks(lesson: Path, timeout: int) -> int:
         ]
     except CommandError as e:
         results = [("tasks", "they cannot be tried", f"{e.what} {e.hint}")]
+    return _report(lesson, results)
+
+
+def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
+    """Print results (name, verdict, fault) and write them beside the lesson as JUnit XML. The exit code."""
     failures = sum(bool(fault) for _, _, fault in results)
     whole = ElementTree.Element("testsuites")
     suite = ElementTree.SubElement(
@@ -92,24 +105,8 @@ def _tasks(lesson: Path, timeout: int) -> int:
         if fault:
             click.echo(f"FAILED: {fault}")
             ElementTree.SubElement(case, "failure", message=fault)
-    ElementTree.ElementTree(whole).write(lesson.with_name(f"results-tasks-{lesson.stem}.xml"))
+    write_atomic(lesson.with_name(f"results-tasks-{lesson.stem}.xml"), ElementTree.tostring(whole))
     return 1 if failures else 0
-
-
-def _has_outputs(notebook: Path) -> bool:
-    try:
-        cells = json.loads(notebook.read_bytes())["cells"]
-        return any(cell.get("outputs") for cell in cells)
-    except (ValueError, KeyError, TypeError):
-        return True
-
-
-def _plain(content: bytes) -> bytes:
-    """A notebook in UTF-8 without a mark, which is all that nbval reads; what is no text stays as it is."""
-    try:
-        return decoded(content).encode()
-    except ValueError:
-        return content
 
 
 def _joined(results: list[Path], junit: Path) -> None:

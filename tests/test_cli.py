@@ -211,7 +211,7 @@ class TestLayOut:
         source = tmp_path / "source"
         source.mkdir()
         for name in ("00-a.ipynb", "01-b.ipynb"):
-            (source / name).write_text(name)
+            (source / name).write_text(json.dumps({"cells": []}))
         (source / "sanitize.cfg").write_text("")
         return source
 
@@ -232,11 +232,12 @@ class TestLayOut:
         lay_out(source, mine)
         (mine / "00-a.ipynb").write_text("my work")
         (mine / "notes.txt").write_text("mine")
-        (source / "00-a.ipynb").write_text("a newer lesson")
-        (source / "01-b.ipynb").write_text("a newer lesson")
+        newer = json.dumps({"cells": [{"cell_type": "raw", "source": "a newer lesson"}]})
+        (source / "00-a.ipynb").write_text(newer)
+        (source / "01-b.ipynb").write_text(newer)
         assert lay_out(source, mine) == ["00-a.ipynb"]
         assert (mine / "00-a.ipynb").read_text() == "my work"
-        assert (mine / "01-b.ipynb").read_text() == "a newer lesson"
+        assert "a newer lesson" in (mine / "01-b.ipynb").read_text()
         assert (mine / "notes.txt").read_text() == "mine"
         assert lay_out(source, mine) == ["00-a.ipynb"]
 

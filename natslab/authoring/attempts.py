@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any, Literal
 
 from natslab import notebook as books
+from natslab.authoring import nbval_marks
 from natslab.authoring.outputs import execute
-from natslab.learning import editions
+from natslab.learning import editions, marks
 from natslab.learning.tasks import SIGNS
 
 Kind = Literal["gap", "wrong solution", "solution"]
@@ -43,31 +44,34 @@ class Attempt:
 def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
     """Run the lesson once, and each task in it with its gap, its wrong solutions and its solution.
 
-    Raises CommandError when a cell fails.
+    Raises CommandError when a cell fails, or its marks are unpaired or misspelled.
     """
     book = books.read(path)
+    editions.learners(book)
     checks = {one.cell: one.id for one in editions.asked(book) if one.kind == "task"}
     cells: list[Any] = []
     attempts, wrong, start = [], [], None
     for number, cell in enumerate(book.cells):
         if editions.WRONG in editions.tags_of(cell):
             wrong.append(cell.source)
-        elif number in checks and start is not None:
+        elif number in checks and start is not None and not nbval_marks.is_skipped(cell):
             solution, *between = cells[start:]
             del cells[start:]
-            tries: list[tuple[Kind, str]] = [("gap", editions.without_solution(solution.source))]
+            tries: list[tuple[Kind, str]] = [("gap", marks.learner_source(solution))]
             tries += [("wrong solution", source) for source in wrong]
             tries.append(("solution", solution.source))
             for kind, source in tries:
                 filled, *rest, check = copy.deepcopy([solution, *between, cell])
                 filled.source = source
-                for one in rest if kind != "solution" else []:
-                    one.metadata.tags = ["raises-exception"]  # they may need what the solution makes
+                check.source = marks.without_regions(check.source)  # learners get no hidden tests
+                # These may need what the solution makes; a gap may even leave a block empty.
+                for one in {"gap": [filled, *rest], "wrong solution": rest, "solution": []}[kind]:
+                    one.metadata.tags = [*editions.tags_of(one), nbval_marks.RAISES]
                 cells += [filled, *rest, check]
                 attempts.append(Attempt(checks[number], kind, check))
             wrong, start = [], None
         elif cell.cell_type == "code":
-            if editions.BEGIN in cell.source:
+            if marks.is_solution(cell):
                 start = len(cells)
             cells.append(cell)
     if attempts:

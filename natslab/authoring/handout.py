@@ -9,33 +9,46 @@ from typing import Any
 
 from natslab.authoring import rules
 from natslab.errors import CommandError
-from natslab.files import rewriting
-from natslab.learning import course, lessons
+from natslab.files import writing_together
+from natslab.learning import course, lessons, marks
 from natslab.text import count_of
 
 
-def hand_out(folder: Path, only: Sequence[str], add: Sequence[Path], reset: Sequence[str]) -> list[str]:
+def hand_out(
+    folder: Path,
+    only: Sequence[str],
+    add: Sequence[Path],
+    reset: Sequence[str],
+    problems: list[str] | None = None,
+) -> list[str]:
     """Do what `natslab lessons` says; returns the lines that tell what came of it.
 
+    Damaged files in the folder are skipped and described in `problems`.
     Raises CommandError; for wrong input, before anything is written.
     """
+    problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():
         raise CommandError(f"{folder} holds the authors' editions.", "Name another folder.")
     own = _own(folder, add)
     known = sorted({*lessons.catalogue(folder), *own})
-    chosen = course.chosen(folder)
+    damage: list[str] = []
+    chosen = lessons.selection(folder, damage)
     if only:
         chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, known)]
     if chosen is not None:
         chosen += own
     again = [folder / _to_reset(folder, word) for word in reset]
+    added = {name: json.dumps(book, indent=1).encode() for name, book in own.items()}
     before = set(folder.glob("*.ipynb"))
     try:
         (folder / course.ADDED if own else folder).mkdir(parents=True, exist_ok=True)
-        for name, book in own.items():
-            with rewriting(folder / course.ADDED / name) as out:
-                out.write(json.dumps(book, indent=1).encode())
-        course.choose(folder, chosen)
+        with writing_together() as batch:
+            for name, content in added.items():
+                batch.write(folder / course.ADDED / name, content)
+            if only or not damage:  # a guess does not replace the teacher's choice
+                course.choose(folder, chosen, batch)
+            skipped: list[str] = []
+            kept_names = lessons.stage_copies(batch, lessons.shipped(), folder, chosen, added, skipped)
     except OSError as e:
         raise CommandError(
             f"The lessons cannot be copied to {folder}: {e.strerror}.", "Name another folder."
@@ -44,7 +57,13 @@ def hand_out(folder: Path, only: Sequence[str], add: Sequence[Path], reset: Sequ
     for path in again:
         kept = lessons.start_over(path)
         lines.append(f"Reset: {path.name}" + (f"; what was written is in {kept.name}" if kept else ""))
-    lines += [f"Kept as it was left: {name}" for name in lessons.lay_out(lessons.shipped(), folder)]
+    if again:  # a lesson that was reset is no longer damaged, nor somebody's work
+        skipped = [problem for problem in skipped if lessons.MANIFEST in problem]
+        kept_names = lessons.lay_out(lessons.shipped(), folder, skipped)
+    problems += dict.fromkeys(skipped if only else damage + skipped)
+    lines += [f"Kept as it was left: {name}" for name in kept_names]
+    if any(marks.is_marked(cell) for book in own.values() for cell in book.cells):
+        lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
     if gone := before - set(folder.glob("*.ipynb")):
         lines.append(f"Took away {count_of(len(gone), 'untouched lesson')}; --only all brings all back.")
     return [*lines, f"{folder} has {count_of(len(lessons.listed(folder)), 'lesson')}."]

@@ -6,10 +6,10 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from natslab.authoring import rules
+from natslab.authoring import nbval_marks, rules
 from natslab.errors import CommandError
 from natslab.files import rewriting
-from natslab.learning import editions
+from natslab.learning import editions, marks
 from natslab.playback import card, view
 
 KERNEL = {
@@ -28,11 +28,15 @@ def execute(name: str, book: Any, timeout: int) -> None:
 
     def begins(cell: Any, cell_index: int) -> None:
         nonlocal at
-        lines = [line for line in cell.source.splitlines() if line.strip() and editions.BEGIN not in line]
+        lines = [
+            line
+            for line in cell.source.splitlines()
+            if line.strip() and not marks.has_region(line, marks.SOLUTION)
+        ]
         at = f"{name}: the cell `{''.join(lines[:1])}`"
 
     hint = "Run it in JupyterLab, from a restarted kernel, to see why."
-    with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
+    with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(book):
         try:
             NotebookClient(
                 book, timeout=timeout, kernel_name="python3", store_widget_state=False,

@@ -30,7 +30,10 @@ def read(path: Path) -> Any:
     Raises CommandError when no learner's edition can be made of it.
     """
     book = books.read(path)
-    editions.learners(book)
+    try:
+        editions.learners(book)
+    except CommandError as e:
+        raise CommandError(f"{path.name}: {e.what}", e.hint) from None
     for (kind, name), times in Counter((one.kind, one.id) for one in editions.asked(book)).items():
         if times > 1:
             raise CommandError(f"{path.name} has {times} {kind}s called {name}.", "Give each its own name.")
@@ -51,7 +54,11 @@ def check_distinct(name: str, book: Any, others: Mapping[str, Path]) -> None:
     for other, path in others.items():
         if other == name or other[:2] != name[:2]:
             continue
-        for one in editions.asked(books.read(path)):
+        try:
+            asked = editions.asked(books.read(path))
+        except CommandError:
+            continue  # it is reported when the copies are made
+        for one in asked:
             if (one.kind, one.id) in mine:
                 raise CommandError(
                     f"{name} and {other} have the same number, and both a {one.kind} called {one.id}.",

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import click
 
+from natslab.errors import CommandError
+
 
 @click.command()
 @click.argument("folder", type=click.Path(path_type=Path, file_okay=False))
@@ -18,8 +20,11 @@ def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: t
     from natslab.authoring.handout import hand_out
 
     words = [word.strip() for listed in only for word in listed.strip(", ").split(",")]
-    for line in hand_out(folder.expanduser(), words, [path.expanduser() for path in add], reset):
+    problems: list[str] = []
+    for line in hand_out(folder.expanduser(), words, [path.expanduser() for path in add], reset, problems):
         click.echo(line)
+    if problems:
+        raise CommandError("\n".join(problems))
 
 
 @click.command()
@@ -44,9 +49,16 @@ def store(notebooks: tuple[Path, ...], timeout: int) -> None:
     """Run lessons of your own and store their outputs, which `natslab test` compares."""
     from natslab.authoring import outputs
 
+    problems = []
     for path in notebooks:
-        outputs.store(path.expanduser(), timeout)
+        try:
+            outputs.store(path.expanduser(), timeout)
+        except CommandError as e:
+            problems.append(str(e))
+            continue
         click.echo(f"Stored the outputs of {path}. If it is open: File, Reload Notebook from Disk.")
+    if problems:
+        raise CommandError("\n".join(problems))
 
 
 COMMANDS = (lessons, new, store)

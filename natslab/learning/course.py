@@ -7,8 +7,10 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
+import msgspec
+
 from natslab.errors import CommandError
-from natslab.files import decoded, rewriting
+from natslab.files import MB, Batch, read_json, write_atomic
 
 FILE = "natslab-course.json"  # not hidden: the panel finds a folder by it, and Jupyter serves no dot files
 ADDED = ".natslab-authors"  # the authors' editions of the lessons that a teacher added
@@ -16,33 +18,38 @@ FORMAT = 1
 NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # what the panel lists
 
 
+class DamagedError(CommandError):
+    """The file that lists a folder's lessons cannot be read."""
+
+
 def chosen(folder: Path) -> list[str] | None:
     """The file names of the lessons that were chosen for the folder; None for all.
 
-    Raises CommandError when its file is damaged, or from a newer natslab.
+    Raises DamagedError when its file is damaged, CommandError when it is from a newer natslab.
     """
     path = folder / FILE
     try:
-        facts = json.loads(decoded(path.read_bytes()))
-        if facts["format"] != FORMAT:
+        fields = read_json(path, MB)
+        if fields["format"] > FORMAT:
             raise CommandError(
-                f"{path} was written by a newer natslab (format {facts['format']}).",
+                f"{path} was written by a newer natslab (format {fields['format']}).",
                 "Bring natslab up to date: pip install --upgrade natslab",
             )
-        return None if facts["only"] is None else [str(name) for name in facts["only"]]
+        names: list[str] | None = msgspec.convert(fields["only"], list[str] | None)
+        return names
     except (FileNotFoundError, NotADirectoryError):
         return None
-    except (OSError, ValueError, KeyError, TypeError):
-        raise CommandError(
-            f"{path} cannot be read.", "Take it away, and choose again: natslab lessons DIR --only 00,01"
+    except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError):
+        raise DamagedError(
+            f"{path} cannot be read.", "Choose the lessons again: natslab lessons DIR --only 00,01"
         ) from None
 
 
-def choose(folder: Path, names: Iterable[str] | None) -> None:
-    """Note which lessons the folder has; None for all. Raises OSError."""
-    facts = {"format": FORMAT, "only": None if names is None else sorted(set(names))}
-    with rewriting(folder / FILE) as out:
-        out.write(f"{json.dumps(facts, indent=1)}\n".encode())
+def choose(folder: Path, names: Iterable[str] | None, batch: Batch | None = None) -> None:
+    """Record which lessons the folder has (None for all), at once or as part of `batch`. Raises OSError."""
+    fields = {"format": FORMAT, "only": None if names is None else sorted(set(names))}
+    write = write_atomic if batch is None else batch.write
+    write(folder / FILE, f"{json.dumps(fields, indent=1)}\n")
 
 
 def added(folder: Path) -> dict[str, Path]:
@@ -53,7 +60,7 @@ def added(folder: Path) -> dict[str, Path]:
 def name_of(copy: Path) -> str:
     """The file name under which a learner's copy was handed out, whatever it is called now."""
     try:
-        name = json.loads(copy.read_bytes())["metadata"]["natslab"]["lesson"]
+        name = read_json(copy)["metadata"]["natslab"]["lesson"]
         return str(name) if NAME.fullmatch(name) else copy.name
     except (OSError, ValueError, KeyError, TypeError):
         return copy.name

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
 import re
 import textwrap
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Literal
 
 from natslab.errors import CommandError
+from natslab.learning import grading, marks
+from natslab.learning.notebook_file import source_of as source_of
+from natslab.learning.notebook_file import tags_of as tags_of
 
 #: The marks of nbgrader, which teachers and its tools know.
 BEGIN, END = "### BEGIN SOLUTION", "### END SOLUTION"
-GAP = "# your lines here"
+GAP = marks.GAP
 SHORT = 66  # characters of a line in JupyterLab at 1000 pixels
 RECALL = "%natslab recall  # asks again what you missed in other lessons"
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
 AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
 
-_SOLUTION = re.compile(rf"^([ \t]*){BEGIN}[^\n]*\n(.*?)^[ \t]*{END}[^\n]*$", re.DOTALL | re.MULTILINE)
 _AUTHORS = {WRONG, AGAIN}  # learners do not get these
 _ASKED = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
 
@@ -36,19 +40,30 @@ class Asked:
     about: str  # the question, or the heading above the task
 
 
-def learners(notebook: dict[str, Any]) -> dict[str, Any]:
-    """The lesson with gaps for its solutions, without outputs and what only its author needs.
+def learners(
+    notebook: dict[str, Any], annotate: Callable[[dict[str, Any]], dict[str, Any]] | None = None
+) -> dict[str, Any]:
+    """Return the lesson with gaps for its solutions, without outputs and what only its author needs.
 
-    Raises CommandError when the marks of a solution do not pair.
+    `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark.
     """
     made = copy.deepcopy(notebook)
+    made.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
+    for number, cell in enumerate(made["cells"], 1):
+        try:
+            if _AUTHORS.isdisjoint(tags_of(cell)):
+                marks.hide(cell)
+        except CommandError as e:
+            raise CommandError(e.what.replace("A cell", f"Cell {number}", 1), e.hint) from None
     made["cells"] = [cell for cell in made["cells"] if _AUTHORS.isdisjoint(tags_of(cell))]
+    if annotate is not None:
+        made = annotate(made)
     _ask_again(made["cells"])
     for cell in made["cells"]:
         if cell["cell_type"] != "code":
             continue
         cell["outputs"], cell["execution_count"] = [], None
-        cell["source"] = _in_short_lines(without_solution(source_of(cell)))
+        cell["source"] = _in_short_lines(source_of(cell))
         if CHECK in tags_of(cell) or _TELLS.match(cell["source"]):
             cell["metadata"]["jupyter"] = {**cell["metadata"].get("jupyter", {}), "source_hidden": True}
             if cell["source"].startswith("%%natslab proves"):
@@ -86,19 +101,12 @@ def _ask_again(cells: list[dict[str, Any]]) -> None:
 
 def without_solution(source: str) -> str:
     """The code with a gap in place of each solution. Raises CommandError when the marks do not pair."""
-    gapped = _SOLUTION.sub(rf"\1{GAP}", source)
-    for mark, other in ((BEGIN, END), (END, BEGIN)):
-        if mark in gapped:
-            raise CommandError(
-                f"A cell has {mark!r} without {other!r}.", "Write both, each on a line of its own."
-            )
-    return gapped
+    return marks.without_regions(source)
 
 
 def solution_in(source: str) -> str:
     """The lines between the marks; "" where there are none."""
-    found = _SOLUTION.search(source)
-    return found[2].rstrip("\n") if found else ""
+    return marks.solution_lines(source)
 
 
 def bet_of(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
@@ -123,7 +131,8 @@ def solution_of(notebook: dict[str, Any], task: str) -> str:
             asked = _ASKED.match(source)
             if asked and asked[1] == "check" and asked[2] == task:
                 return above
-            above = solution_in(source) or above
+            if marks.is_solution(cell):
+                above = solution_in(source) if marks.has_region(source, marks.SOLUTION) else source
     return ""
 
 
@@ -135,6 +144,8 @@ def asked(notebook: dict[str, Any]) -> list[Asked]:
     for number, cell in enumerate(notebook["cells"]):
         source = source_of(cell)
         if cell["cell_type"] == "markdown":
+            with contextlib.suppress(CommandError):  # `learners` reports it
+                source = marks.learner_source(cell)  # a mark looks like a heading
             heading = next(iter(re.findall(r"^#+ (.+)$", source, re.MULTILINE)[-1:]), heading)
         elif one := _ASKED.match(source):
             bet = one[1] == "predict"
@@ -147,33 +158,8 @@ def mark_for_others(notebook: dict[str, Any]) -> None:
     """Say in the metadata of cells what other tools ask: nbgrader, which hold a solution and which check one;
     pages and code hosts, that what only the author needs is nothing to show.
     """
-    names = iter([one.id for one in asked(notebook) if one.kind == "task"])
-    task = next(names, "")
     for cell in notebook["cells"]:
         if not _AUTHORS.isdisjoint(tags_of(cell)):
             cell["metadata"]["raw_mimetype"] = "text/x-python"
-        if cell["cell_type"] != "code":
-            continue
-        found, check = _ASKED.match(source_of(cell)), False
-        solution = bool(_SOLUTION.search(source_of(cell)))
-        if found and found[1] == "check":
-            check, named = True, found[2]
-            task = next(names, "")
-        elif solution:
-            named = f"{task}-solution"
-        if solution or check:
-            facts = {"grade": check, "solution": solution, "locked": check, "task": False}
-            more = {"points": 1} if check else {}
-            cell["metadata"]["nbgrader"] = {**facts, **more, "grade_id": named, "schema_version": 3}
-
-
-def source_of(cell: dict[str, Any]) -> str:
-    """The text of a cell, which files have as one string or as lines."""
-    source = cell.get("source", "")
-    return source if isinstance(source, str) else "".join(source)
-
-
-def tags_of(cell: dict[str, Any]) -> list[str]:
-    """The tags of a cell."""
-    tags = cell.get("metadata", {}).get("tags", [])
-    return tags if isinstance(tags, list) else []
+    checks = {one.cell: one.id for one in asked(notebook) if one.kind == "task"}
+    grading.add_metadata(notebook["cells"], checks)

@@ -6,12 +6,13 @@ import contextlib
 import hashlib
 import json
 import re
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from natslab.errors import CommandError
-from natslab.files import rewriting
-from natslab.learning import course
+from natslab.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
+from natslab.learning import course, notebook_file
 from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
 from natslab.learning.sections import with_minutes
 from natslab.text import available
@@ -47,14 +48,29 @@ def catalogue(folder: Path | None = None) -> dict[str, Path]:
 
 def _is_authors(path: Path) -> bool:
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
-        book = json.loads(path.read_bytes())
+        book = notebook_file.read(path)
         return bool(asked(book)) and not any(source_of(cell) == RECALL for cell in book["cells"])
     return False
 
 
-def listed(folder: Path) -> list[str]:
+def selection(folder: Path, problems: list[str] | None = None) -> list[str] | None:
+    """The lessons chosen for a folder, as `course.chosen`.
+
+    If that record is damaged, returns the lessons that are in the folder and adds a sentence to `problems`.
+    """
+    try:
+        return course.chosen(folder)
+    except course.DamagedError as e:
+        if problems is not None:
+            problems.append(f"{e.what} {e.hint}")
+        known = catalogue(folder)
+        present = [name for name in known if (folder / name).exists()]
+        return present if 0 < len(present) < len(known) else None
+
+
+def listed(folder: Path, problems: list[str] | None = None) -> list[str]:
     """The file names of a folder's lessons: those chosen for it, and others that somebody works in."""
-    chosen = course.chosen(folder)
+    chosen = selection(folder, problems)
     return [
         name for name in catalogue(folder) if chosen is None or name in chosen or (folder / name).exists()
     ]
@@ -112,10 +128,9 @@ def _lessons_hint() -> str:
 def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
     """The author's edition of a lesson, with its solutions; None when there is no such lesson."""
     try:
-        notebook: dict[str, Any] = json.loads(catalogue(folder)[name].read_bytes())
+        return notebook_file.read(catalogue(folder)[name])
     except (KeyError, OSError, ValueError, CommandError):
         return None
-    return notebook
 
 
 def asking(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
@@ -127,42 +142,70 @@ def asking(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
     return {"cells": []}
 
 
-def lay_out(source: Path, folder: Path) -> list[str]:
+def lay_out(source: Path, folder: Path, problems: list[str] | None = None) -> list[str]:
     """Copy the lessons into the person's folder, in the learner's edition; returns those that were kept.
 
     A lesson that the person has changed, or runs with stored results, is never written over. One
     that is as it was copied is brought up to date, or taken away when it is not chosen for the folder.
+    Damaged files are skipped and described in `problems`. After a CommandError no file has changed.
     """
+    problems = [] if problems is None else problems
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        copied = _copied(folder)
-        kept = []
-        chosen = course.chosen(folder)
-        sources = {path.name: path for path in source.glob("*.ipynb")} | course.added(folder)
-        for name, lesson in sorted(sources.items()):
-            target = folder / name
-            fresh = _fresh(lesson, chosen) if chosen is None or name in chosen else None
-            if target.exists():
-                content = target.read_bytes()
-                now = _digest(content)
-                if fresh is not None and now == _digest(fresh):
-                    copied[name] = now
-                    continue
-                if copied.get(name) not in (now, hashlib.sha256(content).hexdigest()):
-                    kept.append(name)
-                    continue
-            if fresh is None:
-                target.unlink(missing_ok=True)
-                copied.pop(name, None)
-            else:
-                target.write_bytes(fresh)
-                copied[name] = _digest(fresh)
-        _note(folder, copied)
+        with writing_together() as batch:
+            return stage_copies(batch, source, folder, selection(folder, problems), {}, problems)
     except OSError as e:
         raise CommandError(
             f"The lessons cannot be copied to {folder}: {e.strerror}.",
             "Choose another folder: natslab lab --folder DIR",
         ) from None
+
+
+def stage_copies(
+    batch: Batch,
+    source: Path,
+    folder: Path,
+    chosen: list[str] | None,
+    added: Mapping[str, bytes],
+    problems: list[str],
+) -> list[str]:
+    """Put the changes of `lay_out` into `batch`, and return the lessons that are kept. Raises OSError.
+
+    `added` has the authors' editions, by file name, that the same batch adds to the folder.
+    """
+    copied = _copied(folder, problems)
+    kept = []
+    originals = {path.name: path for path in source.glob("*.ipynb")} | course.added(folder)
+    for name in sorted({*originals, *added}):
+        target = folder / name
+        try:
+            fresh = None
+            if chosen is None or name in chosen:
+                fresh = _fresh(originals.get(name, target), chosen, added.get(name))
+            content = _content(target) if target.exists() else None
+        except CommandError as e:
+            problems.append(f"{e.what} {e.hint}")
+            continue
+        # A copy that was cut off holds nothing that a whole one lacks.
+        if content is not None and not (fresh and fresh.startswith(content) and _is_damaged(content)):
+            digest = _digest(content)
+            if fresh is not None and digest == _digest(fresh):
+                copied[name] = digest
+                continue
+            if copied.get(name) not in (digest, hashlib.sha256(content).hexdigest()):
+                kept.append(name)
+                if _is_damaged(content):
+                    problems.append(
+                        f"{target} is damaged. Get a new copy: natslab lessons DIR --reset {name}"
+                    )
+                continue
+        if fresh is not None:
+            batch.write(target, fresh)
+            copied[name] = _digest(fresh)
+        elif content is not None:
+            batch.remove(target)
+            copied.pop(name, None)
+    _note(batch, folder, copied)
     return kept
 
 
@@ -178,18 +221,18 @@ def start_over(target: Path) -> Path | None:
         raise CommandError(
             f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
         )
-    fresh = _fresh(lesson, course.chosen(target.parent))
+    fresh = _fresh(lesson, selection(target.parent))
     kept = None
     try:
-        if target.exists() and target.read_bytes() != fresh:
-            kept = _free(target)
-            kept.write_bytes(target.read_bytes())
-        with rewriting(target) as out:
-            out.write(fresh)
-        _note(target.parent, {**_copied(target.parent), target.name: _digest(fresh)})
+        with writing_together() as batch:
+            if target.exists() and (content := _content(target)) != fresh:
+                kept = _free(target)
+                batch.write(kept, content)
+            batch.write(target, fresh)
+            _note(batch, target.parent, {**_copied(target.parent, []), target.name: _digest(fresh)})
     except OSError as e:
         raise CommandError(
-            f"{target} cannot be written: {e.strerror}.", "Look who may write there."
+            f"{target} cannot be written: {e.strerror}.", "Check the free disk space and permissions."
         ) from None
     return kept
 
@@ -201,17 +244,37 @@ def _free(target: Path) -> Path:
     return kept
 
 
-def _copied(folder: Path) -> dict[str, str]:
+def _content(path: Path) -> bytes:
     try:
-        found: dict[str, str] = json.loads((folder / MANIFEST).read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+        return read_bytes(path)
+    except (OSError, LimitError) as e:
+        reason = e.strerror if isinstance(e, OSError) else e
+        raise CommandError(f"{path} cannot be read: {reason}.", "Move it out of the folder.") from None
+
+
+def _is_damaged(content: bytes) -> bool:
+    try:
+        notebook_file.parse(content)
+    except ValueError:
+        return True
+    return False
+
+
+def _copied(folder: Path, problems: list[str]) -> dict[str, str]:
+    """The digest of each lesson as it was copied, from the manifest."""
+    try:
+        return dict(read_json(folder / MANIFEST, MB).items())
+    except FileNotFoundError:
         return {}
-    return found
+    except (OSError, ValueError, AttributeError):
+        problems.append(
+            f"{folder / MANIFEST} was damaged and is rebuilt. Copies that differ from their lesson are kept."
+        )
+        return {}
 
 
-def _note(folder: Path, copied: dict[str, str]) -> None:
-    text = json.dumps(copied, indent=1, sort_keys=True)
-    (folder / MANIFEST).write_text(text, encoding="utf-8")
+def _note(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
+    batch.write(folder / MANIFEST, json.dumps(copied, indent=1, sort_keys=True))
 
 
 def _digest(content: bytes) -> str:
@@ -222,9 +285,9 @@ def _digest(content: bytes) -> str:
     try:
         cells = [
             [cell["cell_type"], source_of(cell), cell.get("outputs", [])]
-            for cell in json.loads(content)["cells"]
+            for cell in notebook_file.parse(content)["cells"]
         ]
-    except (ValueError, KeyError, TypeError):
+    except ValueError:
         return hashlib.sha256(content).hexdigest()
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
@@ -238,13 +301,20 @@ def _next(name: str, chosen: list[str], link: str) -> str:
     return link if f"({then})" in link else f"**Next:** [{title}]({then})"
 
 
-def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
-    """The lesson as a learner should meet it: no answer is there before its question."""
-    content = lesson.read_bytes()
+def _fresh(lesson: Path, chosen: list[str] | None, content: bytes | None = None) -> bytes:
+    """The learner's edition of the author's file `lesson`, or of `content` in its place.
+
+    Raises CommandError if it is damaged: a copy as it is would give away its solutions.
+    """
+    content = _content(lesson) if content is None else content
     try:
-        notebook = learners(with_minutes(json.loads(content)))
-    except (ValueError, KeyError, TypeError):
-        return content
+        notebook = learners(notebook_file.parse(content), with_minutes)
+    except (ValueError, CommandError) as e:
+        reason = e.what if isinstance(e, CommandError) else f"{e}."
+        raise CommandError(
+            f"{lesson} is damaged and was not handed out: {reason}",
+            "Add it again: natslab lessons DIR --add FILE",
+        ) from None
     ours = notebook.setdefault("metadata", {}).setdefault("natslab", {})
     ours["lesson"] = lesson.name  # it stays this lesson under another name
     ours.pop("ran", None)  # how far its author came
@@ -254,4 +324,4 @@ def _fresh(lesson: Path, chosen: list[str] | None) -> bytes:
                 lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
                 _NEXT.sub(lambda link: _next(lesson.name, chosen, link[0]), source_of(cell)),
             )
-    return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode()
+    return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")

@@ -9,6 +9,7 @@ import json
 import os
 import re
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -16,11 +17,23 @@ from typing import Any, Literal
 import msgspec
 
 from natslab.errors import CommandError
-from natslab.files import decoded
+from natslab.files import (
+    MAX_DAMAGED_LINES,
+    MB,
+    LimitError,
+    append_line,
+    decoded,
+    describe_lines,
+    load_json,
+    read_bytes,
+)
 from natslab.learning import course
 
 FILE = "natslab-progress.jsonl"
 FORMAT = 1
+MAX_SIZE = 16 * MB
+
+_CONTENT = re.compile(r"[^\s\ufeff].*")  # a line without its indentation
 
 Standing = Literal["sure", "shaky", "new"]
 
@@ -60,14 +73,8 @@ def add(folder: Path, note: Note) -> str:
     }
     try:
         read(folder)
-        line = json.dumps(facts, ensure_ascii=False) + "\n"
-        # One write at the end of the file: two notebooks that do it at once do not mix.
-        with path.open("ab") as out:
-            if out.tell() == 0:
-                line = json.dumps({"kind": "progress", "format": FORMAT}) + "\n" + line
-            elif not _ended(path):
-                line = "\n" + line
-            out.write(line.encode())
+        header = json.dumps({"kind": "progress", "format": FORMAT})
+        append_line(path, json.dumps(facts, ensure_ascii=False), header)
     except CommandError as e:
         return f"Your progress is not kept: {e}"
     except OSError as e:
@@ -75,45 +82,67 @@ def add(folder: Path, note: Note) -> str:
     return ""
 
 
-def _ended(path: Path) -> bool:
-    """Whether the last line is whole; it is not when a machine went off in the middle."""
-    with path.open("rb") as file:
-        file.seek(-1, os.SEEK_END)
-        return file.read(1) == b"\n"
+def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
+    """Return the notes in a folder's progress file, oldest first.
 
-
-def read(folder: Path) -> list[Note]:
-    """What the file says, oldest first; a line that was cut off is left out.
-
-    Raises CommandError when a newer natslab wrote it.
+    Damaged lines are skipped and described in `problems`. Raises CommandError when the file cannot be read,
+    or a newer natslab wrote it.
     """
     path = folder / FILE
     try:
-        lines = decoded(path.read_bytes()).splitlines()
+        text = decoded(read_bytes(path, MAX_SIZE), "replace")
     except FileNotFoundError:
         return []
     except OSError as e:
         raise CommandError(
             f"{path} cannot be read: {e.strerror}.", "Look who may read it, or take it away."
         ) from None
-    except ValueError:
-        raise CommandError(f"{path} is no text.", "Take it away, or bring back a copy.") from None
+    except LimitError as e:
+        raise CommandError(f"{path} cannot be read: {e}.", "Take it away, or bring back a copy.") from None
     notes = []
-    for line in lines:
-        try:
-            facts = json.loads(line)
-        except ValueError:
-            continue
-        if not isinstance(facts, dict):
-            continue
-        if facts.get("kind") == "progress" and facts.get("format") != FORMAT:
-            raise CommandError(
-                f"{path} was written by a newer natslab (format {facts.get('format')}).",
-                "Bring natslab up to date: pip install --upgrade natslab",
-            )
-        if (note := _note(facts)) is not None:
+    damaged: list[int] = []
+    for number, fields in _records(text):
+        if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
+            if fields["format"] > FORMAT:
+                raise CommandError(
+                    f"{path} was written by a newer natslab (format {fields['format']}).",
+                    "Bring natslab up to date: pip install --upgrade natslab",
+                )
+        elif (note := _note(fields)) is not None:
             notes.append(note)
+        elif len(damaged) < MAX_DAMAGED_LINES:
+            damaged.append(number)
+        else:
+            break
+    if damaged and problems is not None:
+        rest = ", and all that follows" if len(damaged) == MAX_DAMAGED_LINES else ""
+        problems.append(f"{path} is damaged; skipped: {describe_lines(sorted(set(damaged)))}{rest}.")
     return notes
+
+
+def _records(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield each JSON object of a progress file with its line number, and {} for what is damaged.
+
+    Besides one object per line, this reads what JSON tools make of the file: a list, or indented objects.
+    """
+    text = text.replace("\r\n", "\n").replace("\r", "\n")
+    number, position = 1, 0
+    retries = 20  # each failure to read beyond a line takes time in proportion to the file
+    while start := _CONTENT.search(text, position):
+        number += text.count("\n", position, start.start())
+        position = start.end()
+        try:
+            value = load_json(start[0])
+        except ValueError:
+            value = None
+            if retries and start[0][0] in "[{":
+                try:
+                    value, position = json.JSONDecoder().raw_decode(text, start.start())
+                except (ValueError, RecursionError):
+                    retries -= 1
+        for record in value if isinstance(value, list) else [value]:
+            yield number, record if isinstance(record, dict) else {}
+        number += text.count("\n", start.start(), position)
 
 
 def _note(facts: dict[str, Any]) -> Note | None:

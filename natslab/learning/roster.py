@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import re
 from collections import Counter
@@ -12,8 +11,7 @@ from itertools import pairwise
 from pathlib import Path
 
 from natslab.errors import CommandError
-from natslab.files import decoded
-from natslab.learning import editions, progress
+from natslab.learning import editions, notebook_file, progress
 from natslab.text import natural
 
 _BREAK = 20 * 60  # seconds between two answers from which on somebody was away
@@ -121,7 +119,7 @@ def _works(home: Path, unread: list[str]) -> dict[str, Work]:
         except (OSError, ValueError, LookupError, TypeError, AttributeError, CommandError):
             unread.append(f"{path} cannot be read as a lesson.")
     try:
-        for note in progress.read(home):
+        for note in progress.read(home, unread):
             work = works.setdefault(note.lesson, Work())
             work.notes.append(note)
             work.asked[note.kind, note.id] = None
@@ -131,7 +129,7 @@ def _works(home: Path, unread: list[str]) -> dict[str, Work]:
 
 
 def _add_notebook(path: Path, works: dict[str, Work]) -> None:
-    book = json.loads(decoded(path.read_bytes()))
+    book = notebook_file.read(path)
     cells = [c for c in book["cells"] if c["cell_type"] == "code" and re.match(r"\d\d-", c.get("id", ""))]
     if cells:
         work = works.setdefault(cells[0]["id"][:2], Work())

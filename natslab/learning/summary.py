@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,8 +9,8 @@ from pathlib import Path
 import mistune
 
 from natslab.errors import CommandError
-from natslab.files import decoded, rewriting
-from natslab.learning.editions import source_of
+from natslab.files import rewriting
+from natslab.learning import marks, notebook_file
 
 _SECTION = re.compile(r"^## At the terminal\n.*?(?=^##? |\Z)", re.DOTALL | re.MULTILINE)
 _TABLE = re.compile(r"(?:^\|.*\n)+", re.MULTILINE)
@@ -30,11 +29,24 @@ code { font: .92em ui-monospace, monospace; overflow-wrap: anywhere }
 """
 
 
-def write(lessons: Sequence[Path], output: Path) -> int:
-    """Write it as HTML or Markdown, by its suffix; how many lessons had a table. Raises CommandError."""
+def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = None) -> int:
+    """Write it as HTML or Markdown, by its suffix; how many lessons had a table. Raises CommandError.
+
+    Damaged notebooks are skipped and described in `problems`.
+    """
     if output.suffix.lower() not in (".html", ".md"):
         raise CommandError(f"{output} is neither HTML nor Markdown.", "Name another: -o summary.html")
-    parts = [part for part in map(_part, lessons) if part]
+    parts, failures = [], []
+    for lesson in lessons:
+        try:
+            if part := _part(lesson):
+                parts.append(part)
+        except CommandError as e:
+            failures.append(e)
+    if failures and not parts:
+        raise failures[0]
+    if problems is not None:
+        problems += [failure.what for failure in failures]
     if not parts:
         raise CommandError(
             'No lesson here has a table under "## At the terminal".', "Name others, or none for all."
@@ -52,9 +64,11 @@ def write(lessons: Sequence[Path], output: Path) -> int:
 
 def _part(lesson: Path) -> str:
     try:
-        cells = json.loads(decoded(lesson.read_bytes()))["cells"]
-        text = "".join(f"{source_of(cell)}\n\n" for cell in cells if cell["cell_type"] == "markdown")
-    except (OSError, ValueError, KeyError, TypeError):
+        cells = notebook_file.read(lesson)["cells"]
+        text = "".join(
+            f"{marks.learner_source(cell)}\n\n" for cell in cells if cell["cell_type"] == "markdown"
+        )
+    except (OSError, ValueError, CommandError):
         raise CommandError(f"{lesson} cannot be read as a notebook.", "Leave it out.") from None
     title = next(iter(re.findall(r"^# (.+)", text, re.MULTILINE)), lesson.stem)
     tables = [table for section in _SECTION.findall(text) for table in _TABLE.findall(section)]

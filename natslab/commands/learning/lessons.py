@@ -33,12 +33,15 @@ def folder_here() -> Path:
 def show(context: Context) -> Rows:
     """List the bets and tasks of the lessons that you are not sure of, and count the others."""
     folder = folder_here()
-    known = progress.standings(progress.read(folder))
+    known = progress.standings(progress.read(folder, context.problems))
     rows, facts = [], []
     count: dict[Standing, int] = {"sure": 0, "shaky": 0, "new": 0}
-    names = lessons.listed(folder)
+    names = lessons.listed(folder, context.problems)
     for name in names:
-        for one in editions.asked(lessons.authors(name, folder) or {"cells": []}):
+        book = lessons.authors(name, folder)
+        if book is None:
+            context.problems.append(f"The author's edition of {name} cannot be read; it is not counted.")
+        for one in editions.asked(book or {"cells": []}):
             key = name[:2], one.kind, one.id
             standing: Standing = known[key][0] if key in known else "new"
             count[standing] += 1

@@ -17,6 +17,8 @@ _BAR = 20  # characters for all votes
 
 def report(roster: Roster) -> str:
     """A table for each lesson that was begun."""
+    if not roster.begun and roster.unread:
+        return f"The readable files of {count_of(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:
         return f"Of {count_of(len(roster.learners), 'learner')} nobody has begun."
     parts = [*(_lesson(roster, lesson) for lesson in roster.begun), _LEGEND]

@@ -1,0 +1,49 @@
+"""Make nbval, which tests notebooks, and nbclient, which runs them, obey each other's cell markers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from natslab.learning.notebook_file import tags_of
+
+SKIP, RAISES = "skip-execution", "raises-exception"  # nbclient's tags
+_NBVAL = {SKIP: "NBVAL_SKIP", RAISES: "NBVAL_RAISES_EXCEPTION"}
+
+
+def _has_marker(cell: Any, marker: str) -> bool:
+    """Whether a cell has one of nbval's markers, as a comment on a line of its own or as a tag."""
+    lines = (line.strip() for line in cell.source.splitlines())
+    comments = [line.lstrip("#").strip() for line in lines if line.startswith("#")]
+    return marker in comments or marker.lower().replace("_", "-") in tags_of(cell)
+
+
+def is_skipped(cell: Any) -> bool:
+    """Whether a cell is marked for nbval or nbclient to skip."""
+    return SKIP in tags_of(cell) or _has_marker(cell, _NBVAL[SKIP])
+
+
+@contextmanager
+def for_nbclient(book: Any, tags: tuple[str, ...] = (SKIP, RAISES)) -> Iterator[None]:
+    """Within the block, code cells with nbval's markers also have the corresponding `tags` of nbclient."""
+    originals = []
+    for cell in book.cells:
+        if cell.cell_type == "code" and (added := [tag for tag in tags if _has_marker(cell, _NBVAL[tag])]):
+            originals.append((cell, cell.metadata.get("tags")))
+            cell.metadata.tags = [*tags_of(cell), *added]
+    try:
+        yield
+    finally:
+        for cell, original in originals:
+            if original is None:
+                del cell.metadata["tags"]
+            else:
+                cell.metadata.tags = original
+
+
+def for_nbval(book: Any) -> None:
+    """Tag the cells that nbclient skips so that nbval skips them too."""
+    for cell in book.cells:
+        if SKIP in tags_of(cell) and not _has_marker(cell, _NBVAL[SKIP]):
+            cell.metadata.tags = [*tags_of(cell), "nbval-skip"]

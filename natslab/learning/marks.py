@@ -1,0 +1,122 @@
+"""nbgrader's marks for what learners must not see: solutions, hidden tests and mark schemes.
+
+As in nbgrader, a mark is any line that contains its words, in a cell of any type, and a cell whose metadata
+says `solution: true` is a solution as a whole if it has no marks.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import Any
+from urllib.parse import unquote
+
+from natslab.errors import CommandError
+from natslab.learning.notebook_file import source_of
+
+SOLUTION, HIDDEN_TESTS, MARK_SCHEME = "SOLUTION", "HIDDEN TESTS", "MARK SCHEME"
+GAP = "# your lines here"
+TEXT_GAP = "*Your answer here*"
+
+#: A line that is meant as a mark. nbgrader ignores it unless it is spelled exactly, and hands out the region.
+_INTENDED_MARK = re.compile(
+    r"[\W_]*(BEGIN|END)[\s_-]*(?:(SOLUTION)S?|(HIDDEN)[\s_-]*TESTS?|MARK(?:ING)?[\s_-]*SCHEME)[\W_]*",
+    re.IGNORECASE,
+)
+
+
+def has_region(source: str, kind: str) -> bool:
+    """Whether a region of that kind (SOLUTION, HIDDEN_TESTS or MARK_SCHEME) begins in the text."""
+    return f"BEGIN {kind}" in source
+
+
+def is_solution(cell: dict[str, Any]) -> bool:
+    """Whether the cell has a solution region, or its metadata declares it a solution."""
+    declared = cell.get("metadata", {}).get("nbgrader", {}).get("solution")
+    return bool(declared) or has_region(source_of(cell), SOLUTION)
+
+
+def is_marked(cell: dict[str, Any]) -> bool:
+    """Whether the cell has anything to hide from learners, or a mark that is in error."""
+    try:
+        return learner_source(cell) != source_of(cell)
+    except CommandError:
+        return True
+
+
+def learner_source(cell: dict[str, Any]) -> str:
+    """The text of a cell as learners get it. Raises CommandError for unpaired or misspelled marks."""
+    source = source_of(cell)
+    gap = GAP if cell["cell_type"] == "code" else TEXT_GAP
+    if is_solution(cell) and not has_region(source, SOLUTION):
+        return gap
+    return without_regions(source, gap)
+
+
+def without_regions(source: str, gap: str = GAP) -> str:
+    """Replace each solution with `gap`, and remove hidden tests and mark schemes.
+
+    Raises CommandError for unpaired or misspelled marks.
+    """
+    for kind in (SOLUTION, HIDDEN_TESTS, MARK_SCHEME):
+        kept = []
+        for line, inside in _lines(source, kind):
+            if not inside:
+                kept.append(line)
+            elif kind == SOLUTION and has_region(line, kind):
+                kept.append(line[: len(line) - len(line.lstrip())] + gap)
+        source = "\n".join(kept)
+    for line in source.splitlines():
+        if mark := _INTENDED_MARK.fullmatch(line):
+            kind = SOLUTION if mark[2] else HIDDEN_TESTS if mark[3] else MARK_SCHEME
+            raise CommandError(
+                f"A cell has the line {line.strip()[:60]!r}, which is not spelled as a mark.",
+                f"To hide a solution, test or mark scheme, write it exactly: ### {mark[1].upper()} {kind}",
+            )
+    return source
+
+
+def solution_lines(source: str) -> str:
+    """The lines inside all solution regions of a text. Raises CommandError for unpaired marks."""
+    marks = (f"BEGIN {SOLUTION}", f"END {SOLUTION}")
+    inside = (line for line, is_inside in _lines(source, SOLUTION) if is_inside)
+    return "\n".join(line for line in inside if not any(mark in line for mark in marks)).rstrip("\n")
+
+
+def _lines(source: str, kind: str) -> Iterator[tuple[str, bool]]:
+    """Yield each line, and whether it belongs to a region of that kind; the marks do."""
+    begin, end = f"BEGIN {kind}", f"END {kind}"
+    inside = False
+    for line in source.split("\n"):
+        if begin in line:
+            if inside:
+                raise _unpaired(begin, end)
+            inside = True
+        yield line, inside
+        if end in line and begin not in line:
+            if not inside:
+                raise _unpaired(end, begin)
+            inside = False
+    if inside:
+        raise _unpaired(begin, end)
+
+
+def _unpaired(mark: str, other: str) -> CommandError:
+    return CommandError(
+        f"A cell has '### {mark}' without '### {other}'.", "Write both, each on a line of its own."
+    )
+
+
+def hide(cell: dict[str, Any]) -> None:
+    """Remove the marked regions from a cell, with the attachments that only they use. Raises CommandError."""
+    source = learner_source(cell)
+    if source == source_of(cell):
+        return
+    cell["source"] = source
+    if attachments := cell.get("attachments"):
+        visible = unquote(source)
+        cell["attachments"] = {
+            name: data
+            for name, data in attachments.items()
+            if re.search(rf"attachment:{re.escape(unquote(name))}(?![^\s)\"'>])", visible)
+        }

@@ -1,0 +1,62 @@
+"""Read a notebook as plain JSON and check its shape, without the import time of nbformat."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from natslab.files import decoded, load_json, read_bytes
+
+
+def read(path: Path) -> dict[str, Any]:
+    """Return the notebook in a file. Raises OSError, or ValueError as `parse` does."""
+    return parse(read_bytes(path))
+
+
+def parse(content: bytes) -> dict[str, Any]:
+    """Return the notebook in a file's content. Raises ValueError if it is damaged or beyond a limit."""
+    notebook: dict[str, Any] = load_json(decoded(content))
+    check_shape(notebook)
+    return notebook
+
+
+def check_shape(notebook: Any) -> None:
+    """Raise ValueError unless the fields that natslab reads have the right types. Adds missing metadata."""
+    if not isinstance(notebook, dict) or not isinstance(notebook.get("cells"), list):
+        raise ValueError("it has no list of cells")
+    if not _has_metadata(notebook, "natslab"):
+        raise ValueError("its metadata is damaged")
+    for number, cell in enumerate(notebook["cells"], 1):
+        if not (
+            isinstance(cell, dict)
+            and isinstance(cell.get("cell_type"), str)
+            and isinstance(cell.get("id", ""), str)
+            and isinstance(cell.get("attachments") or {}, dict)
+            and _is_text(cell.setdefault("source", ""))
+            and _has_metadata(cell, "jupyter", "nbgrader")
+            and _is_text(cell["metadata"].get("tags") or [])
+        ):
+            raise ValueError(f"its cell {number} is damaged")
+
+
+def _has_metadata(owner: dict[str, Any], *sections: str) -> bool:
+    if "metadata" not in owner:
+        owner["metadata"] = type(owner)()  # nbformat's subclass of dict, where it is used
+    metadata = owner["metadata"]
+    return isinstance(metadata, dict) and all(isinstance(metadata.get(name, {}), dict) for name in sections)
+
+
+def _is_text(value: object) -> bool:
+    return isinstance(value, str) or (isinstance(value, list) and all(isinstance(v, str) for v in value))
+
+
+def source_of(cell: dict[str, Any]) -> str:
+    """The text of a cell, which files have as one string or as lines."""
+    source = cell.get("source", "")
+    return source if isinstance(source, str) else "".join(source)
+
+
+def tags_of(cell: dict[str, Any]) -> list[str]:
+    """The tags of a cell."""
+    tags = cell.get("metadata", {}).get("tags", [])
+    return tags if isinstance(tags, list) else []
