@@ -83,7 +83,8 @@ def outcomes(
                 server=answer["server"]["name"],
             )
     for name, facts in (streams or {}).items():
-        archive.add(capture.STREAM, facts, cluster="C", server=name, account="A", stream="S")
+        cluster = servers[0]["VARZ"]["server"]["cluster"]
+        archive.add(capture.STREAM, facts, cluster=cluster, server=name, account="A", stream="S")
     if account:
         archive.add("account_info", {"data": account}, cluster="C", server="n1", account="A")
     archive.write(path, {})
@@ -130,6 +131,23 @@ def test_trouble_of_others(tmp_path: Path) -> None:
     limits = {"decoded_jwt": {"nats": {"limits": {"conn": 10, "subs": -1}}}, "subscriptions": 99}
     assert outcomes(path, well, account={**limits, "client_connections": 10}) == {"ACCOUNTS_001"}
     assert outcomes(path, well, account={**limits, "client_connections": 2}) == set()
+
+
+@pytest.mark.parametrize(("cluster", "domains"), [("C", ("hub", "edge")), ("", ("", ""))])
+def test_other_domains_and_single_servers_are_not_peers(
+    tmp_path: Path, cluster: str, domains: tuple[str, str]
+) -> None:
+    differences = {"VARZ": {"mem": 900}, "GATEWAYZ": {"outbound_gateways": {}}}
+    servers = [
+        server("n1", cluster),
+        server("n2", cluster, JSZ={"meta_cluster": {"leader": "n2"}}, **differences),
+    ]
+    for answers, domain in zip(servers, domains, strict=True):
+        for answer in answers.values():
+            answer["server"]["domain"] = domain
+    streams = {"n1": stream(100, max_msgs=100), "n2": stream(1)}
+    assert outcomes(tmp_path / "a.zip", *servers, streams=streams) == {"JETSTREAM_003"}
+    assert ("S in A of domain hub on n1" in repr(go(f"audit analyze {tmp_path / 'a.zip'}"))) == bool(cluster)
 
 
 def test_an_analysis_is_kept(tmp_path: Path) -> None:

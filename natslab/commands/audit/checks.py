@@ -5,7 +5,7 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Any
+from typing import Any, NamedTuple
 
 from natslab.commands.cli import capture
 from natslab.commands.cli.capture import Capture
@@ -67,17 +67,51 @@ def _check(code: str, *, units: str = "%", **limits: float) -> Callable[[Look], 
     return add
 
 
-def _each(archive: Capture, what: str) -> Iterator[tuple[str, str, dict[str, Any]]]:
-    """Cluster, server, and what it said."""
-    for one in archive.answers(what):
-        server = one.get("server") or {}
-        yield str(server.get("cluster") or capture.ALONE), str(server.get("name")), one.get("data") or {}
+class _Cluster(NamedTuple):
+    """Servers that can share streams and a meta leader; two JetStream domains may use one cluster name."""
+
+    name: str  # of a server without a cluster, its own
+    domain: str
 
 
-def _streams(archive: Capture) -> Iterator[tuple[str, str, str, dict[str, Any]]]:
-    """Account, stream, server, and what that server has of it."""
-    for tags, said in archive.each(capture.STREAM):
-        yield tags["account"], tags["stream"], tags["server"], said
+class _Stream(NamedTuple):
+    """The identity of a stream; its text names the domain only where there are several."""
+
+    cluster: _Cluster
+    account: str
+    name: str
+    several_domains: bool
+
+    @property
+    def place(self) -> str:
+        """The account, and the domain if that is needed to find it."""
+        shown = self.several_domains and self.cluster.domain
+        return f"{self.account} of domain {self.cluster.domain}" if shown else self.account
+
+    def __str__(self) -> str:
+        return f"{self.name} in {self.place}"
+
+
+def _cluster_of(name: str, server: str, domain: str) -> _Cluster:
+    return _Cluster(server if name in ("", capture.ALONE) else name, domain)
+
+
+def _each(archive: Capture, what: str) -> Iterator[tuple[_Cluster, str, dict[str, Any]]]:
+    """Yield the cluster, name and report of each server."""
+    for answer in archive.answers(what):
+        server = answer.get("server") or {}
+        name, domain = str(server.get("name")), str(server.get("domain") or "")
+        yield _cluster_of(str(server.get("cluster") or ""), name, domain), name, answer.get("data") or {}
+
+
+def _streams(archive: Capture) -> Iterator[tuple[_Stream, str, dict[str, Any]]]:
+    """Yield each replica: its stream, its server, and that server's report of it."""
+    domains = {server: cluster.domain for cluster, server, _ in _each(archive, "VARZ")}
+    several = len(set(domains.values())) > 1
+    for tags, report in archive.each(capture.STREAM):
+        server = tags["server"]
+        cluster = _cluster_of(tags.get("cluster", ""), server, domains.get(server, ""))
+        yield _Stream(cluster, tags["account"], tags["stream"], several), server, report
 
 
 def _near(value: float, limit: float | None, percent: float) -> bool:
@@ -107,23 +141,21 @@ def _accounts(archive: Capture, limits: Mapping[str, float]) -> Found:
 @_check("CLUSTER_001", units="", memory=1.5)
 def _memory(archive: Capture, limits: Mapping[str, float]) -> Found:
     """The servers of a cluster use about the same memory."""
-    clusters: dict[str, dict[str, int]] = {}
+    clusters: dict[_Cluster, dict[str, int]] = {}
     for cluster, server, said in _each(archive, "VARZ"):
         clusters.setdefault(cluster, {})[server] = int(said.get("mem") or 0)
     for cluster, used in clusters.items():
         mean = sum(used.values()) / len(used)
         for server, mem in used.items():
             if mem > mean * limits["memory"]:
-                yield (
-                    WARN,
-                    f"{server} uses {size(mem)}, the servers of {cluster} {size(round(mean))} on average",
-                )
+                average = size(round(mean))
+                yield WARN, f"{server} uses {size(mem)}, the servers of {cluster.name} {average} on average"
 
 
 @_check("CLUSTER_002")
 def _gateways(archive: Capture, _: Mapping[str, float]) -> Found:
     """The servers of a cluster have the same gateways."""
-    first: dict[str, tuple[str, set[str]]] = {}
+    first: dict[_Cluster, tuple[str, set[str]]] = {}
     for cluster, server, said in _each(archive, "GATEWAYZ"):
         there = {name for name, one in (said.get("outbound_gateways") or {}).items() if one.get("configured")}
         other, before = first.setdefault(cluster, (server, there))
@@ -142,7 +174,7 @@ def _assets(archive: Capture, limits: Mapping[str, float]) -> Found:
 @_check("CLUSTER_004")
 def _cluster_names(archive: Capture, _: Mapping[str, float]) -> Found:
     """No cluster has white space in its name."""
-    for cluster in sorted({cluster for cluster, _server, _said in _each(archive, "VARZ")}):
+    for cluster in sorted({cluster.name for cluster, _server, _said in _each(archive, "VARZ")}):
         if cluster.split() != [cluster]:
             yield FAIL, f"the cluster {cluster!r}"
 
@@ -150,34 +182,34 @@ def _cluster_names(archive: Capture, _: Mapping[str, float]) -> Found:
 @_check("JETSTREAM_001", last_seq=10)
 def _lagging(archive: Capture, limits: Mapping[str, float]) -> Found:
     """No replica of a stream is far behind."""
-    streams: dict[tuple[str, str], dict[str, int]] = {}
-    for account, name, server, said in _streams(archive):
-        streams.setdefault((account, name), {})[server] = int(said["state"]["last_seq"])
-    for (account, name), last in streams.items():
+    streams: dict[_Stream, dict[str, int]] = {}
+    for key, server, said in _streams(archive):
+        streams.setdefault(key, {})[server] = int(said["state"]["last_seq"])
+    for key, last in streams.items():
         newest = max(last.values())
         for server, seq in last.items():
             if seq < newest * (1 - limits["last_seq"] / 100):
-                yield FAIL, f"{name} in {account}: {server} has messages up to {seq:,} of {newest:,}"
+                yield FAIL, f"{key}: {server} has messages up to {seq:,} of {newest:,}"
 
 
 @_check("JETSTREAM_002", units="", subjects=1_000_000)
 def _subjects(archive: Capture, limits: Mapping[str, float]) -> Found:
     """No stream has too many subjects."""
-    for account, name, server, said in _streams(archive):
+    for key, server, said in _streams(archive):
         if (subjects := int(said["state"].get("num_subjects") or 0)) > limits["subjects"]:
-            yield WARN, f"{name} in {account} on {server}: {subjects:,} subjects"
+            yield WARN, f"{key} on {server}: {subjects:,} subjects"
 
 
 @_check("JETSTREAM_003", messages=90, bytes=90, consumers=90)
 def _stream_limits(archive: Capture, limits: Mapping[str, float]) -> Found:
     """Streams stay below their limits."""
     fields = {"messages": "max_msgs", "bytes": "max_bytes", "consumers": "max_consumers"}
-    for account, name, server, said in _streams(archive):
+    for key, server, said in _streams(archive):
         for what, limit in fields.items():
             used = int(said["state"].get("consumer_count" if what == "consumers" else what) or 0)
             most = int((said.get("config") or {}).get(limit) or 0)
             if _near(used, most, limits[what]):
-                yield WARN, f"{name} in {account} on {server}: {used:,} of {most:,} {what}"
+                yield WARN, f"{key} on {server}: {used:,} of {most:,} {what}"
 
 
 def _health(kind: Any) -> tuple[Health, dict[str, Any]]:
@@ -194,22 +226,22 @@ def _told(health: Health, what: str) -> Found:
 @_check("JETSTREAM_004")
 def _monitored_streams(archive: Capture, _: Mapping[str, float]) -> Found:
     """Streams are as their metadata io.nats.monitor.* wants them."""
-    for account, name, server, said in _streams(archive):
+    for key, server, said in _streams(archive):
         if _leads(said, server) and _monitored(said):
             health, flags = _health(stream)
             judge_stream(health, said, flags)
-            yield from _told(health, f"{name} in {account}")
+            yield from _told(health, f"{key}")
 
 
 @_check("JETSTREAM_005")
 def _monitored_consumers(archive: Capture, _: Mapping[str, float]) -> Found:
     """Consumers are as their metadata io.nats.monitor.* wants them."""
-    for account, name, server, said in _streams(archive):
+    for key, server, said in _streams(archive):
         for one in said.get("consumer_detail") or []:
             if _leads(one, server) and _monitored(one):
                 health, flags = _health(consumer)
                 judge_consumer(health, one, flags)
-                yield from _told(health, f"{name} > {one['name']} in {account}")
+                yield from _told(health, f"{key.name} > {one['name']} in {key.place}")
 
 
 def _leads(said: Mapping[str, Any], server: str) -> bool:
@@ -241,13 +273,13 @@ def _offline(archive: Capture, _: Mapping[str, float]) -> Found:
 @_check("META_002")
 def _leader(archive: Capture, _: Mapping[str, float]) -> Found:
     """All servers follow the same meta leader."""
-    leaders: dict[str, dict[str, list[str]]] = {}
+    leaders: dict[_Cluster, dict[str, list[str]]] = {}
     for cluster, server, said in _each(archive, "JSZ"):
         if meta := said.get("meta_cluster"):
             leaders.setdefault(cluster, {}).setdefault(str(meta.get("leader") or ""), []).append(server)
     for cluster, found in leaders.items():
         if "" in found:
-            yield FAIL, f"{', '.join(found[''])} of {cluster} know no leader"
+            yield FAIL, f"{', '.join(found[''])} of {cluster.name} know no leader"
         elif len(found) > 1:
             yield FAIL, "; ".join(f"{', '.join(who)} follow {leader}" for leader, who in found.items())
 
