@@ -365,3 +365,20 @@ def test_state_files() -> None:
             decode(whole[:end])
     with pytest.raises(ValueError, match="format"):
         decode(b"\x16\x01" + whole[2:])
+
+
+@pytest.mark.parametrize("pattern", ["_INBOX.>", "_INBOX.*", "*.*"])
+def test_a_listener_on_inboxes_is_not_a_receiver(pattern: str) -> None:
+    async def go() -> None:
+        async with watching() as w:
+            pulls = await start(w, 1)
+            listener = await w.connect("listener")
+            overheard = await listener.subscribe(pattern)
+            await listener.flush()
+            await pulls.fetch(1)
+            while not (await overheard.next_msg(5)).reply.startswith("$JS.ACK."):
+                pass
+            await w.settle()
+            assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["a"]
+
+    run(go())
