@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
 from natslab.commands.cli.expression import condition
@@ -37,6 +39,9 @@ SCOPE = {
         ("state.num_deleted > 0 or config.description != ''", False),
         ("lower(config.name) in ['orders', 'x']", True),
         ("state.messages in 10..20", True),
+        ("state.messages + 1 not in [13]", False),
+        ("any([state], .messages == 12)", True),
+        ("(" * 40 + "true" + ")" * 40, True),
         ("len(1..3) == 3 and 2 ** 3 == 8 and 'a' + 'b' == 'ab'", True),
     ],
 )
@@ -58,7 +63,16 @@ def test_what_holds(text: str, want: bool) -> None:
         ("state.messages > 'a'", "cannot be answered"),
         ("config.name matches '('", "cannot be answered"),
         ("state.messages / 0 == 1", "cannot be answered"),
-        ("(" * 5000, "cannot be read"),
+        ("(" * 5000, "50 levels"),
+        ("!" * 5000 + "true", "50 levels"),
+        ("1+" * 4000 + "1 > 0", "too many operations"),
+        ("true" + " " * 10_000, "10,000 characters"),
+        (".state.messages > 0", "leading dot"),
+        ("# > 0", "only for the items"),
+        ("state. > 0", "name of a field"),
+        ("any(1..9999, any(1..9999, false))", "too long"),
+        ("len(" + "map(" * 40 + "['ab']" + ", # + #)" * 40 + ") > 0", "too long"),
+        ("len(" + "map(" * 40 + "[9]" + ", # * #)" * 40 + ") > 0", "too large"),
         ("9 ** 9 ** 9 ** 9 > 1", "cannot be answered"),
         ("len(1..9999999999) > 1", "too long"),
         ("'a' * 9999999999 == 'b'", "is for numbers"),
@@ -68,6 +82,53 @@ def test_what_is_no_condition(text: str, say: str) -> None:
     with pytest.raises(CommandError, match=say) as caught:
         condition(text, ("config", "state"))(SCOPE)
     assert caught.value.hint
+
+
+def test_any_condition_is_answered_or_refused() -> None:
+    chance = random.Random(5)
+    values = [
+        "state",
+        "state.messages",
+        "config.subjects",
+        "config.name",
+        "#",
+        ".name",
+        "nil",
+        "1.5",
+        "0",
+        "'('",
+    ]
+    operators = "+ - * / % ** .. == < in matches contains && || ?? not".split()
+    forms = [
+        "{} {o} {}",
+        "({} {o} {})",
+        "[{}, {}]",
+        "{}[{}]",
+        "any({}, {})",
+        "map({}, {})",
+        "len({})",
+        "int({})",
+    ]
+    forms += ["-{}", "!{}", "{} ? {} : 1", "{} not in {}"]
+
+    def generate(depth: int) -> str:
+        if not depth or chance.random() < 0.2:
+            return chance.choice(values)
+        form = chance.choice(forms)
+        return form.format(generate(depth - 1), generate(depth - 1), o=chance.choice(operators))
+
+    answered = 0
+    for _ in range(5000):
+        text = generate(3) + chance.choice(["", " == nil"])
+        if chance.random() < 0.3:
+            cut = chance.randrange(len(text))
+            text = text[:cut] + chance.choice(["", *".#()[]{}'\\,"]) + text[cut + 1 :]
+        try:
+            assert condition(text, ("config", "state"))(SCOPE) in (True, False)
+            answered += 1
+        except CommandError:
+            continue
+    assert 500 < answered < 4500
 
 
 def test_streams_consumers_and_connections(go: Bench) -> None:

@@ -31,7 +31,10 @@ _COUNT: dict[str, Callable[[Any, Any], Any]] = {
     "+": operator.add, "-": operator.sub, "*": operator.mul, "/": operator.truediv, "%": operator.mod,
     "**": operator.pow, "^": operator.pow,
 }  # fmt: skip
-_LONGEST = 1_000_000  # numbers that a range may have
+_MAX_LENGTH = 10_000  # characters of a condition
+_MAX_DEPTH = 50  # levels of brackets, calls and prefix operators
+_MAX_WORK = 1_000_000  # steps of one evaluation: numbers of ranges, and tokens of a predicate for each item
+_ITEM_COST = 4  # steps that each item costs beside its predicate
 _TEXT: dict[str, Callable[[str, str], bool]] = {
     "matches": lambda a, b: re.search(b, a) is not None,
     "contains": lambda a, b: b in a,
@@ -53,17 +56,20 @@ _EACH: dict[str, Callable[[list[Any], list[Any]], Any]] = {
     "map": lambda _, found: found,
 }
 _GO = {"msgs": "messages", "consumers": "consumercount", "numsubs": "subscriptions", "subject": "subject"}
+_BUDGET = "#budget"  # its key in a scope; no condition can name it
 _CONSTANTS = {"true": True, "false": False, "nil": None}
 
 
 def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
     """A function that says whether the condition holds for values of these names. Raises CommandError."""
     try:
+        if len(text) > _MAX_LENGTH:
+            raise ValueError(f"it is longer than {_MAX_LENGTH:,} characters")
         parser = _Parser(text, names)
         found = parser.read(0)
         if parser.here:
             raise ValueError(f"{parser.here} does not belong there")
-    except (ValueError, RecursionError) as e:
+    except ValueError as e:
         raise CommandError(
             f"The condition {text[:60]!r} cannot be read: {e}.",
             f"It is about {', '.join(n for n in names if n.islower())}: {names[0]}.name contains 'x'",
@@ -71,8 +77,13 @@ def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
 
     def holds(scope: Scope) -> bool:
         try:
-            answer = found(scope)
-        except (TypeError, ValueError, ArithmeticError, re.error, RecursionError) as e:
+            answer = found({**scope, _BUDGET: _Budget()})
+        except RecursionError:
+            raise CommandError(
+                f"The condition {text[:60]!r} cannot be answered: it chains too many operations.",
+                "Make it shorter; `x in [...]` replaces many comparisons.",
+            ) from None
+        except (TypeError, ValueError, ArithmeticError, re.error) as e:
             raise CommandError(
                 f"The condition {text[:60]!r} cannot be answered: {e}.",
                 "Look at a field's values with --json.",
@@ -86,12 +97,27 @@ def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
     return holds
 
 
+class _Budget:
+    """The work that one evaluation may still do, so that nested predicates and ranges end quickly."""
+
+    def __init__(self) -> None:
+        self._left = _MAX_WORK
+
+    def spend(self, steps: int) -> None:
+        """Account for `steps` before they are done. Raises ValueError when they are too many."""
+        self._left -= max(0, steps)
+        if self._left < 0:
+            raise ValueError("its ranges and lists are too long")
+
+
 class _Parser:
     def __init__(self, text: str, names: tuple[str, ...]) -> None:
         self.names = names
         self.tokens: list[tuple[str, str]] = []
-        at = 0
-        while text[at:].strip():
+        self.depth = 0
+        self.predicates = 0  # that enclose the current token
+        at, end = 0, len(text.rstrip())
+        while at < end:
             found = _TOKEN.match(text, at)
             if found is None:
                 raise ValueError(f"{text[at:].strip()[0]!r} means nothing")
@@ -126,15 +152,21 @@ class _Parser:
 
     def read(self, least: int) -> Part:
         """What follows, up to an operator that binds less."""
+        self.depth += 1
+        if self.depth > _MAX_DEPTH:
+            raise ValueError(f"it is nested more than {_MAX_DEPTH} levels deep")
+        part = self.operations(least)
+        self.depth -= 1
+        return part
+
+    def operations(self, least: int) -> Part:
         left = self.one()
         while self.tokens:
             negated = self.here == "not" and len(self.tokens) > 1 and self.tokens[-2][1] in ("in", *_TEXT)
-            if negated:
-                self.tokens.pop()
-            sign = self.here
-            if sign not in _BINDS or _BINDS[sign] < least or self.tokens[-1][0] == "text":
+            sign = self.tokens[-2][1] if negated else self.here
+            if sign not in _BINDS or _BINDS[sign] < least:
                 break
-            self.tokens.pop()
+            del self.tokens[-2 if negated else -1 :]
             left = _joined(sign, left, self.read(_BINDS[sign] + 1))
             if negated:
                 left = _not(left)
@@ -155,14 +187,20 @@ class _Parser:
         found = self.value()
         while self.tokens:
             if self.take(".") or self.take("?."):
-                name = self.tokens.pop()[1] if self.tokens else ""
-                found = _field(found, lambda _, name=name: name)  # type: ignore[misc]
+                found = self.field_of(found)
             elif self.take("["):
                 found = _field(found, self.read(0))
                 self.need("]")
             else:
                 break
         return found
+
+    def field_of(self, owner: Part) -> Part:
+        """Read the name after a dot."""
+        if not self.tokens or self.tokens[-1][0] != "name":
+            raise ValueError("a dot must be followed by the name of a field")
+        name = self.tokens.pop()[1]
+        return _field(owner, lambda _: name)
 
     def value(self) -> Part:
         if not self.tokens:
@@ -186,17 +224,18 @@ class _Parser:
                     self.need("]")
                     break
             return lambda scope: [item(scope) for item in items]
-        if word == "#":
-            return lambda scope: scope["#"]
-        if word == "." and self.tokens:  # a field of the thing that is looked at
-            name = self.tokens.pop()[1]
-            return _field(lambda scope: scope["#"], lambda _: name)
+        if word in ("#", "."):  # the current item of a predicate, or a field of it
+            if not self.predicates:
+                what = "a leading dot" if word == "." else "#"
+                raise ValueError(f"{what} is only for the items inside any(), all() and the like")
+            item = operator.itemgetter("#")
+            return self.field_of(item) if word == "." else item
         if kind == "name" and self.here == "(":
             return self.call(word)
         if word in _CONSTANTS:
             return lambda _: _CONSTANTS[word]
         if word in self.names:
-            return lambda scope: scope[word]
+            return lambda scope: scope.get(word)
         raise ValueError(f"there is no {word}")
 
     def call(self, name: str) -> Part:
@@ -209,13 +248,18 @@ class _Parser:
             raise ValueError(f"there is no function {name}")
         self.need(",")
         braces = self.take("{")
+        self.predicates += 1
+        before = len(self.tokens)
         test = self.read(0)
+        cost = before - len(self.tokens) + _ITEM_COST
+        self.predicates -= 1
         if braces:
             self.need("}")
         self.need(")")
 
         def each(scope: Scope) -> Any:
             many = list(values(scope) or [])
+            scope[_BUDGET].spend(len(many) * cost)
             return _EACH[name](many, [test({**scope, "#": one}) for one in many])
 
         return each
@@ -237,6 +281,8 @@ def _joined(sign: str, left: Part, right: Part) -> Part:
 
     def both(scope: Scope) -> Any:
         a, b = left(scope), right(scope)
+        # Operators copy or search texts and lists, which predicates can make large.
+        scope[_BUDGET].spend(sum(len(side) for side in (a, b) if isinstance(side, (str, list))) // 100)
         if sign == "in":
             return a in (b or ())
         if sign in _TEXT:
@@ -249,7 +295,10 @@ def _joined(sign: str, left: Part, right: Part) -> Part:
             return (a == b) is (sign == "==")
         if sign in _ORDER:
             return _ORDER[sign](a, b)
-        return _range(a, b) if sign == ".." else _counted(sign, a, b)
+        if sign == "..":
+            scope[_BUDGET].spend(b - a)
+            return range(a, b + 1)
+        return _counted(sign, a, b)
 
     return both
 
@@ -261,13 +310,10 @@ def _counted(sign: str, a: Any, b: Any) -> Any:
         raise TypeError(f"{sign} is for numbers")
     if sign in ("**", "^"):  # as that language has it, which also keeps the number short
         a, b = float(a), float(b)
-    return _COUNT[sign](a, b)
-
-
-def _range(first: int, last: int) -> range:
-    if last - first >= _LONGEST:
-        raise ValueError("that range is too long")
-    return range(first, last + 1)
+    result = _COUNT[sign](a, b)
+    if isinstance(result, int) and result.bit_length() > 1024:
+        raise ValueError("a number is too large")
+    return result
 
 
 def _field(of: Part, name: Part) -> Part:
