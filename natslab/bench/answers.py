@@ -10,7 +10,7 @@ from natslab.bench.raw_client import Message, RawClient, Trouble
 from natslab.files import load_json
 
 #: What a stream says of a message that it has newly stored.
-_SAID = rb'\{"stream":"[^"]*", ?"seq":\d+(?:, ?"domain":"[^"]*")?\}'
+_SAID = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'
 ACK = re.compile(_SAID)
 _NUMBER = re.compile(rb"\.(\d+) 9 ")
 _LOOK = "The codes are explained by %nats errors lookup CODE."
@@ -88,10 +88,13 @@ class Acks:
         one = rb"MSG %b\.\d+ 9 \d+\r\n%b\r\n" % (re.escape(inbox.encode()), _SAID)
         self._run = re.compile(b"(?:%b)+" % one)
 
-    def take(self) -> list[int]:
-        """Wait for acks; the numbers of the messages that have them. Raises Silence."""
+    def take(self, seconds: float | None = None) -> list[int]:
+        """Wait for acks, and return the numbers of their messages. Raises Silence.
+
+        With `seconds`, wait no longer than that; the list may then be empty.
+        """
         numbers = []
-        message: Message | None = self._client.read()
+        message = self._client.read() if seconds is None else self._client.poll(seconds)
         while message is not None:
             acknowledged(message, self._meter)
             numbers.append(int(message.subject.rpartition(b".")[2]))

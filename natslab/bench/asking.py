@@ -36,11 +36,12 @@ def ask(
 
     `alike`: all requests are one. `acks`: streams answer, which is checked before `check` is asked.
     """
-    pace, first, inbox = Pace(job), job["first"], client.inbox().encode()
+    first, inbox = job["first"], client.inbox().encode()
     before, behind = request(first)
     waits: list[int] = []  # of the answers in this window
     size, end = 0, 0
     meter.began = now()
+    pace = Pace(job)
     for n in range(job["msgs"]):
         if not alike:
             before, behind = request(first + n)
@@ -99,6 +100,8 @@ def put(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> Non
     """`kv put`: keys are numbers."""
     data: bytes = job["payload"]
     lead = f"$KV.{job['bucket']}."
+    if job["api"] != "$JS.API":  # a bucket's own subjects reach neither another domain nor another account
+        lead = f"{job['api']}.{lead}"
     client.fits(b"", data)
 
     def request(n: int) -> tuple[bytes, bytes]:

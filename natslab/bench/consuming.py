@@ -29,7 +29,7 @@ class Reader:
         self._ordered: bool = job["ordered"]
         self._quick = not (self._sleep or self._double)  # many messages at a time
         self._waiting: list[bytes] = []  # acks that are still to be sent
-        self._kept: deque[Message] = deque()  # came while an ack was waited for
+        self._kept: deque[Message] = deque()  # arrived, and not yet processed
         self._last = now()
         self.asked = 0  # messages that are on their way
 
@@ -40,9 +40,21 @@ class Reader:
         self._waiting.clear()
         self.asked += count
 
+    def prefetch(self) -> bool:
+        """Wait for all that was asked for, and keep it for `take`; returns whether all of it arrived."""
+        for _ in range(self.asked):
+            try:
+                self._kept.append(self._client.read())
+            except Silence:
+                return False
+            if not self._kept[-1].reply:  # a status
+                return False
+        return True
+
     def take(self) -> int:
         """Wait for messages, and deal with all that are here; returns how many.
 
+        With pauses or double acks it takes only one, so that each is timed.
         Raises Silence when there are none for too long.
         """
         came = size = 0
@@ -57,14 +69,15 @@ class Reader:
                     time.sleep(self._sleep)
                 if self._acks:
                     self._ack(message.reply)
-                if self._quick:
-                    replies = self._client.alike(message)
-                    came += len(replies)
-                    size += len(replies) * len(message.data)
-                    if self._acks and replies:
-                        self._waiting.append(b"PUB %b 4\r\n+ACK\r\n" % b" 4\r\n+ACK\r\nPUB ".join(replies))
-                    elif self._ordered and replies:
-                        self._check(replies[-1], self._meter.count + came)
+                if not self._quick:
+                    break
+                replies = self._client.alike(message)
+                came += len(replies)
+                size += len(replies) * len(message.data)
+                if self._acks and replies:
+                    self._waiting.append(b"PUB %b 4\r\n+ACK\r\n" % b" 4\r\n+ACK\r\nPUB ".join(replies))
+                elif self._ordered and replies:
+                    self._check(replies[-1], self._meter.count + came)
             else:
                 self._told(message)
             message = self._kept.popleft() if self._kept else self._client.next()
@@ -94,7 +107,8 @@ class Reader:
 
     def _ack(self, reply: bytes) -> None:
         if not self._double:
-            self._waiting.append(b"PUB %b 4\r\n+ACK\r\n" % reply)
+            send = self._client.send if self._sleep else self._waiting.append
+            send(b"PUB %b 4\r\n+ACK\r\n" % reply)
             return
         back = f"{self._inbox}.ack".encode()
         self._client.send(b"PUB %b %b 4\r\n+ACK\r\n" % (reply, back))
@@ -115,9 +129,12 @@ def fetch(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> N
         while left:
             reader.ask(min(job["batch"], left))
             asked = now()
+            if job["sleep"] and reader.prefetch():  # the pauses are no part of the time that it takes
+                meter.wait(now() - asked)
             while reader.asked:
                 left -= reader.take()
-            meter.wait(now() - asked)
+            if not job["sleep"]:
+                meter.wait(now() - asked)
     except Silence:
         pass
     reader.settle()
@@ -144,6 +161,8 @@ def get(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> Non
     while left:
         batch = min(job["batch"], left)
         body = {"seq": sequence, "batch": batch, "next_by_subj": job["filter"]}
+        if job["sleep"]:
+            time.sleep(job["sleep"])
         asked = now()
         client.send(frame(to, f"{inbox}.get", b"", json.dumps(body).encode()))
         came = size = 0
@@ -160,4 +179,3 @@ def get(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> Non
         if meter.add(at, came, size):
             tell()
         left -= came
-        time.sleep(job["sleep"])

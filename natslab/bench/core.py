@@ -14,7 +14,7 @@ CHUNK = 128 * 1024  # bytes that are handed over at once
 def publish(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
     """Publish so many messages, and wait until the server has read the last."""
     data: bytes = job["payload"]
-    subjects, pace = Subjects(job), Pace(job)
+    subjects = Subjects(job)
     headers = headers_of(job)
     client.fits(headers, data)
     first, left = job["first"], job["msgs"]
@@ -22,6 +22,7 @@ def publish(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) ->
     at_once = max(1, CHUNK // len(one))
     whole = b"" if subjects.many else one * min(at_once, left)
     meter.began = now()
+    pace = Pace(job)
     while left:
         some = pace.due(min(at_once, left))
         if subjects.many:

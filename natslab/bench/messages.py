@@ -32,33 +32,48 @@ class Subjects:
 
 
 class Pace:
-    """When the next messages go: as fast as they can, with pauses between them, or by the clock."""
+    """When the next messages go: as fast as they can, after a pause each, or by the clock.
 
-    def __init__(self, job: dict[str, Any]) -> None:
+    Each message goes at the end of its interval, so n messages take n intervals and a short run has the
+    right rate. The clients of a run take turns: the job's `phase` is the part of an interval after which
+    this client's first message is due. `idle` waits for at most the given seconds, and may do other work.
+    """
+
+    def __init__(self, job: dict[str, Any], idle: Callable[[float], None] = time.sleep) -> None:
         self._sleep: float = job.get("sleep", 0.0)
         self._rate: float = job.get("rate", 0.0)
+        self._phase: float = job.get("phase", 1.0)
+        self._idle = idle
         self._began = now()
         self._sent = 0
         self.free = not (self._sleep or self._rate)
 
     def due(self, most: int) -> int:
-        """Wait until one may go, and say how many may go now."""
+        """Wait until a message may go, and return how many may go now, at most `most`."""
         if self.free:
             return most
-        if self._sleep and self._sent:
-            time.sleep(self._sleep)
-        if not self._rate:
-            self._sent += 1
-            return 1
-        while (ready := int((now() - self._began) / 1e9 * self._rate) + 1 - self._sent) < 1:
-            time.sleep(max(0.0, self.moment(self._sent) - now()) / 1e9)
-        some = 1 if self._sleep else min(ready, most)
-        self._sent += some
-        return some
+        earliest = now() + int(self._sleep * 1e9)
+        if self._rate:
+            earliest = max(earliest, self._scheduled(self._sent))
+        while (ahead := earliest - now()) > 0:
+            self._idle(ahead / 1e9)
+        count = 1
+        if not self._sleep:
+            overdue = int((now() - self._scheduled(self._sent)) / 1e9 * self._rate)
+            count = min(1 + overdue, most)
+        self._sent += count
+        return count
 
     def moment(self, number: int) -> int:
-        """When that message was to go: who waits to be sent waits already. Without a clock that is now."""
-        return self._began + int(number / self._rate * 1e9) if self._rate else now()
+        """Return the time from which the latency of a message counts; call it just before sending.
+
+        By the clock that is when the message was due, so that a stall shows. With pauses it is now:
+        they may keep a client behind the clock, which is no fault of the server.
+        """
+        return self._scheduled(number) if self._rate and not self._sleep else now()
+
+    def _scheduled(self, number: int) -> int:
+        return self._began + int((number + self._phase) / self._rate * 1e9)
 
 
 def headers_of(

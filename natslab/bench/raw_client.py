@@ -209,11 +209,13 @@ class RawClient:
             self._more()
         return message
 
-    def poll(self) -> Message | None:
-        """The next message if it has come, without waiting."""
-        if select.select([self._socket], [], [], 0)[0]:
+    def poll(self, seconds: float = 0.0) -> Message | None:
+        """Return the next message as soon as it has come, or None after at most `seconds`."""
+        message = self.next()
+        if message is None and select.select([self._socket], [], [], seconds)[0]:
             self._more()
-        return self.next()
+            message = self.next()
+        return message
 
     def run(self, frames: re.Pattern[bytes], most: int = READ) -> bytes:
         """Take whole frames at the front, as many as are of that form, in so many bytes at most."""

@@ -43,6 +43,8 @@ def serve(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> N
                 answers.append(frame(reply, "", b"", _described(message.subject, job, meter, began)))
             else:
                 if job["sleep"]:
+                    client.send(b"".join(answers))  # they must not wait for this request's pause too
+                    answers.clear()
                     time.sleep(job["sleep"])
                 count += 1
                 size += len(message.data)

@@ -50,14 +50,14 @@ async def _publish(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _store(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    stream = client.jetstream()
+    stream = client.jetstream(prefix=job["api"])
     while True:
         await stream.publish(job["subject"], job["payload"])
         yield 1
 
 
 async def _store_many(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    stream = client.jetstream()
+    stream = client.jetstream(prefix=job["api"])
     while True:
         for _ in range(job["batch"]):
             await stream.publish_async(job["subject"], job["payload"])
@@ -66,7 +66,9 @@ async def _store_many(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _fetch(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    consumer = await client.jetstream().pull_subscribe_bind(consumer=job["consumer"], stream=job["stream"])
+    consumer = await client.jetstream(prefix=job["api"]).pull_subscribe_bind(
+        consumer=job["consumer"], stream=job["stream"]
+    )
     while True:
         messages = await consumer.fetch(job["batch"])
         for message in messages:
@@ -75,14 +77,14 @@ async def _fetch(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _put(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    bucket = await client.jetstream().key_value(job["bucket"])
+    bucket = await client.jetstream(prefix=job["api"]).key_value(job["bucket"])
     for key in range(job["msgs"]):
         await bucket.put(str(key), job["payload"])
         yield 1
 
 
 async def _get(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    bucket = await client.jetstream().key_value(job["bucket"])
+    bucket = await client.jetstream(prefix=job["api"]).key_value(job["bucket"])
     for key in range(job["msgs"]):
         await bucket.get(str(key))
         yield 1

@@ -230,7 +230,8 @@ def test_read_a_stream_without_acks(go: Bench) -> None:
     assert go("bench js ordered --stream {S} --msgs 200 --clients 2").count == 400
     assert go("bench js get sync --stream {S} --msgs 100").bytes == 1000
     assert go("bench js get batch --stream {S} --msgs 200 --batch 70").count == 200
-    assert go("bench js fetch --stream {S} --msgs 20 --doubleack").count == 20
+    confirmed = go("bench js fetch --stream {S} --msgs 20 --doubleack")
+    assert confirmed.count == 20 and confirmed.rate > 0
     less = go("bench js ordered --stream {S} --msgs 300 --timeout 200ms")
     assert "200 of 300 messages read" in repr(less)
 

@@ -24,6 +24,7 @@ from natslab.text import quoted
 
 _OWN = "nats-bench"  # the consumer that a run makes for itself
 _IDLE = 10 * 10**9  # ns after which the server removes one that was left behind
+_ACK_WAIT = 30 * 10**9  # ns, the server's default
 _PUBLISH = "%nats bench js pub async foo --create"
 
 _FILTER = many("--filter", help="only messages on these subjects")
@@ -115,13 +116,15 @@ async def _made(
     api: Api, stream: str, name: str, acks: str, pending: int, flags: dict[str, Any]
 ) -> AsyncIterator[None]:
     """A consumer for one run, which begins with the first message."""
+    pauses = int(flags["batch"] * flags["sleep"] * 1e9)  # for so long a client works on what it has
     config: dict[str, Any] = {
         "name": name,
         "deliver_policy": "all",
         "ack_policy": acks,
         "replay_policy": "instant",
         "max_ack_pending": pending,
-        "inactive_threshold": _IDLE,
+        "inactive_threshold": _IDLE + pauses,
+        **({"ack_wait": _ACK_WAIT + pauses} if acks != "none" else {}),
         "mem_storage": True,
         "filter_subjects": several(flags["filter"]),
     }

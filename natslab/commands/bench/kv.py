@@ -36,6 +36,7 @@ async def put(context: Context, **flags: Any) -> Measured:
     bucket = check_bucket(flags["bucket"])
     job = Job(context, "kv-put", flags)
     async with context.jetstream(named=False) as api:
+        job.spec["api"] = api.prefix
         if flags["purge"]:  # there is no other way to be rid of all keys at once
             with contextlib.suppress(NatslabError):
                 await api.call(f"STREAM.DELETE.KV_{bucket}")

@@ -52,7 +52,7 @@ class Measured(Result):
         self.where = f"{size(len(job.payload))} each, {os.cpu_count()} processors"
         #: What others do with the same line, by name: messages a second.
         self.beside = beside or {}
-        loop = "open loop" if job.spec["rate"] else "closed loop"
+        loop = "open loop" if job.open_loop else "closed loop"
         history.record(job.context, job.flags.get("subject", ""), meter, self.rate, loop)
         if job.flags["csv"] is not None:
             csv_file.write(job.flags["csv"], meters)

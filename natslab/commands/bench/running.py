@@ -124,6 +124,11 @@ class Job:
             raise CommandError(
                 "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
             )
+        if flags.get("nats_py") and (flags.get("throughput") or flags.get("sleep")):
+            raise CommandError(
+                "nats-py is measured at full speed, which cannot be compared with a paced run.",
+                "Leave out --nats-py, or --throughput and --sleep.",
+            )
         self.msgs: int = _planned(flags)
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
         self.total = self.msgs if shared else self.msgs * self.clients
@@ -151,7 +156,13 @@ class Job:
         if not shared:
             return [{"first": 0, "msgs": self.msgs}] * self.clients
         ends = [i * self.msgs // self.clients for i in range(self.clients + 1)]
-        return [{"first": begin, "msgs": end - begin} for begin, end in itertools.pairwise(ends)]
+        parts: list[dict[str, Any]] = [
+            {"first": begin, "msgs": end - begin} for begin, end in itertools.pairwise(ends)
+        ]
+        # By the clock they take turns; those with one message more begin, so that no turn stays empty.
+        for turn, part in enumerate(sorted(parts, key=lambda part: -part["msgs"]), 1):
+            part["phase"] = turn / self.clients
+        return parts
 
     async def start(self, run: Run) -> None:
         """Start its processes. Where login or TLS fails, an ordinary client fails alike, and says why."""
@@ -203,9 +214,14 @@ class Job:
         return sum(one["in_msgs"] for one in own) if len(own) == len(cids) else None
 
     @property
+    def open_loop(self) -> bool:
+        """Whether latencies count from when messages were due; with --sleep, --throughput is only a limit."""
+        return bool(self.spec["rate"]) and not self.flags.get("sleep")
+
+    @property
     def loop(self) -> str:
         """What the clients wait for before they send more: what the times of the answers mean."""
-        if self.spec["rate"]:
+        if self.open_loop:
             rate = f"{self.flags['throughput']:,}"
             return f"Open loop: sent by the clock, {rate} a second. Waiting to be sent counts."
         if self.spec["run"] == "js-pub-async":

@@ -92,11 +92,13 @@ async def _publish(context: Context, run: str, flags: dict[str, Any]) -> Measure
     stream = check_name(flags["stream"], "stream")
     job = Job(context, run, flags, dedup=secrets.token_hex(8) if flags["dedup"] else "")
     async with context.jetstream(named=False) as api:
+        job.spec["api"] = api.prefix
         if flags["create"]:
             await api.call(f"STREAM.CREATE.{stream}", _config(context, flags))
         there = Counted(api, stream)
         await there.begin(purge=flags["purge"], hint="Let this line make it: --create")
-        there.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
+        if not context.common.get("js_api_prefix"):  # an import may give the stream's subjects other names
+            there.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
         if run in _NEEDS and not there.config.get(_NEEDS[run][0]):
             raise ClientError(
                 f"{stream} takes no {run.removeprefix('js-pub-')} batches.",

@@ -27,6 +27,7 @@ class Counted:
     def __init__(self, api: Api, stream: str) -> None:
         self._api = api
         self._last = 0
+        self._held = 0  # messages before the run
         self.stream = stream
         self.config: dict[str, Any] = {}
         self.state: dict[str, Any] = {}
@@ -44,7 +45,7 @@ class Counted:
         if purge:
             await self._api.call(f"STREAM.PURGE.{self.stream}")
             await self._look()
-        self._last = self.state["last_seq"]
+        self._last, self._held = self.state["last_seq"], self.state["messages"]
 
     async def end(self) -> None:
         """Look again."""
@@ -81,14 +82,20 @@ class Counted:
 
         Sent is what the server counts as coming in from the clients (`came`; elsewhere nobody can be
         asked, and it is what they had to send); acked is what they got answers to; stored is what the
-        stream has more than before.
+        stream gave a sequence to, which its limits or retention may have removed since.
         """
         acked, again = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
         sent = job.total if came is None else came
         said = f"{counted(sent, 'message')} of {size(len(job.payload))} sent{job.by}"
-        if sent == acked == self.new:
+        held = self.state["messages"]
+        older = min(self._held, max(0, self._last + 1 - self.state["first_seq"]))  # at most so many are left
+        if sent == acked == self.new <= held - older:
             said += f", all of them acked, and {self.stream} has each of them once"
         else:
             had = f", {again:,} of them as duplicates" if again else ""
-            said += f", {acked:,} acked{had}; {self.stream} has {self.new:,} more than before"
+            said += f", {acked:,} acked{had}; {self.stream} "
+            if held - self._held == self.new:
+                said += f"has {self.new:,} more than before"
+            else:
+                said += f"accepted {self.new:,} and now holds {counted(held, 'message')}"
         return said, {"sent": sent, "acked": acked, "stored": self.new}

@@ -1,0 +1,131 @@
+"""Paced benchmarks against the broker's own timestamps, and benchmarks behind a domain or API prefix."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from natslab.bench.answers import ACK
+from natslab.loop import run
+from natslab.servers.clients.direct_get import moment
+from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.streams import Bench, refusal
+from tests.kit.streams import go as run_line
+
+PUBLISHERS = ["sync", "async --batch 50", "atomic --batch 2", "fast --batch 10"]
+
+
+def stored_seconds(go: Bench) -> float:
+    state = go.api("STREAM.INFO.{S}")["state"]
+    return (moment(state["last_ts"]) - moment(state["first_ts"])).total_seconds()
+
+
+@pytest.mark.parametrize("way", PUBLISHERS)
+@pytest.mark.parametrize("pace", ["--throughput 40", "--sleep 100ms", "--sleep 100ms --throughput 4000"])
+def test_paced_publishers_report_the_true_rate_and_not_their_own_pauses(
+    go: Bench, way: str, pace: str
+) -> None:
+    result = go(
+        f"bench js pub {way} {{s}} --stream {{S}} --create --storage memory --msgs 32 --clients 4 {pace}"
+    )
+    assert result.counts == {"sent": 32, "acked": 32, "stored": 32}
+    assert result.rate <= 40
+    assert 0.4 < stored_seconds(go) <= result.seconds
+    # Relative to the run, so that it holds on a busy machine: unread acks would wait for half of it.
+    assert 1000 < result.meter.percentile(0.5) < result.seconds * 1e9 / 10
+
+
+def test_clients_take_turns(go: Bench) -> None:
+    go.make()
+    result = go("bench pub {s}.a --msgs 5 --clients 4 --throughput 10")
+    assert result.rate <= 10
+    assert stored_seconds(go) > 0.2
+
+
+@pytest.mark.parametrize("way", ["fetch", "consume", "ordered", "get sync", "get batch --batch 1"])
+def test_readers_that_pause_report_their_rate(go: Bench, way: str) -> None:
+    go("bench js pub async {s} --stream {S} --create --msgs 5")
+    result = go(f"bench js {way} --stream {{S}} --msgs 5 --sleep 100ms")
+    assert result.count == 5
+    assert 0 < result.rate <= 10
+    assert result.meter.percentile(0.5) < result.seconds * 1e9 / 2
+
+
+def test_a_reader_that_pauses_acks_each_message_at_once(go: Bench, wait_for) -> None:
+    go("bench js pub async {s} --stream {S} --create --msgs 20")
+    go("js consumer add {S} W --pull --defaults")
+    reading = go.later("bench js fetch --stream {S} --consumer W --msgs 20 --sleep 50ms")
+    floors = set()
+    wait_for(lambda: floors.add(go.info("W")["ack_floor"]["consumer_seq"]) or 20 in floors, 30)
+    reading.result()
+    assert len(floors) > 5
+
+
+def test_a_reader_that_pauses_counts_a_batch_that_stays_incomplete(go: Bench) -> None:
+    go("bench js pub async {s} --stream {S} --create --msgs 3")
+    assert go("bench js fetch --stream {S} --msgs 5 --sleep 1ms --timeout 500ms").count == 3
+
+
+def test_nats_py_is_not_compared_with_a_paced_run(go: Bench) -> None:
+    assert "--throughput" in refusal("bench pub a --msgs 1 --throughput 10 --nats-py").hint
+
+
+@pytest.mark.parametrize(("config", "held"), [({"retention": "interest"}, 0), ({"max_msgs": 7}, 7)])
+def test_messages_that_a_stream_dropped_are_not_claimed(
+    go: Bench, config: dict[str, object], held: int
+) -> None:
+    go.make(**config)
+    text = repr(go("bench js pub async {s}.a --stream {S} --msgs 20"))
+    assert go.api("STREAM.INFO.{S}")["state"]["messages"] == held
+    assert f"accepted 20 and now holds {held} messages" in text
+
+
+def test_replaced_values_are_claimed_only_when_all_new_ones_are_kept(go: Bench) -> None:
+    go("js kv add {S}")
+    for _ in range(2):
+        assert "has each of them once" in repr(go("bench kv put --bucket {S} --msgs 10"))
+    assert "now holds 10 messages" in repr(go("bench kv put --bucket {S} --msgs 10 --randomize 2"))
+
+
+@pytest.fixture(scope="module")
+def foreign(tmp_path_factory: pytest.TempPathFactory):
+    """A server with a domain; the account GUEST reaches SHOP's JetStream only under the prefix `shop`."""
+    server = Foreign(tmp_path_factory.mktemp("prefix"))
+    conf = server.folder / "e1.conf"
+    subjects = {"$JS.API.>": "shop.>", "$KV.>": "shop.$KV.>", "orders": "to.orders", "$JS.ACK.>": "$JS.ACK.>"}
+    exports = [{"service": subject, "response_type": "stream"} for subject in subjects]
+    imports = [
+        {"service": {"account": "SHOP", "subject": theirs}, "to": own} for theirs, own in subjects.items()
+    ]
+    guest = json.dumps({"users": [{"user": "guest", "password": PASSWORD}], "imports": imports})
+    text = conf.read_text().replace("jetstream {", "jetstream {domain: hub, ")
+    conf.write_text(text.replace("SHOP {", f"GUEST {guest}\nSHOP {{exports: {json.dumps(exports)}\n"))
+    with server:
+        yield server
+
+
+@pytest.mark.parametrize(
+    ("user", "flag", "subject"),
+    [("app", "--js-domain hub", "orders"), ("guest", "--js-api-prefix shop", "to.orders")],
+)
+def test_every_jetstream_benchmark_follows_the_prefix(
+    foreign: Foreign, user: str, flag: str, subject: str
+) -> None:
+    run_line(f"bench js pub sync orders --create --purge --msgs 1 --server {foreign.url()}")
+    lines = [f"js pub {way} {subject}" for way in ("sync --nats-py", "async", "atomic", "fast")]
+    lines += ["kv put --nats-py", "kv get --nats-py", "js get sync", "js get batch"]
+    lines += ["js fetch --nats-py --batch 20", "js consume", "js ordered"]
+    for line in lines:
+        assert run_line(f"bench {line} --msgs 20 {flag} --server {foreign.url(user)}").count == 20, line
+
+
+def test_an_ack_with_a_domain_takes_the_quick_path(foreign: Foreign) -> None:
+    async def publish() -> bytes:
+        client = await foreign.connect("publisher")
+        await client.jetstream().add_stream(name="QUICK", subjects=["quick"])
+        return (await client.request("quick", b"", 10)).data
+
+    ack = run(publish())
+    assert json.loads(ack)["domain"] == "hub"
+    assert ACK.fullmatch(ack)
