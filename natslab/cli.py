@@ -13,7 +13,7 @@ import click
 from natslab import __version__, postponed
 from natslab.authoring import verbs as authoring
 from natslab.errors import Cancelled, CommandError, NatslabError, render
-from natslab.escaping import escape_controls
+from natslab.escaping import escape_controls, escape_line
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem, ShellComplete
@@ -46,7 +46,7 @@ class Friendly(click.Group):
         except BrokenPipeError:
             raise  # click ends quietly
         except OSError as e:  # a full disk under a temporary folder, for example
-            where = f"{e.filename}: " if e.filename else ""
+            where = f"{escape_line(str(e.filename))}: " if e.filename else ""
             click.echo(f"{where}{e.strerror or e}.\nCheck the free disk space and permissions.", err=True)
             ctx.exit(1)
         except (Cancelled, KeyboardInterrupt):
@@ -93,7 +93,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     for name in lay_out(shipped(), folder, problems):
         click.echo(f"Kept as you left it: {name}")
     for problem in problems:
-        click.echo(problem, err=True)
+        click.echo(escape_line(problem), err=True)
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
     if names := listed(folder):
@@ -246,8 +246,7 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
         chosen += sorted(one.glob("[0-9][0-9]-*.ipynb")) if one.is_dir() else numbered or [find(one)]
     problems: list[str] = []
     click.echo(f"{count_of(write(chosen, output, problems), 'lesson')} → {output}")
-    if problems:
-        raise CommandError("\n".join(problems), "The sheet has all other lessons.")
+    authoring.fail_with(problems)
 
 
 # --- doctor and nats -------------------------------------------------------------------------------

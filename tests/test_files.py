@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import gzip
 import json
+import os
 import random
 from pathlib import Path
 from typing import Any
@@ -12,6 +14,7 @@ import yaml
 
 from natslab import files
 from natslab.files import MAX_DEPTH, LimitError, load_json, load_yaml
+from tests.kit.disk import full_disk, snapshot
 
 
 def test_interrupted_write_keeps_the_old_file(tmp_path: Path) -> None:
@@ -95,3 +98,63 @@ def test_documents_within_the_limits_load_unchanged() -> None:
             children = rng.choices(values, k=rng.randrange(3))
             values.append(rng.choice([children, {f"k{n}": child for n, child in enumerate(children)}]))
         assert load_yaml(yaml.safe_dump(values)) == load_json(json.dumps(values)) == values
+
+
+@pytest.mark.parametrize("hard_links", [True, False])
+@pytest.mark.parametrize("fatal_call", range(3))
+def test_interrupt_between_renames_restores_all_files(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fatal_call: int, hard_links: bool
+) -> None:
+    for name in ("changed", "removed", "last"):
+        (tmp_path / name).write_text(name)
+    before, calls, replace = snapshot(tmp_path), iter(range(99)), os.replace
+
+    def interrupted(source: Path, target: Path) -> None:
+        if next(calls) == fatal_call:
+            raise KeyboardInterrupt
+        replace(source, target)
+
+    def no_link(*args: object, **options: object) -> None:
+        raise PermissionError
+
+    def write() -> None:
+        with files.writing_together() as batch:
+            batch.write(tmp_path / "changed", "1")
+            batch.remove(tmp_path / "removed")
+            batch.write(tmp_path / "new", "2")
+            batch.write(tmp_path / "last", "3")
+
+    monkeypatch.setattr(os, "replace", interrupted)
+    if not hard_links:
+        monkeypatch.setattr(os, "link", no_link)
+    with pytest.raises(KeyboardInterrupt):
+        write()
+    assert snapshot(tmp_path) == before
+    write()
+    assert {p.name: p.read_text() for p in tmp_path.iterdir()} == {"changed": "1", "new": "2", "last": "3"}
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-32"])
+def test_append_after_a_torn_line_keeps_the_encoding(tmp_path: Path, encoding: str) -> None:
+    path = tmp_path / "log"
+    path.write_bytes("one\ncafé".encode(encoding)[:-1])
+    files.append_line(path, "twö", "header")
+    first, _, last = files.decoded(path.read_bytes(), "replace").splitlines()
+    assert (first, last) == ("one", "twö")
+
+
+def test_append_on_a_full_disk_is_taken_back(tmp_path: Path) -> None:
+    path = tmp_path / "log"
+    files.append_line(path, "one", "header")
+    with pytest.raises(OSError, match="too large"), full_disk(20):
+        files.append_line(path, "x" * 50)
+    assert path.read_text() == "header\none\n"
+
+
+def test_gunzip_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(files, "MAX_GUNZIP_SIZE", 100)
+    assert files.gunzip(gzip.compress(bytes(100))) == bytes(100)
+    with pytest.raises(LimitError):
+        files.gunzip(gzip.compress(bytes(60)) * 2)
+    with pytest.raises(ValueError, match="damaged"):
+        files.gunzip(gzip.compress(bytes(100))[:-9])

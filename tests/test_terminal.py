@@ -256,3 +256,17 @@ def test_a_line_loads_only_what_it_needs(nats: Nats) -> None:
     )
     done = nats(program=[sys.executable, "-c", code])
     assert done.stdout == b"Published 5 bytes to orders.light\n\n", done.stderr
+
+
+@pytest.mark.parametrize("content", [b"", bytes(range(256)) * 5000], ids=["empty", "beyond max_payload"])
+def test_object_put_reads_standard_input(nats: Nats, tmp_path: Path, content: bytes) -> None:
+    parse("object add PIPED").run()
+    assert nats("object", "put", "PIPED", "--name", "a", "-f", stdin=content).returncode == 0
+    parse(f"object get PIPED a -O {tmp_path / 'a'}").run()
+    assert (tmp_path / "a").read_bytes() == content
+
+
+def test_an_empty_pipe_is_an_empty_value(nats: Nats) -> None:
+    parse("kv add EMPTY").run()
+    assert nats("kv", "put", "EMPTY", "a").returncode == 0
+    assert not parse("kv get EMPTY a").run().value

@@ -62,6 +62,12 @@ def hand_out(
         kept_names = lessons.lay_out(lessons.shipped(), folder, skipped)
     problems += dict.fromkeys(skipped if only else damage + skipped)
     lines += [f"Kept as it was left: {name}" for name in kept_names]
+    lines += [
+        f"{name}: all of cell {number} is a gap, because its nbgrader metadata calls it a solution."
+        for name, book in own.items()
+        for number, cell in enumerate(book.cells, 1)
+        if marks.is_whole_solution(cell)
+    ]
     if any(marks.is_marked(cell) for book in own.values() for cell in book.cells):
         lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
     if gone := before - set(folder.glob("*.ipynb")):

@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from natslab.errors import CommandError
+from natslab.escaping import escape_line
 
 
 @click.command()
@@ -23,8 +24,7 @@ def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: t
     problems: list[str] = []
     for line in hand_out(folder.expanduser(), words, [path.expanduser() for path in add], reset, problems):
         click.echo(line)
-    if problems:
-        raise CommandError("\n".join(problems))
+    fail_with(problems)
 
 
 @click.command()
@@ -49,16 +49,23 @@ def store(notebooks: tuple[Path, ...], timeout: int) -> None:
     """Run lessons of your own and store their outputs, which `natslab test` compares."""
     from natslab.authoring import outputs
 
-    problems = []
+    problems: list[str] = []
     for path in notebooks:
         try:
             outputs.store(path.expanduser(), timeout)
         except CommandError as e:
-            problems.append(str(e))
+            problems += filter(None, (e.what, e.hint))
             continue
         click.echo(f"Stored the outputs of {path}. If it is open: File, Reload Notebook from Disk.")
+    fail_with(problems)
+
+
+def fail_with(problems: list[str]) -> None:
+    """If files had to be skipped, print the sentences about them and exit with 1."""
+    for problem in problems:
+        click.echo(escape_line(problem), err=True)
     if problems:
-        raise CommandError("\n".join(problems))
+        raise click.exceptions.Exit(1)
 
 
 COMMANDS = (lessons, new, store)

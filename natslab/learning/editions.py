@@ -61,6 +61,7 @@ def learners(
     _ask_again(made["cells"])
     for cell in made["cells"]:
         if cell["cell_type"] != "code":
+            cell.pop("outputs", None)  # left by a tool that changed the cell's type
             continue
         cell["outputs"], cell["execution_count"] = [], None
         cell["source"] = _in_short_lines(source_of(cell))
@@ -132,7 +133,7 @@ def solution_of(notebook: dict[str, Any], task: str) -> str:
             if asked and asked[1] == "check" and asked[2] == task:
                 return above
             if marks.is_solution(cell):
-                above = solution_in(source) if marks.has_region(source, marks.SOLUTION) else source
+                above = source if marks.is_whole_solution(cell) else solution_in(source)
     return ""
 
 

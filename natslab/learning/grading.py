@@ -52,7 +52,7 @@ def _roles(cell: dict[str, Any], is_check: bool) -> dict[str, bool]:
     roles["solution"] = marks.is_solution(cell)
     if cell["cell_type"] == "code":
         roles["grade"] |= is_check or marks.has_region(source, marks.HIDDEN_TESTS)
-    elif roles["solution"]:
+    elif cell["cell_type"] == "markdown" and roles["solution"]:
         roles["grade"] = True  # nbgrader accepts a written answer only as a graded one
     elif cell["cell_type"] == "markdown":
         roles["task"] |= marks.has_region(source, marks.MARK_SCHEME)

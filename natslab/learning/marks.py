@@ -23,6 +23,8 @@ _INTENDED_MARK = re.compile(
     r"[\W_]*(BEGIN|END)[\s_-]*(?:(SOLUTION)S?|(HIDDEN)[\s_-]*TESTS?|MARK(?:ING)?[\s_-]*SCHEME)[\W_]*",
     re.IGNORECASE,
 )
+#: The name in a link or image; it may have balanced parentheses, as in "image (1).png".
+_ATTACHMENT = re.compile(r"attachment:((?:[^()\"'<>\n]|\([^()\n]*\))+)")
 
 
 def has_region(source: str, kind: str) -> bool:
@@ -34,6 +36,11 @@ def is_solution(cell: dict[str, Any]) -> bool:
     """Whether the cell has a solution region, or its metadata declares it a solution."""
     declared = cell.get("metadata", {}).get("nbgrader", {}).get("solution")
     return bool(declared) or has_region(source_of(cell), SOLUTION)
+
+
+def is_whole_solution(cell: dict[str, Any]) -> bool:
+    """Whether all of the cell is a solution: its metadata says so, and no marks narrow it down."""
+    return is_solution(cell) and not has_region(source_of(cell), SOLUTION)
 
 
 def is_marked(cell: dict[str, Any]) -> bool:
@@ -48,7 +55,7 @@ def learner_source(cell: dict[str, Any]) -> str:
     """The text of a cell as learners get it. Raises CommandError for unpaired or misspelled marks."""
     source = source_of(cell)
     gap = GAP if cell["cell_type"] == "code" else TEXT_GAP
-    if is_solution(cell) and not has_region(source, SOLUTION):
+    if is_whole_solution(cell):
         return gap
     return without_regions(source, gap)
 
@@ -114,9 +121,5 @@ def hide(cell: dict[str, Any]) -> None:
         return
     cell["source"] = source
     if attachments := cell.get("attachments"):
-        visible = unquote(source)
-        cell["attachments"] = {
-            name: data
-            for name, data in attachments.items()
-            if re.search(rf"attachment:{re.escape(unquote(name))}(?![^\s)\"'>])", visible)
-        }
+        used = {unquote(name.strip()) for name in _ATTACHMENT.findall(source)}
+        cell["attachments"] = {name: data for name, data in attachments.items() if unquote(name) in used}

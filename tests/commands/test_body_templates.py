@@ -100,3 +100,18 @@ def test_the_quick_way_says_the_same() -> None:
 def test_constant() -> None:
     assert Template("hello").constant
     assert not Template("{{Count}}").constant
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{{Random 1 5000000}}" * 2,
+        "{{Random 1 " + "9" * 5000 + "}}",
+        '{{printf "%-999999999999d" Count}}',
+        "{{Request}}" * 9,
+    ],
+    ids=["repeated", "digits", "width", "request"],
+)
+def test_expansion_is_limited(text: str) -> None:
+    with pytest.raises(CommandError, match="8 MiB"):
+        Template(text, request=True).render(1, "x" * 2**20)

@@ -63,3 +63,32 @@ def test_a_file_of_format_1_opens_whole(tmp_path: Path) -> None:
     assert [(note.id, note.right, note.values) for note in notes] == [
         ("copies", False, ["5"]), ("late", True, ["1"]), ("radio", True, []),
     ]  # fmt: skip
+
+
+RECORD = {"lesson": "01", "kind": "bet", "id": "copies", "right": True}
+
+
+@pytest.mark.parametrize(
+    "damage",
+    [b'{"said": "caf\xc3', b"[" * 100_000, b"\0\xff", b'{"lesson":', b"7", b'{"kind": "progress"}'],
+    ids=["torn letter", "deep", "binary", "torn value", "number", "header"],
+)
+def test_a_damaged_line_is_skipped_and_reported(tmp_path: Path, damage: bytes) -> None:
+    good = json.dumps(RECORD).encode()
+    (tmp_path / FILE).write_bytes(b"\n".join([good, b"", damage, good]))
+    problems: list[str] = []
+    assert len(progress.read(tmp_path, problems)) == 2
+    assert len(problems) == 1 and "line 3." in problems[0]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [json.dumps([RECORD] * 2), json.dumps([RECORD] * 2, indent=2), json.dumps(RECORD, indent=2) * 2],
+    ids=["list", "indented list", "indented objects"],
+)
+def test_a_reformatted_file_is_read_and_continued(tmp_path: Path, text: str) -> None:
+    (tmp_path / FILE).write_text(text, encoding="utf-16")
+    assert progress.add(tmp_path, bet(True, "a\N{LINE SEPARATOR}b")) == ""
+    problems: list[str] = []
+    assert [n.id for n in progress.read(tmp_path, problems)] == ["copies", "copies", "a\N{LINE SEPARATOR}b"]
+    assert problems == []

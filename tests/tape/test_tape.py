@@ -247,3 +247,25 @@ def test_a_disk_that_stays_full_keeps_what_came_last(monkeypatch: pytest.MonkeyP
     tape = filled(5_000)
     assert 0 < tape.cut < 5_000
     assert [e.n for e in tape._journal.between(tape.cut, 5_000)] == list(range(tape.cut + 1, 5_001))
+
+
+@pytest.mark.parametrize("line", [0, 1, 5, 10])
+@pytest.mark.parametrize(
+    "damage",
+    [
+        b'{"kind":"pub","n":',
+        b'{"kind":"mark","what":"run","text":"\xc3"}',
+        b'{"kind":"snap","what":"varz","data":{"a":' + b"[" * 200 + b"]" * 200 + b"}}",
+        b'{"kind":"mark","x":' + b"[" * 100_000,
+    ],
+    ids=["cut", "bad letter", "deep", "very deep"],
+)
+def test_a_damaged_line_costs_only_itself(tmp_path: Path, line: int, damage: bytes) -> None:
+    path = filled(10).save(tmp_path / "run")
+    lines = path.read_bytes().split(b"\n")
+    lines[line] = damage
+    path.write_bytes(b"\n".join(lines))
+    tape = Tape.open(path)
+    assert [event.n for event in tape.between(0, 10)] == [n for n in range(1, 11) if n != line]
+    assert (tape.damaged_lines, tape.torn) == ([line + 1], False)
+    assert f"line {line + 1};" in repr(Recording(tape))

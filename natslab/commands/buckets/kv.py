@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
 
 import click
 
+from natslab import front
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -82,7 +84,8 @@ def payload(context: Context, value: str | None) -> bytes:
     """The value in the line or in the cell body. Raises CommandError for none, or for both."""
     if context.body is not None and value is not None:
         raise CommandError("There is a value in the line and one in the cell body.", "Use one of them.")
-    if context.body is None and value is None:
+    empty_pipe = front.prints() and sys.stdin is not None and not sys.stdin.isatty()  # an empty value
+    if context.body is None and value is None and not empty_pipe:
         how = f"%%js {context.text.removeprefix('nats ')}"
         raise CommandError("There is no value.", f"Write it behind the key, or in the cell body of {how}")
     return shell_words.as_bytes(context.body if context.body is not None else value or "")

@@ -1,0 +1,30 @@
+"""`store` and `test` obey the same markers, and go on after a damaged notebook."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import nbformat
+from nbformat.v4 import new_code_cell, new_notebook
+
+from tests.authoring.conftest import Typed
+
+
+def test_store_and_test_agree(typed: Typed) -> None:
+    tags = ["nbval-skip", "skip-execution", "nbval-raises-exception", "raises-exception"]
+    cells = [new_code_cell("1 / 0", metadata={"tags": [tag]}) for tag in tags]
+    cells += [new_code_cell(f"{comment}\n1 / 0") for comment in ("#NBVAL_SKIP", "## NBVAL_RAISES_EXCEPTION ")]
+    cells += [
+        new_code_cell("%load_ext natslab"),
+        new_code_cell("def f():\n    # BEGIN SOLUTION\n    return 1\n    # END SOLUTION"),
+        new_code_cell("%%natslab check one\nassert f() == 1, 'f is wrong'"),
+    ]
+    nbformat.write(new_notebook(cells=cells), "60-a.ipynb")
+    Path("bad.ipynb").write_text("[" * 100_000)
+    assert "100 levels" in typed("natslab store bad.ipynb 60-a.ipynb", 1)
+    stored = nbformat.read("60-a.ipynb", as_version=4).cells[:6]
+    assert [bool(cell.outputs) for cell in stored] == [False, False, True, True, False, True]
+    assert [cell.metadata for cell in stored] == [cell.metadata for cell in cells[:6]]
+    output = typed("natslab test bad.ipynb 60-a.ipynb --junit all.xml", 1)
+    assert "task one, solution: [x]" in output
+    assert Path("all.xml").read_text().count("<failure") == 1  # of bad.ipynb

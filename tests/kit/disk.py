@@ -1,0 +1,24 @@
+"""A full disk, and a way to see that it changed nothing."""
+
+from __future__ import annotations
+
+import resource
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+
+@contextmanager
+def full_disk(size: int) -> Iterator[None]:
+    """Within the block, this process cannot write a file beyond `size` bytes. Print nothing in it."""
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+
+
+def snapshot(folder: Path) -> dict[Path, bytes | None]:
+    """The content of every file below a folder, hidden ones too; None for a folder."""
+    return {path: path.read_bytes() if path.is_file() else None for path in folder.rglob("*")}

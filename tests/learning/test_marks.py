@@ -1,0 +1,99 @@
+"""Nothing that nbgrader would hide reaches a learner, and nbgrader gets valid metadata."""
+
+from __future__ import annotations
+
+import copy
+import json
+import random
+import re
+from typing import Any
+
+import pytest
+
+from natslab.errors import CommandError
+from natslab.learning import editions, marks
+from natslab.learning.sections import with_minutes
+
+KINDS = ["SOLUTION", "HIDDEN TESTS", "MARK SCHEME"]
+SOLVED = "# BEGIN SOLUTION\nx = 1\n# END SOLUTION"
+
+
+def cell(source: str, cell_type: str = "code", **nbgrader: Any) -> dict[str, Any]:
+    return {"cell_type": cell_type, "source": source, "metadata": {"nbgrader": nbgrader} if nbgrader else {}}
+
+
+def learners(*cells: dict[str, Any]) -> list[dict[str, Any]]:
+    return editions.learners({"cells": list(cells)}, with_minutes)["cells"]
+
+
+def test_regions_are_hidden_in_any_spelling_and_cell_type() -> None:
+    rng = random.Random(1)
+    spellings = ["### {}", "#{}", "{}", "\t// {} here", "=== {} ===", "<!-- {} -->", "secret()  # {}"]
+    for _ in range(300):
+        lines, visible = [], []
+        for number in range(rng.randint(1, 4)):
+            kind = rng.choice(KINDS)
+            begin, end = (rng.choice(spellings).format(f"{word} {kind}") for word in ("BEGIN", "END"))
+            visible.append(f"visible{number}")
+            lines += [visible[-1], begin, "# secret", end]
+        source = rng.choice(["\n", "\r\n"]).join(lines)
+        (result,) = learners(cell(source, rng.choice(["code", "markdown", "raw"])))
+        assert re.findall(r"visible\d|secret|BEGIN|END|About", result["source"]) == visible
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize(
+    "source",
+    [
+        "BEGIN {0}\nx",
+        "x\nEND {0}",
+        "BEGIN {0}\nBEGIN {0}\nx\nEND {0}",
+        "END {0}\nx\nBEGIN {0}",
+        "BEGIN {0} x END {0}",
+        "# begin {0}\nx\n# end {0}",
+        "# BEGIN_{0}\nx\n# END_{0}",
+    ],
+)
+def test_bad_marks_are_refused_with_their_cell(source: str, kind: str) -> None:
+    with pytest.raises(CommandError, match="Cell 2 "):
+        learners(cell("1"), cell(source.format(kind), "markdown"))
+
+
+def test_metadata_alone_makes_the_whole_cell_a_solution() -> None:
+    cells = [cell("x = 1", solution=True), cell("42", "markdown", solution=True), cell("y", solution=False)]
+    assert [c["source"] for c in learners(*cells)] == [marks.GAP, marks.TEXT_GAP, "y"]
+    assert editions.solution_of({"cells": [*cells, cell("%%natslab check t")]}, "t") == "x = 1"
+
+
+def test_attachments_and_widget_state_of_solutions_are_removed() -> None:
+    text = cell("![](attachment:a%20b.png)\nBEGIN SOLUTION\n![](attachment:a)\nEND SOLUTION", "markdown")
+    text["attachments"] = {"a b.png": {"image/png": "question"}, "a": {"image/png": "secret"}}
+    result = json.dumps(editions.learners({"cells": [text], "metadata": {"widgets": {"state": "secret"}}}))
+    assert "question" in result and "secret" not in result
+
+
+def test_a_mark_is_not_the_heading_of_a_task() -> None:
+    text = cell("## Your turn\n### BEGIN SOLUTION\n# secret\n### END SOLUTION", "markdown")
+    assert editions.asked({"cells": [text, cell("%%natslab check t")]})[0].about == "Your turn"
+
+
+def test_nbgrader_metadata_is_valid_and_stable() -> None:
+    cells = [
+        cell(SOLVED),
+        cell(SOLVED),
+        cell("%%natslab check é"),
+        cell(SOLVED, "markdown", grade_id="mine", points=5),
+        cell(SOLVED, grade_id="mine"),
+        cell("# BEGIN HIDDEN TESTS\n# END HIDDEN TESTS", grade_id="_-solution"),
+        cell("BEGIN MARK SCHEME\nEND MARK SCHEME", "markdown"),
+    ]
+    editions.mark_for_others({"cells": cells})
+    metadata = [c["metadata"]["nbgrader"] for c in cells]
+    assert len({m["grade_id"] for m in metadata}) == len(cells)
+    assert all(re.fullmatch(r"[\w-]+", m["grade_id"], re.ASCII) for m in metadata)
+    roles = [" ".join(role for role in ("solution", "grade", "task") if m[role]) for m in metadata]
+    assert roles == ["solution", "solution", "grade", "solution grade", "solution", "grade", "task"]
+    assert (metadata[3]["grade_id"], metadata[3]["points"]) == ("mine", 5)
+    before = copy.deepcopy(cells)
+    editions.mark_for_others({"cells": cells})
+    assert cells == before

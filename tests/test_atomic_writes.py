@@ -1,0 +1,70 @@
+"""All source writes files through `natslab.files`, which makes the writes atomic."""
+
+from __future__ import annotations
+
+import ast
+import re
+
+import pytest
+
+from tests.test_layers import FILES
+
+#: The modules that may write directly.
+EXEMPT = {
+    "natslab.files",
+    "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
+    "natslab.tape.journal",  # files without a name, which end with the process
+}
+_WRITER = re.compile(
+    r"(?!formatter\.).*\.write_(text|bytes)|shutil\.(copy\w*|move)|os\.(replace|rename)"
+    r"|(tempfile\.)?(mkstemp|\w*TemporaryFile)|nbformat\.write|.*\.extractall"
+)
+_OPENER = re.compile(r"(.*\.)?(open|fdopen|ZipFile|GzipFile|FileIO)")
+_WRITE_MODE = re.compile(r"[bt]?([wax]|r[bt]?\+)[bt+]*(:\w*)?")
+_WRITE_FLAG = re.compile(r"\bO_(WRONLY|RDWR|CREAT)\b")
+
+
+def direct_writes(source: str) -> list[str]:
+    """The calls in the source that write a file without the helper."""
+    tree = ast.parse(source)
+    atomic_streams = {
+        ast.unparse(item.optional_vars)
+        for item in ast.walk(tree)
+        if isinstance(item, ast.withitem)
+        and item.optional_vars is not None
+        and ast.unparse(item.context_expr).startswith("rewriting(")
+    }
+    writes = []
+    for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
+        name = ast.unparse(call.func)
+        values = [*call.args, *(keyword.value for keyword in call.keywords)]
+        modes = [v.value for v in values if isinstance(v, ast.Constant) and isinstance(v.value, str)]
+        opens_to_write = _OPENER.fullmatch(name) and (
+            any(map(_WRITE_MODE.fullmatch, modes)) or _WRITE_FLAG.search(ast.unparse(call))
+        )
+        wraps_helper = call.args and ast.unparse(call.args[0]) in atomic_streams
+        if _WRITER.fullmatch(name) or (opens_to_write and not wraps_helper):
+            writes.append(ast.unparse(call))
+    return writes
+
+
+def test_no_module_writes_around_the_helper() -> None:
+    writes = {module: direct_writes(path.read_text(encoding="utf-8")) for module, path in FILES.items()}
+    assert {module: calls for module, calls in writes.items() if calls and module not in EXEMPT} == {}
+    assert all(writes[module] for module in EXEMPT)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "(a / 'b').write_text('')",
+        "open(p, 'w')",
+        "p.open(mode='ab')",
+        "p.open('r+b')",
+        "os.open(p, os.O_WRONLY)",
+        "shutil.copy2(a, b)",
+        "zipfile.ZipFile(p, 'w')",
+    ],
+)
+def test_direct_write_is_detected(line: str) -> None:
+    assert direct_writes(line)
