@@ -16,6 +16,7 @@ ORDER = [
     "text",
     "secrecy",
     "errors",
+    "notices",
     "files",
     "learning",
     "listeners",

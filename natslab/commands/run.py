@@ -8,7 +8,7 @@ import inspect
 from collections.abc import Coroutine, Mapping
 from typing import TYPE_CHECKING, Any
 
-from natslab import front, labs
+from natslab import front, labs, notices
 from natslab.commands.catalogue import seek
 from natslab.commands.cli import client_errors, registry, shell_words, violations
 from natslab.commands.cli.context import Context, masked
@@ -18,6 +18,7 @@ from natslab.commands.cli.results import Help, Result
 from natslab.commands.cli.unreachable import because, doubt
 from natslab.commands.explain import explain
 from natslab.errors import Cancelled, ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
+from natslab.secrecy import hidden
 
 if TYPE_CHECKING:
     from natslab.servers.process.server import Change
@@ -73,7 +74,8 @@ class Command:
             guard(parsed.verb, context)
         self._mark(True)
         try:
-            result = parsed.verb.run(context, **self.values)
+            with notices.collected_in(context.warnings):
+                result = parsed.verb.run(context, **self.values)
             if inspect.iscoroutine(result):
                 if parsed.root is not NATSLAB:
                     result = violations.explained(context, result)
@@ -94,7 +96,7 @@ class Command:
                 ) from None
             raise
         if isinstance(result, Result):
-            result.warn(*parsed.notes, *dict.fromkeys(context.problems))
+            result.warn(*parsed.notes, *map(hidden, context.warnings), *dict.fromkeys(context.problems))
             if context.problems and not result.exit_status:
                 result.exits(1)
             result.notes += context.notes
@@ -125,7 +127,8 @@ def _canonical(line: str) -> str:
 
 async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     """Do the work, and give up as soon as the server that it needs is down."""
-    task = asyncio.ensure_future(work)
+    with notices.collected_in(context.warnings):
+        task = asyncio.ensure_future(work)
     gone: asyncio.Future[ServerError] = asyncio.get_running_loop().create_future()
 
     def heard(change: Change) -> None:

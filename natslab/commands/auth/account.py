@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from natslab import notices
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import (
     OF_ACCOUNT,
@@ -22,14 +23,15 @@ from natslab.commands.auth.common import (
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import DURATION, FILE, JSON, SIZE, Number, flag, switch, together
 from natslab.commands.cli.info import Names, Pairs
-from natslab.commands.cli.results import Rows, one_line
+from natslab.commands.cli.results import Rows
 from natslab.commands.core.messaging import answers
 from natslab.commands.server.ask import Answer
 from natslab.errors import CommandError, NatslabError
 from natslab.files import decoded
-from natslab.servers.authority import claims, store
+from natslab.servers.authority import store
 from natslab.servers.authority.store import Account
-from natslab.text import count_of, quoted
+from natslab.servers.authority.validation import JETSTREAM_LIMITS
+from natslab.text import available, count_of, quoted
 
 ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")
 
@@ -61,6 +63,7 @@ _LIMITS = together(
     flag("--js-memory-stream", type=SIZE, default=-1, help="at most so much in memory for one stream"),
     switch("--js-stream-size-required", help="every stream must say how large it may grow"),
     flag("--js-streams", type=_MANY, default=-1, help="at most so many streams"),
+    flag("--js-tier", type=Number(1, 5), help="the JetStream flags are for streams with this many replicas"),
     flag(
         "--js-cluster-traffic",
         type=click.Choice(["owner", "system"]),
@@ -85,16 +88,9 @@ def add(
     """Make an account. A server knows it once it is pushed."""
     if account is None:
         raise CommandError("What is it called?", "%nats auth account add TEAM")
-    owner = operator_of(operator)
-    if key is not None and key not in owner.nats.get("signing_keys", []):
-        raise CommandError(
-            f"The operator {owner.name} has no signing key {one_line(key, 60)}.",
-            "See: %nats auth operator keys ls",
-        )
-    made = owner.add(account)
-    if key is not None:
-        made.claims["iss"] = key
+    made = operator_of(operator).draft_account(account, key or "")
     _set(made, said, frozenset(said))
+    _warn_of_unused(made, context.given)
     made.save()
     return _shown(made)
 
@@ -107,36 +103,80 @@ def edit(context: Context, account: str | None, operator: str | None, **said: An
     """Change the limits that the line names; the others stay. A server knows it once it is pushed."""
     changed = account_of(operator, account)
     _set(changed, said, context.given)
+    _warn_of_unused(changed, context.given)
     changed.save()
     return _shown(changed)
 
 
 def _set(account: Account, said: dict[str, Any], given: frozenset[str]) -> None:
-    limits = account.nats["limits"]
-    jetstream = said["jetstream"] if "jetstream" in given else _has_jetstream(account)
+    changes = {
+        field: said[name] for name, field in _FIELDS.items() if name in given and said[name] is not None
+    }
+    jetstream = {field: changes.pop(field) for field in JETSTREAM_LIMITS if field in changes}
     if "bearer" in given:
-        limits["disallow_bearer"] = not said["bearer"]
-    for name, field in _FIELDS.items():
-        if name in given and said[name] is not None and (jetstream or not name.startswith("js_")):
-            limits[field] = said[name]
-    if jetstream:
-        for field in ("disk_storage", "mem_storage"):
-            limits.setdefault(field, _GIB)
-    elif "jetstream" in given:
-        for name, field in _FIELDS.items():
-            if name.startswith("js_"):
-                limits.pop(field, None)
+        changes["disallow_bearer"] = not said["bearer"]
+    if changes:
+        account.section("limits", {}).update(changes)
+    tier = f"R{said['js_tier']}" if said["js_tier"] else ""
+    if "jetstream" in given and not said["jetstream"]:
+        _disable_jetstream(account.nats.get("limits") or {}, tier)
+    elif "jetstream" in given and (tier or not _has_jetstream(account)):
+        limits = _jetstream_limits(account, tier)
+        if not _has_storage(limits):
+            limits |= {"disk_storage": _GIB, "mem_storage": _GIB}
+        limits |= jetstream
+    elif jetstream and _has_jetstream(account):
+        _jetstream_limits(account, tier).update(jetstream)
     if said["expiry"]:
         account.claims["exp"] = int(time.time() + said["expiry"])
+    elif said["expiry"] == 0:
+        account.claims.pop("exp", None)
     if said["js_cluster_traffic"]:
         account.nats["cluster_traffic"] = said["js_cluster_traffic"]
     account.tagged(said["tags"])
 
 
+def _warn_of_unused(account: Account, given: frozenset[str]) -> None:
+    unused = sorted(name for name in given & _FIELDS.keys() if name.startswith("js_"))
+    if unused and not _has_jetstream(account):
+        option = f"--{unused[0].replace('_', '-')}"
+        notices.warn(f"{account.name} has no JetStream, so {option} has no effect; --jetstream enables it.")
+
+
+def _tiers(account: Account) -> dict[str, dict[str, Any]]:
+    return (account.nats.get("limits") or {}).get("tiered_limits") or {}
+
+
+def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
+    """Return the object with the limits of `tier`, of the only tier, or of an account without tiers."""
+    limits: dict[str, Any] = account.section("limits", {})
+    tiers = _tiers(account)
+    if not tier and len(tiers) > 1:
+        raise CommandError(
+            f"The JetStream limits of {account.name} are tiered.",
+            f"Name the tier by its replicas, as in --js-tier 3. {available(tiers)}",
+        )
+    if not tier:
+        return next(iter(tiers.values()), limits)
+    limits["tiered_limits"] = tiers
+    return tiers.setdefault(tier, {})
+
+
+def _disable_jetstream(limits: dict[str, Any], tier: str) -> None:
+    if tier:
+        (limits.get("tiered_limits") or {}).pop(tier, None)
+        return
+    for field in (*JETSTREAM_LIMITS, "tiered_limits"):
+        limits.pop(field, None)
+
+
+def _has_storage(limits: dict[str, Any]) -> bool:
+    return bool(limits.get("mem_storage") or limits.get("disk_storage"))
+
+
 def _has_jetstream(account: Account) -> bool:
-    limits = account.nats.get("limits", {})
-    tiers = (limits.get("tiered_limits") or {}).values()
-    return any(one.get("mem_storage") or one.get("disk_storage") for one in (limits, *tiers))
+    """Where there are tiers, only they count."""
+    return any(map(_has_storage, _tiers(account).values() or [account.nats.get("limits") or {}]))
 
 
 @ACCOUNT.verb("info", "i", "show", "view", example="%nats auth account info TEAM", records="")
@@ -153,7 +193,7 @@ def _shown(account: Account) -> Shown:
 
 
 def _sections(account: Account) -> dict[str, Pairs]:
-    said, limits = account.nats, account.nats.get("limits", {})
+    said, limits = account.nats, account.nats.get("limits") or {}
     shared = [one["type"] for part in ("imports", "exports") for one in said.get(part) or []]
     sections: dict[str, Pairs] = {
         "Configuration": [
@@ -168,7 +208,7 @@ def _sections(account: Account) -> dict[str, Pairs]:
             (
                 "Expires",
                 time.strftime("%Y-%m-%d", time.gmtime(account.claims["exp"]))
-                if "exp" in account.claims
+                if account.claims.get("exp")
                 else "never",
             ),
             ("Users", str(len(account.users()))),
@@ -186,13 +226,19 @@ def _sections(account: Account) -> dict[str, Pairs]:
         ],
     }
     if _has_jetstream(account):
-        sections["JetStream"] = [
-            ("Cluster Traffic", str(said.get("cluster_traffic") or "system")),
-            ("Streams", limit(limits.get("streams", 0))),
-            ("Consumers of a Stream", limit(limits.get("consumer", 0))),
-            ("File Storage", limit(limits.get("disk_storage", 0), as_size=True)),
-            ("Memory Storage", limit(limits.get("mem_storage", 0), as_size=True)),
-        ]
+        sections["JetStream"] = [("Cluster Traffic", str(said.get("cluster_traffic") or "system"))]
+        for tier, own in sorted((_tiers(account) or {"": limits}).items()):
+            sections.setdefault(f"JetStream Tier {tier}" if tier else "JetStream", []).extend(
+                [
+                    # For these two the server reads 0 as unlimited.
+                    ("Streams", limit(own.get("streams") or -1)),
+                    ("Consumers of a Stream", limit(own.get("consumer") or -1)),
+                    ("File Storage", limit(own.get("disk_storage"), as_size=True)),
+                    ("Memory Storage", limit(own.get("mem_storage"), as_size=True)),
+                ]
+            )
+    if defaults := common.rules(said.get("default_permissions") or {}):
+        sections["Default Permissions"] = defaults
     return sections
 
 
@@ -288,9 +334,9 @@ async def query(context: Context, account: str, output: Path | None, operator: s
             f"The servers do not know the account {asked.name}.",
             f"%nats auth account push {quoted(asked.name)}",
         )
+    known = Account(asked.path, store.parse(token, "account", "The server's reply"), operator=asked.operator)
     if output is not None:
         store.write(output, token)
-    known = Account(asked.path, claims.read(token), operator=asked.operator)
     result = _shown(known)
     if known.claims.get("jti") != asked.claims.get("jti"):
         result.notes.append("what is signed here is another version of it.")

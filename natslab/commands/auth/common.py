@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 from collections.abc import Iterable
@@ -15,7 +16,8 @@ from natslab.commands.cli.flags import flag, many
 from natslab.commands.cli.info import Facts, Pairs
 from natslab.commands.cli.results import Rows, one_line, rows_text
 from natslab.errors import CommandError
-from natslab.servers.authority import store
+from natslab.files import MB, read_json
+from natslab.servers.authority import claims, store
 from natslab.servers.authority.lab_operator import LabOperator
 from natslab.servers.authority.store import Account, Holder, Operator
 from natslab.text import available, figure, size
@@ -45,19 +47,24 @@ def _config() -> Path:
 
 def select(name: str) -> None:
     """Use this operator when a line names none, as the nats command line will."""
-    store.write(_config(), json.dumps({"select_operator": name}))
+    store.write(_config(), json.dumps({**_settings(), "select_operator": name}))
+
+
+def _settings() -> dict[str, Any]:
+    with contextlib.suppress(OSError, ValueError):
+        if isinstance(settings := read_json(_config(), MB), dict):
+            return settings
+    return {}
 
 
 def operator_of(name: str | None) -> Operator:
     """The operator of that name, the selected one, or the only one. Raises CommandError."""
-    known = {one.name: one for one in Operator.all(home())}
+    known = Operator.paths(home())  # with damaged ones, or a command would go to another operator
     if not known:
         raise CommandError("There is no operator.", "Make one: %nats auth operator add LAB")
     if name is None:
-        try:
-            chosen = json.loads(_config().read_text(encoding="utf-8"))["select_operator"]
-        except (OSError, ValueError, KeyError, TypeError):
-            chosen = own.name if (own := lab_operator()) else None
+        own = lab_operator()
+        chosen = str(_settings().get("select_operator") or (own.name if own else ""))
         name = chosen if chosen in known else next(iter(known)) if len(known) == 1 else None
         if name is None:
             raise CommandError(
@@ -65,7 +72,7 @@ def operator_of(name: str | None) -> Operator:
             )
     if name not in known:
         raise CommandError(f"There is no operator {one_line(name, 60)}.", available(known))
-    return known[name]
+    return Operator(known[name])
 
 
 def account_of(operator: str | None, name: str | None) -> Account:
@@ -73,10 +80,13 @@ def account_of(operator: str | None, name: str | None) -> Account:
     owner = operator_of(operator)
     if name is not None:
         return owner.account(name)
-    own = [one for one in owner.accounts() if one.subject != owner.nats.get("system_account")]
-    if len(own) != 1:
-        raise CommandError("Which account?", available(one.name for one in owner.accounts()))
-    return own[0]
+    names = owner.account_paths()
+    system = {
+        account.name for account in owner.accounts() if account.subject == owner.nats.get("system_account")
+    }
+    if len(own := names.keys() - system) != 1:
+        raise CommandError("Which account?", available(names))
+    return owner.account(own.pop())
 
 
 class Shown(Facts):
@@ -125,19 +135,34 @@ def tags(of: Holder) -> Pairs:
     return [("Tags", ", ".join(of.nats["tags"]))] if of.nats.get("tags") else []
 
 
-def limit(number: int, *, as_size: bool = False) -> str:
-    """A limit; -1 is none."""
-    return "unlimited" if number < 0 else size(number) if as_size else figure(number)
+def limit(number: int | None, *, as_size: bool = False) -> str:
+    """Format a limit: -1 is unlimited, and a missing one is 0."""
+    return "unlimited" if (number or 0) < 0 else size(number or 0) if as_size else figure(number or 0)
 
 
-def permissions(may: dict[str, Any]) -> dict[str, Pairs]:
-    """What a user or a role may do, as sections."""
-    rules: Pairs = [
+def template(role: dict[str, Any]) -> dict[str, Any]:
+    """Return the permissions and limits of a role's users; here a missing limit means unlimited."""
+    return {**claims.permissions(), **(role.get("template") or {})}
+
+
+def rules(may: dict[str, Any]) -> Pairs:
+    """Return the publish, subscribe and response permissions; none if there are no restrictions."""
+    pairs: Pairs = [
         (f"{way} {rule.capitalize()}", ", ".join((may.get(part) or {}).get(rule, [])))
         for part, way in (("pub", "Publish"), ("sub", "Subscribe"))
         for rule in ("allow", "deny")
         if (may.get(part) or {}).get(rule)
     ]
+    if may.get("resp") is not None:
+        pairs.append(("Publish Replies", "allowed"))
+    return pairs
+
+
+def permissions(may: dict[str, Any], account: Account) -> dict[str, Pairs]:
+    """Return the limits and permissions of a user or role of `account`, as sections."""
+    # As in the server, the defaults apply only where there is no permission at all.
+    defaults = [] if rules(may) else rules(account.nats.get("default_permissions") or {})
+    title = "Permissions (the account's defaults)" if defaults else "Permissions"
     return {
         "Limits": [
             ("Bearer Token", "yes" if may.get("bearer_token") else "no"),
@@ -151,7 +176,7 @@ def permissions(may: dict[str, Any]) -> dict[str, Pairs]:
                 else []
             ),
         ],
-        "Permissions": rules or [("Publish and Subscribe", "everything")],
+        title: rules(may) or defaults or [("Publish and Subscribe", "everything")],
     }
 
 
@@ -160,10 +185,10 @@ def allow(may: dict[str, Any], said: dict[str, Iterable[str]]) -> None:
     for flag_name, subjects in said.items():
         part, rule = flag_name.split("_")
         if subjects := list(subjects):
-            rules = may.setdefault(part, {})
-            rules.pop(rule, None)
+            current = may[part] = may.get(part) or {}
+            current.pop(rule, None)
             if kept := [one for one in subjects if one]:
-                rules[rule] = kept
+                current[rule] = kept
 
 
 RULES = (

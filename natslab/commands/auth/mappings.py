@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from pathlib import Path
 from typing import Any
 
@@ -13,10 +14,10 @@ from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, account_of
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import FILE, JSON, Number, flag
 from natslab.commands.cli.results import Rows, Text, one_line
+from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError
-from natslab.files import decoded
+from natslab.files import MB, LimitError, decoded, load_yaml, read_bytes
 from natslab.servers.authority.store import Account
-from natslab.servers.clients.subject import check_subject
 from natslab.text import available, quoted
 
 MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Subjects that lead to others.")
@@ -61,34 +62,37 @@ def add(
 ) -> Rows:
     """Let messages to one subject go to another, or so many percent of them."""
     owner = account_of(operator, account)
-    known = owner.nats.setdefault("mappings", {})
+    known = owner.section("mappings", {})
     if config is not None:
-        known |= _read(config)
+        changed = _read(config)
     elif source is None or target is None:
         raise CommandError(
             "A mapping leads from a subject to another.",
             f"%nats auth account mappings add {quoted(owner.name)} a b",
         )
     else:
-        check_subject(source, wildcards=True)
-        targets = known.setdefault(source, [])
-        if any(one["subject"] == target for one in targets):
-            raise CommandError(
-                f"{one_line(source, 60)} leads to {one_line(target, 60)} already.", "Remove it first."
-            )
-        targets.append({"subject": target, "weight": weight, **({"cluster": cluster} if cluster else {})})
-    for name, targets in known.items():
-        if sum(int(one.get("weight") or 100) for one in targets if not one.get("cluster")) > 100:
-            raise CommandError(
-                f"{one_line(name, 60)} would lead to more than 100 % in all.", "Give smaller weights."
-            )
+        new = {"subject": target, "weight": weight, **({"cluster": cluster} if cluster else {})}
+        changed = {source: [*known.get(source, []), new]}
+    for pattern, targets in changed.items():
+        check_targets(pattern, [str(entry.get("subject", "")) for entry in targets])
+    known |= changed
     owner.save()
     return _rows(owner, source)
 
 
+def check_targets(source: str, targets: list[str]) -> None:
+    """Raise CommandError for a mapping that the jwt library accepts, but a server does not."""
+    for target, count in Counter(targets).items():
+        Mapping(source, target)
+        if count > 1:
+            raise CommandError(
+                f"{one_line(source, 60)} leads to {one_line(target, 60)} already.", "Remove it first."
+            )
+
+
 def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
     try:
-        said = yaml.safe_load(decoded(path.read_bytes()))
+        said = load_yaml(decoded(read_bytes(path, MB)))
         return {
             str(source): [
                 {k: one[k] for k in ("subject", "weight", "cluster") if one.get(k)} for one in targets
@@ -99,6 +103,8 @@ def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
         raise CommandError(
             f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check its name."
         ) from None
+    except LimitError as e:
+        raise CommandError(f"{one_line(str(path), 200)} cannot be read: {e}.", "Make it smaller.") from None
     except (ValueError, TypeError, AttributeError, yaml.YAMLError):
         raise CommandError(
             f"{one_line(str(path), 200)} holds no mappings.", "Write SOURCE: [{subject: TARGET, weight: 100}]"

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import base64
-import binascii
 import json
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import click
 
+from natslab import notices
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import NO_TAGS, TAGS, Listed, Shown, operator_of
 from natslab.commands.cli.context import Context
@@ -18,13 +19,14 @@ from natslab.commands.cli.flags import FILE, FORCE, JSON, flag, many, need_force
 from natslab.commands.cli.info import Names
 from natslab.commands.cli.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.files import decoded
-from natslab.servers.authority import claims, keys, store
+from natslab.files import MB, LimitError, decoded, load_json, read_bytes
+from natslab.servers.authority import keys, store
 from natslab.servers.authority.store import Holder, Operator
 from natslab.text import command
 
 OPERATOR = AUTH.group("operator", "o", "op", help="Who signs accounts.")
 KEYS = OPERATOR.group("keys", "sk", "s", help="The operator's signing keys.")
+_MAX_BACKUP_SIZE = 256 * MB
 _NAME = click.argument("name", required=False)
 _SERVICE = many("--service", help="where its servers are, nats://HOST:PORT")
 _ACCOUNT_SERVER = flag("--account-server", help="where account claims are looked up and pushed to")
@@ -47,12 +49,12 @@ def add(
     """Make an operator with its system account."""
     if name is None:
         raise CommandError("What is it called?", "%nats auth operator add LAB")
-    made = Operator.new(name, common.home())
+    made = Operator.draft(name, common.home())
     if signing_key:
-        made.nats["signing_keys"] = [store.keep(keys.fresh("operator"), common.home())]
+        made.nats["signing_keys"] = [made.new_key("operator")]
     _set(made, service, account_server)
     made.tagged(tags)
-    made.save()
+    made.create()
     return _shown(made)
 
 
@@ -113,9 +115,10 @@ def _shown(operator: Operator) -> Shown:
         *([("Account Server", str(said["account_server_url"]))] if said.get("account_server_url") else []),
         ("Accounts", str(len(accounts))),
         ("System Account", system),
-        ("Signing Keys", str(len(said.get("signing_keys", [])))),
+        ("Signing Keys", str(len(operator.signing_keys))),
+        *([("Requires Signing Keys", "yes")] if operator.strict else []),
     ]
-    signing = [("Signing Key", key) for key in said.get("signing_keys", [])]
+    signing = [("Signing Key", key) for key in operator.signing_keys]
     return Shown(operator, f"Operator {operator.name}", {"Configuration": pairs}, signing, operator.claims)
 
 
@@ -133,8 +136,8 @@ def operators(context: Context, names: bool) -> Listed | Names:
             [
                 one.name,
                 str(len(one.accounts())),
-                str(one.nats.get("account_server_url", "")),
-                str(len(one.nats.get("signing_keys", []))),
+                str(one.nats.get("account_server_url") or ""),
+                str(len(one.signing_keys)),
             ]
             for one in found
         ],
@@ -158,27 +161,22 @@ def select(context: Context, name: str | None) -> Text:
 @click.argument("key", type=FILE, nargs=-1)
 def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
     """Take over an operator from its JWT, with what seeds of it there are."""
-    said = claims.read(_read(token))
-    if said["nats"].get("type") != "operator":
-        raise CommandError(f"{one_line(str(token), 200)} is not that of an operator.", "Name its JWT.")
-    name = str(said.get("name") or token.stem)
-    for path in key:
-        store.keep(keys.found_in(_read(path), str(path)), common.home())
-    return _shown(_placed(name, _read(token).strip()))
+    text = _read(token)
+    jwt = (
+        match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
+    )  # may be decorated
+    name = store.parse(jwt, "operator", one_line(str(token), 200)).get("name") or token.stem
+    seeds = [keys.found_in(_read(path), str(path)) for path in key]
+    return _shown(Operator.install(name, jwt, seeds, {}, common.home()))
 
 
-def _placed(name: str, token: str) -> Operator:
-    folder = common.home() / "stores" / store.checked(name, "an operator")
-    if folder.exists():
-        raise CommandError(f"There is an operator {name} already.", "Remove its folder first, or rename it.")
-    store.write(folder / f"{name}.jwt", token)
-    store.write(folder / ".nsc", store.label(name))
-    return Operator(folder / f"{name}.jwt")
-
-
-def _read(path: Path) -> str:
+def _read(path: Path, max_size: int = MB) -> str:
     try:
-        return decoded(path.read_bytes())
+        return decoded(read_bytes(path, max_size))
+    except LimitError as error:
+        raise CommandError(
+            f"{one_line(str(path), 200)} cannot be read: {error}.", "Check the name."
+        ) from None
     except (OSError, ValueError):
         raise CommandError(f"{one_line(str(path), 200)} cannot be read as text.", "Check the name.") from None
 
@@ -193,19 +191,10 @@ def _read(path: Path) -> str:
 def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     """Write an operator with all its accounts, users and secret keys to one file."""
     operator = operator_of(name)
-    facts = {
-        **_one(operator, operator.nats.get("signing_keys", [])),
-        "accounts": [
-            {
-                **_one(
-                    account,
-                    [k["key"] if isinstance(k, dict) else k for k in account.nats.get("signing_keys", [])],
-                ),
-                "users": [_one(user) for user in account.users()],
-            }
-            for account in operator.accounts()
-        ],
-    }
+    with notices.collected_in(context.problems):  # a backup without a damaged JWT is incomplete
+        tree = [(account, account.users()) for account in operator.accounts()]
+    accounts = [{**_entry(account), "users": list(map(_entry, users))} for account, users in tree]
+    facts = {**_entry(operator), "accounts": accounts}
     data = json.dumps(facts, indent=2)
     if key is not None:
         seed = keys.found_in(_read(key), str(key))
@@ -217,15 +206,20 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     return result
 
 
-def _one(of: Holder, signing: list[str] | None = None) -> dict[str, Any]:
-    facts: dict[str, Any] = {
-        "name": of.name,
-        "key": {"key": store.seed(of.subject, of.home)},
-        "token": of.token,
+def _entry(holder: Holder) -> dict[str, Any]:
+    """Return the backup of one JWT, with those of its seeds that are on this machine."""
+    seeds = {}
+    for public in (holder.subject, *holder.signing_keys):
+        try:
+            seeds[public] = {"key": store.seed(public, holder.home)}
+        except CommandError as error:
+            notices.warn(f"the backup lacks a key of the {holder.kind} {holder.name}. {error.what}")
+    entry: dict[str, Any] = {
+        "name": holder.name,
+        "key": seeds.pop(holder.subject, None),
+        "token": holder.token,
     }
-    if signing is not None:
-        facts["signingKeys"] = [{"key": store.seed(public, of.home)} for public in signing]
-    return facts
+    return entry if holder.kind == "user" else {**entry, "signingKeys": list(seeds.values())}
 
 
 @OPERATOR.verb("restore", example="%nats auth operator restore LAB lab.backup", records="")
@@ -234,48 +228,41 @@ def _one(of: Holder, signing: list[str] | None = None) -> dict[str, Any]:
 @flag("--key", type=FILE, help="decrypt it with this curve key")
 def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown:
     """Bring back an operator from a backup."""
-    text = _read(input)
+    text = _read(input, _MAX_BACKUP_SIZE)
     if key is not None:
         seed = keys.found_in(_read(key), str(key))
         try:
             text = keys.unseal(seed, base64.b64decode(text), keys.public(seed)).decode()
-        except binascii.Error:
+        except ValueError:
             text = ""
     try:
-        facts = json.loads(text)
-        placed = list(_files(facts))
-        seeds = list(_seeds(facts))
-    except (ValueError, KeyError, TypeError):
+        facts = load_json(text)
+        store.parse(facts["token"], "operator", "The operator in the backup")
+        files, seeds = dict(_files(facts)), list(_seeds(facts))
+    except (ValueError, KeyError, TypeError, AttributeError):
         raise CommandError(
             f"{one_line(str(input), 200)} is no backup of an operator.",
             "Was it encrypted? Give its key: --key FILE" if key is None else "Look at the key.",
         ) from None
-    for token in placed:
-        claims.read(token[1])
-    operator = _placed(name, facts["token"])
-    for seed in seeds:
-        store.keep(seed, common.home())
-    for path, token_text in placed:
-        store.write(operator.path.parent / path, token_text)
-    return _shown(operator)
+    return _shown(Operator.install(name, facts["token"], seeds, files, common.home()))
 
 
 def _files(facts: dict[str, Any]) -> Iterator[tuple[Path, str]]:
     for account in facts.get("accounts") or []:
         name = store.checked(account["name"], "an account")
-        yield Path("accounts") / name / f"{name}.jwt", account["token"]
+        store.parse(account["token"], "account", f"The account {name} in the backup")
+        yield Path("accounts", name, f"{name}.jwt"), account["token"]
         for user in account.get("users") or []:
-            yield (
-                Path("accounts") / name / "users" / f"{store.checked(user['name'], 'a user')}.jwt",
-                user["token"],
-            )
+            user_name = store.checked(user["name"], "a user")
+            store.parse(user["token"], "user", f"The user {user_name} in the backup")
+            yield Path("accounts", name, "users", f"{user_name}.jwt"), user["token"]
 
 
 def _seeds(facts: dict[str, Any]) -> Iterator[str]:
-    if facts.get("key"):
-        yield facts["key"]["key"]
-    for key in facts.get("signingKeys") or []:
-        yield key["key"]
+    for entry in (facts.get("key"), *(facts.get("signingKeys") or [])):
+        if entry and len(entry["key"]) != 56:  # a public key stands for a seed that was offline
+            keys.public(entry["key"])  # refuses what is no seed
+            yield entry["key"]
     for below in (*(facts.get("accounts") or []), *(facts.get("users") or [])):
         yield from _seeds(below)
 
@@ -284,7 +271,7 @@ def _seeds(facts: dict[str, Any]) -> Iterator[str]:
 @_NAME
 def signing_keys(context: Context, name: str | None) -> Names:
     """List the operator's signing keys."""
-    return Names(operator_of(name).nats.get("signing_keys", []), "It has no signing key.")
+    return Names(operator_of(name).signing_keys, "It has no signing key.")
 
 
 @KEYS.verb("add", "new", "create", example="%nats auth operator keys add LAB", records="")
@@ -292,8 +279,8 @@ def signing_keys(context: Context, name: str | None) -> Names:
 def add_key(context: Context, name: str | None) -> Text:
     """Make a signing key, and show its public half."""
     operator = operator_of(name)
-    public = store.keep(keys.fresh("operator"), common.home())
-    operator.nats.setdefault("signing_keys", []).append(public)
+    public = operator.new_key("operator")
+    operator.section("signing_keys", []).append(public)
     operator.save()
     return Text(public)
 
@@ -305,7 +292,7 @@ def add_key(context: Context, name: str | None) -> Text:
 def remove_key(context: Context, name: str | None, key: str | None, force: bool) -> Text:
     """Take a signing key away; accounts that it signed are no longer accepted."""
     operator = operator_of(name)
-    known = operator.nats.get("signing_keys", [])
+    known = operator.nats.get("signing_keys") or []
     if key not in known:
         raise CommandError(
             f"The operator {operator.name} has no such signing key.",
@@ -316,6 +303,11 @@ def remove_key(context: Context, name: str | None, key: str | None, force: bool)
         "Accounts that this key signed are no longer accepted.",
         command("%nats auth operator keys rm", operator.name, key, flags="-f"),
     )
+    if operator.strict and len(known) == 1:
+        raise CommandError(
+            f"The operator {operator.name} requires signing keys, and this is its last one.",
+            f"Add another first: {command('%nats auth operator keys add', operator.name)}",
+        )
     known.remove(key)
     operator.save()
     return Text("The signing key was removed.")

@@ -11,9 +11,11 @@ from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, RULES, Listed, Shown, account_of
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import FORCE, JSON, SIZE, Number, flag, many, need_force, switch, together
+from natslab.commands.cli.info import Pairs
 from natslab.commands.cli.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.servers.authority import claims, keys, store
+from natslab.servers.authority import claims
+from natslab.servers.authority.store import Account
 from natslab.text import available, command, quoted
 
 KEYS = ACCOUNT.group("keys", "sk", "s", help="Roles: signing keys that say what their users may do.")
@@ -74,23 +76,31 @@ def add(
     common.allow(may, rules)
     made = {
         "kind": "user_scope",
-        "key": store.keep(keys.fresh("account"), common.home()),
+        "key": owner.new_key("account"),
         "role": role,
         "template": may,
         "description": description or "",
     }
-    owner.nats.setdefault("signing_keys", []).append(made)
+    owner.section("signing_keys", []).append(made)
     owner.save()
-    return _shown(made)
+    return _shown(made, owner)
 
 
-def _shown(role: dict[str, Any]) -> Shown:
+def _name(role: dict[str, Any]) -> str:
+    return str(role.get("role") or role["key"])
+
+
+def _names(account: Account) -> list[str]:
+    return [*map(_name, account.roles), *account.plain_keys]
+
+
+def _shown(role: dict[str, Any], account: Account) -> Shown:
     about = [("Description", str(role["description"]))] if role.get("description") else []
     sections = {
-        "Configuration": [("Role", str(role["role"])), *about],
-        **common.permissions(role["template"]),
+        "Configuration": [("Role", _name(role)), *about],
+        **common.permissions(common.template(role), account),
     }
-    return Shown(None, f"Role {one_line(str(role['role']), 60)}", sections, [("Key", str(role["key"]))], role)
+    return Shown(None, f"Role {one_line(_name(role), 60)}", sections, [("Key", str(role["key"]))], role)
 
 
 @KEYS.verb("info", "i", "show", "view", example="%nats auth account keys info TEAM sensor", records="")
@@ -102,8 +112,13 @@ def info(context: Context, account: str | None, key: str | None, operator: str |
     """Show a role."""
     owner = account_of(operator, account)
     if key is None:
-        raise CommandError("Which role?", available(str(role["role"]) for role in owner.roles))
-    return _shown(owner.role(key))
+        raise CommandError("Which role?", available(_names(owner)))
+    if key in owner.plain_keys:
+        sections: dict[str, Pairs] = {
+            "Configuration": [("Role", "none: its users have their own permissions")]
+        }
+        return Shown(None, "Signing key", sections, [("Key", key)], {"key": key})
+    return _shown(owner.role(key), owner)
 
 
 @KEYS.verb("ls", "list", example="%nats auth account keys ls TEAM", records="")
@@ -114,16 +129,18 @@ def roles(context: Context, account: str | None, operator: str | None) -> Listed
     owner = account_of(operator, account)
     rows = [
         [
-            str(role["role"]),
-            str(role.get("description", "")),
-            common.limit(role["template"].get("subs", 0)),
-            *("yes" if role["template"].get(part) else "" for part in ("pub", "sub")),
+            _name(role),
+            str(role.get("description") or ""),
+            common.limit(common.template(role)["subs"]),
+            *("yes" if common.template(role)[part] else "" for part in ("pub", "sub")),
         ]
         for role in owner.roles
     ]
+    rows += [["(none)", f"plain signing key {key}", "", "", ""] for key in owner.plain_keys]
     columns = ["Role", "Description", "Max Subscriptions", "Pub Perms", "Sub Perms"]
-    found = [str(role["key"]) for role in owner.roles]
-    return Listed("Roles", columns, rows, found, owner.roles, f"The account {owner.name} has no role.")
+    facts = [*owner.roles, *({"key": key} for key in owner.plain_keys)]
+    public_keys = [str(entry["key"]) for entry in facts]
+    return Listed("Roles", columns, rows, public_keys, facts, f"The account {owner.name} has no role.")
 
 
 @KEYS.verb("rm", example="%nats auth account keys rm TEAM --key sensor -f", records="")
@@ -132,13 +149,14 @@ def roles(context: Context, account: str | None, operator: str | None) -> Listed
 @OPERATOR
 @FORCE
 def rm(context: Context, account: str | None, key: str | None, operator: str | None, force: bool) -> Text:
-    """Remove a role; its users are no longer accepted once the account is pushed."""
+    """Remove a role or a plain signing key; its users are no longer accepted once the account is pushed."""
     owner = account_of(operator, account)
     if key is None:
-        raise CommandError("Which role?", available(str(role["role"]) for role in owner.roles))
-    gone = owner.role(key)
-    line = command("%nats auth account keys rm", owner.name, flags=f"--key {gone['key']} -f")
-    need_force(force, f"Users of the role {one_line(str(gone['role']), 60)} are no longer accepted.", line)
-    owner.nats["signing_keys"].remove(gone)
+        raise CommandError("Which role?", available(_names(owner)))
+    role = None if key in owner.plain_keys else owner.role(key)
+    described = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
+    line = command("%nats auth account keys rm", owner.name, flags=f"--key {role['key'] if role else key} -f")
+    need_force(force, f"Users of the {described} are no longer accepted.", line)
+    owner.nats["signing_keys"].remove(role or key)
     owner.save()
-    return Text(f"The role {one_line(str(gone['role']), 60)} was removed.")
+    return Text(f"The {described} was removed.")

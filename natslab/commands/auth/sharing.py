@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from natslab import notices
 from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, Shown, account_of
 from natslab.commands.cli.context import Context
@@ -13,6 +14,7 @@ from natslab.commands.cli.flags import COUNT, FORCE, JSON, flag, need_force, swi
 from natslab.commands.cli.info import Pairs
 from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.errors import CommandError
+from natslab.servers.authority import keys
 from natslab.servers.authority.store import Account
 from natslab.servers.clients.subject import check_subject
 from natslab.text import available, command
@@ -31,10 +33,16 @@ def _local(one: dict[str, Any]) -> str:
 def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
     known = account.nats.get(part) or []
     name = _local if part == "imports" else lambda one: str(one["subject"])
-    for one in known:
-        if subject == name(one):
-            found: dict[str, Any] = one
-            return found
+    matches: list[dict[str, Any]] = [entry for entry in known if subject == name(entry)]
+    matches = matches or [entry for entry in known if subject and subject == entry.get("name")]
+    if len(matches) == 1:
+        return matches[0]
+    if matches:  # a stream and a service, or imports from two accounts
+        raise CommandError(
+            f"The account {account.name} has {len(matches)} {part} for {one_line(subject or '', 60)}.",
+            "Give a unique name in place of the subject. "
+            + available(str(entry.get("name")) for entry in matches),
+        )
     what = (
         "Which subject?"
         if subject is None
@@ -67,12 +75,13 @@ def offer(
     """Offer a subject to other accounts."""
     check_subject(subject, wildcards=True)
     owner = account_of(operator, account)
-    known = owner.nats.setdefault("exports", [])
-    if any(one["subject"] == subject for one in known):
+    known = owner.section("exports", [])
+    kind = "service" if service else "stream"
+    if any((one["subject"], one["type"]) == (subject, kind) for one in known):
         raise CommandError(
             f"{one_line(subject, 60)} is offered already.", "Change it: %nats auth account exports edit"
         )
-    made: dict[str, Any] = {"name": name, "subject": subject, "type": "service" if service else "stream"}
+    made: dict[str, Any] = {"name": name, "subject": subject, "type": kind}
     known.append(_offered(made, said))
     owner.save()
     return _shown("Export", made)
@@ -84,6 +93,8 @@ def _offered(one: dict[str, Any], said: dict[str, Any]) -> dict[str, Any]:
         "advertise": "advertise",
     }  # fmt: skip
     one |= {field: said[flag] for flag, field in fields.items() if said[flag]}
+    for field in (field for option, field in fields.items() if said[option] == ""):
+        one.pop(field, None)
     return one
 
 
@@ -152,16 +163,22 @@ def take(
                 "Which account offers it?", f"--source NAME. {available(one.name for one in others)}"
             )
         source = offering[0].name
+    if not keys.is_public(source, "account"):
+        source = owner.operator.account(source).subject
+    if source == owner.subject:
+        raise CommandError(f"{owner.name} cannot import from itself.", "Name another account after --source.")
+    if traceable and service:
+        notices.warn("--traceable has no effect on a service import: there the export allows traces.")
     made: dict[str, Any] = {
         "name": name,
         "subject": subject,
-        "account": next((one.subject for one in others if one.name == source), source),
+        "account": source,
         "local_subject": local or subject,
         "type": "service" if service else "stream",
         **({"share": True} if share else {}),
         **({"allow_trace": True} if traceable and not service else {}),
     }
-    owner.nats.setdefault("imports", []).append(made)
+    owner.section("imports", []).append(made)
     owner.save()
     return _shown("Import", made)
 

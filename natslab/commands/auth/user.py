@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from natslab import notices
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import NO_TAGS, OF_ACCOUNT, OPERATOR, RULES, TAGS, Listed, Shown, account_of
 from natslab.commands.cli.context import Context
@@ -61,7 +62,7 @@ def _named(account: Account, name: str | None) -> User:
 )
 @click.argument("name")
 @OF_ACCOUNT
-@flag("--key", help="sign it with the key of this role, which says what it may do")
+@flag("--key", help="sign it with this role, which says what it may do, or with this public signing key")
 @OPERATOR
 @_MAY
 @FORCE
@@ -83,8 +84,8 @@ def add(
     owner = account_of(operator, account)
     made = owner.add(name, key or "")
     _set(made, said, frozenset(said))
-    made.save()
-    return _written(made, credential)
+    _warn_of_unused(made, context.given)
+    return _saved(made, credential)
 
 
 @USER.verb("edit", "update", example="%nats auth user edit dev7 TEAM --sub-allow 'telemetry.>'", records="")
@@ -106,8 +107,8 @@ def edit(
     """Change what the line names. It holds for logins with a file that is written from now on."""
     user = _named(account_of(operator, account), name)
     _set(user, said, context.given, no_tags)
-    user.save()
-    return _written(user, credential)
+    _warn_of_unused(user, context.given)
+    return _saved(user, credential)
 
 
 def _set(user: User, said: dict[str, Any], given: frozenset[str], no_tags: tuple[str, ...] = ()) -> None:
@@ -123,15 +124,35 @@ def _set(user: User, said: dict[str, Any], given: frozenset[str], no_tags: tuple
     common.allow(user.nats, {rule: said[rule] for rule in ("pub_allow", "pub_deny", "sub_allow", "sub_deny")})
 
 
+def _warn_of_unused(user: User, given: frozenset[str]) -> None:
+    own = {
+        "bearer",
+        "data",
+        "locale",
+        "payload",
+        "subscriptions",
+        "pub_allow",
+        "pub_deny",
+        "sub_allow",
+        "sub_deny",
+    }
+    if user.scoped and (unused := sorted(given & own)):
+        options = ", ".join(f"--{name.replace('_', '-')}" for name in unused)
+        notices.warn(f"the role of {user.name} decides what it may do, so this has no effect: {options}")
+
+
 def _free(path: Path | None, force: bool) -> None:
     if path is not None and path.exists() and not force:
         raise CommandError(f"There is a file {one_line(str(path), 200)} already.", "-f overwrites it.")
 
 
-def _written(user: User, credential: Path | None) -> Shown:
+def _saved(user: User, credential: Path | None) -> Shown:
+    if credential is None:
+        user.save()
+    else:
+        user.save_with_credentials(credential)
     result = _shown(user)
     if credential is not None:
-        store.write(credential, user.credentials())
         result.notes.append(
             f"{one_line(str(credential), 200)} logs in: %nats rtt --creds {quoted(credential)}"
         )
@@ -149,14 +170,14 @@ def info(context: Context, name: str | None, account: str | None, operator: str 
 
 
 def _shown(user: User) -> Shown:
-    role = next((role for role in user.account.roles if role["key"] == user.issuer()), None)
+    role = user.role
     sections = {
         "Configuration": [
             ("Account", user.account.name),
-            *([("Role", str(role["role"]))] if role else []),
+            *([("Role", str(role.get("role") or role["key"]))] if role else []),
             *common.tags(user),
         ],
-        **common.permissions(role["template"] if role else user.nats),
+        **common.permissions(common.template(role) if role else user.nats, user.account),
     }
     return Shown(user, f"User {user.name}", sections, [], user.claims)
 
@@ -174,10 +195,10 @@ def users(context: Context, account: str | None, operator: str | None, names: bo
         return Names([one.name for one in found], empty)
     rows = []
     for one in found:
-        role = next((role for role in owner.roles if role["key"] == one.issuer()), None)
-        may = role["template"] if role else one.nats
-        limited = ["yes" if may.get(part) else "" for part in ("sub", "pub")]
-        rows.append([one.name, str(role["role"]) if role else "", *limited, common.limit(may.get("subs", 0))])
+        may = common.template(one.role) if one.role else one.nats
+        rules = may if common.rules(may) else owner.nats.get("default_permissions") or {}
+        limited = ["yes" if rules.get(part) else "" for part in ("sub", "pub")]
+        rows.append([one.name, (one.role or {}).get("role") or "", *limited, common.limit(may.get("subs"))])
     return Listed(
         f"Users in account {owner.name}",
         ["Name", "Role", "Sub Perms", "Pub Perms", "Max Subscriptions"],
@@ -208,7 +229,7 @@ def rm(
     line = command("%nats auth user rm", user.name, owner.name, flags="--revoke -f" if revoke else "-f")
     need_force(force, f"This removes the user {user.name} and its key.", line)
     if revoke:
-        owner.nats.setdefault("revocations", {})[user.subject] = int(time.time())
+        owner.section("revocations", {})[user.subject] = int(time.time())
         owner.save()
     user.remove()
     result = Text(f"The user {user.name} was removed.")

@@ -94,6 +94,7 @@ class Context:
         self.trace: list[str] = []  # API requests and replies
         self.notes: list[str] = []  # added to the command's result
         self.problems: list[str] = []  # damaged input that was skipped; reported, and fails a terminal
+        self.warnings: list[str] = []  # shown with the result, also with --quiet
         self.values: dict[str, Any] = {}  # what the verb's arguments and flags say
         self.given: frozenset[str] = frozenset()  # those of them that the line gives
         self.attached: Attached | None = None  # where the line goes, if there

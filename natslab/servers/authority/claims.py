@@ -10,12 +10,17 @@ import time
 from typing import Any
 
 from natslab.errors import CommandError
+from natslab.files import LimitError, load_json
 from natslab.servers.authority import keys
 
 Claims = dict[str, Any]
 
 _HEADER = {"typ": "JWT", "alg": "ed25519-nkey"}
 _NONE = {"subs": -1, "data": -1, "payload": -1}
+
+
+class OldVersion(CommandError):
+    """A JWT of version 1, whose signature and fields differ."""
 
 
 def operator(name: str, subject: str) -> Claims:
@@ -64,9 +69,15 @@ def read(token: str) -> Claims:
     token = token.strip()
     try:
         said, _, signature = token.rpartition(".")
-        claims = json.loads(_unpacked(said.partition(".")[2]))
-        good = keys.verified(claims["iss"], said.encode(), _unpacked(signature))
-    except (ValueError, KeyError, TypeError, CommandError):
+        header, _, payload = said.partition(".")
+        claims = load_json(_unpacked(payload))
+        if load_json(_unpacked(header))["alg"] == "ed25519":
+            raise OldVersion("That JWT has version 1, which natslab does not read.", "Run: nsc upgrade-jwt")
+        issuer = claims["iss"]
+        good = bool(keys.kind_of(issuer)) and keys.verified(issuer, said.encode(), _unpacked(signature))
+    except LimitError as error:
+        raise CommandError(f"That JWT cannot be read: {error}.", "Take it anew.") from None
+    except (ValueError, KeyError, TypeError):
         good = False
     if not good:
         raise CommandError("That is no NATS JWT, or it was changed after it was signed.", "Take it anew.")

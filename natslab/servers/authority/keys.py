@@ -48,6 +48,11 @@ def is_seed(key: str) -> bool:
     return key.startswith("S") and len(key) == 58 and bool(kind_of(key))
 
 
+def is_public(key: str, kind: str) -> bool:
+    """Whether `key` is a public key of that kind."""
+    return len(key) == 56 and kind_of(key) == kind
+
+
 def public(seed: str) -> str:
     """The public key of a seed. Raises CommandError for what is no seed."""
     kind, raw = _parts(seed)

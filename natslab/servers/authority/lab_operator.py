@@ -33,8 +33,8 @@ class LabOperator:
 
     def __init__(self, home: Path, folder: Path, accounts: Sequence[config.Account]) -> None:
         self.home = home
-        earlier = [one for one in Operator.all(home) if one.name == NAME]
-        self._operator = earlier[0] if earlier else Operator.new(NAME, home, system=config.SYS)
+        earlier = Operator.paths(home).get(NAME)
+        self._operator = Operator(earlier) if earlier else Operator.new(NAME, home, system=config.SYS)
         self._folder = folder
         self.credentials: dict[str, Path] = {}
         self.users: set[str] = set()
@@ -64,7 +64,7 @@ class LabOperator:
         return self._operator.account(name)
 
     def signed(self) -> Iterator[Holder]:
-        """The accounts and users that there are now. Raises CommandError for one that cannot be read."""
+        """The accounts and users that there are now, less those that cannot be read."""
         for account in self._operator.accounts():
             yield account
             yield from account.users()

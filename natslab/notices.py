@@ -1,0 +1,26 @@
+"""Warnings that lower layers raise while a command runs, for the command's result to show."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+from contextvars import ContextVar
+
+_collected: ContextVar[list[str] | None] = ContextVar("natslab.notices", default=None)
+
+
+@contextlib.contextmanager
+def collected_in(warnings: list[str]) -> Iterator[None]:
+    """Append the warnings of this block, and of the tasks that it creates, to `warnings`."""
+    token = _collected.set(warnings)
+    try:
+        yield
+    finally:
+        _collected.reset(token)
+
+
+def warn(warning: str) -> None:
+    """Add a sentence to the running command's warnings, once. Outside a command this does nothing."""
+    warnings = _collected.get()
+    if warnings is not None and warning not in warnings:
+        warnings.append(warning)
