@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import itertools
 import os
 import re
 import shlex
@@ -118,7 +119,7 @@ def _done(command: Any) -> int:
 
 def settings(words: list[str]) -> list[str]:
     """The flags that the environment stands for, before those of the line, which win."""
-    said = {word.partition("=")[0] for word in words}
+    said = {word.partition("=")[0] for word in itertools.takewhile(lambda word: word != "--", words)}
     return [
         f"{flag}={os.environ[name]}"
         for flag, name in ENVIRONMENT.items()
@@ -130,7 +131,10 @@ def settings(words: list[str]) -> list[str]:
 def _context(words: list[str], said: set[str]) -> list[str]:
     """The flag for the context that the environment or `nats context select` names."""
     group = NATS.find(words[0]) if words else None
-    if said & {"--context", "--no-context"} or (group is not None and group.name == "context"):
+    name = group.name if group is not None else ""
+    # Commands that only work on files must not fail because the selected context is damaged.
+    offline = name == "context" or (name == "auth" and not said & {"push", "query", "pull"})
+    if offline or said & {"--context", "--no-context"}:
         return []
     chosen = os.environ.get("NATS_CONTEXT") or stored_context.selected()
     return [f"--context={chosen}"] if chosen else []

@@ -78,7 +78,7 @@ class RawClient:
         #: What the server said of itself: client_id, server_name, max_payload, ...
         self.info: dict[str, Any] = json.loads(said.removeprefix(b"INFO "))
         offered = self.info.get("tls_required") or self.info.get("tls_available")
-        if tls is not None and not offered:
+        if tls is not None and not offered and not tls.get("first"):
             raise Trouble(f"The server at {host}:{port} offers no TLS.", "Leave out what asks for it.")
         if (tls is not None or self.info.get("tls_required")) and not (tls and tls.get("first")):
             self._secure(host, tls or {})

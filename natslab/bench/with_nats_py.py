@@ -31,7 +31,8 @@ async def _measure(job: dict[str, Any], meter: Meter) -> None:
     options = {login.get(k, k): v for k, v in job["login"].items()}
     if (tls := options.get("tls")) is not None:
         options |= {"tls": tls_context(tls), "tls_handshake_first": bool(tls.get("first"))}
-    client = await nats.connect(f"nats://{job['host']}:{job['port']}", **options)
+    host = f"[{job['host']}]" if ":" in job["host"] else job["host"]
+    client = await nats.connect(f"nats://{host}:{job['port']}", **options)
     end = now() + int(LONGEST * 1e9)
     meter.began = now()
     async for count in RUNS[job["run"]](client, job):

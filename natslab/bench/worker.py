@@ -124,6 +124,7 @@ def _client(job: dict[str, Any], start: int, tells: int, life: int) -> NoReturn:
         while left:
             left = left[os.write(tells, left) :]
 
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # a server that closes the connection is to be reported
     try:
         if "beside" in job:
             _beside(job, start, say)

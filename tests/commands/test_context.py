@@ -73,7 +73,7 @@ def test_embedded_credentials(folder: Path, tmp_path: Path, go: Bench) -> None:
     assert "Credentials: embedded" in repr(go(f"ctx add a --creds {creds} --embed"))
     stored = json.loads((folder / "context" / "a.json").read_text())["creds"]
     assert base64.b64decode(stored.partition(",")[2]) == b"text"
-    assert refusal("rtt --context a").what == "What the context gives is not a credentials file."
+    assert refusal("rtt --context a").what == "The text given as --creds is not a credentials file."
 
 
 def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
@@ -100,8 +100,7 @@ def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
         ("ctx info", "No context is selected."),
         ("ctx info nobody", "There is no context nobody."),
         ("ctx add ../../x", "'../../x' cannot be the name of a context."),
-        ("ctx rm torn", "torn.json is no JSON."),
-        ("rtt --context torn", "torn.json is no JSON."),
+        ("rtt --context torn", "torn.json is not a valid JSON object."),
         ("ctx rm here", "This removes the context here."),
         ("ctx copy here here", "There is a context here already."),
         ("ctx -", "No context was selected before."),

@@ -776,7 +776,7 @@ class TestElsewhere:
             ("--token wrong-token", "refused the login"),
             ("--creds nowhere.creds", "no file"),
             ("--nkey nowhere.nk", "no file"),
-            ("--jwt abc", "belong together"),
+            ("--jwt abc", "not a JWT"),
             ("--password x", "without --user"),
             ("--tlsca nowhere.pem", "no file"),
             ("--context nobody", "There is no context nobody"),

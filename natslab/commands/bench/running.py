@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import socket
 import sys
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
 from natslab.bench.meter import Meter
 from natslab.bench.processes import Refused, Run
@@ -15,6 +15,7 @@ from natslab.commands.cli import client_errors, login_files
 from natslab.commands.cli.context import Context
 from natslab.commands.core.message import header_of
 from natslab.errors import ClientError, CommandError
+from natslab.servers.clients.address import Address, parse_addresses
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.logins.attempt import REFUSED
 from natslab.text import duration
@@ -32,64 +33,32 @@ class Place:
     """The server that a run connects to; `name` is the lab's for it, or ""."""
 
     def __init__(self, context: Context) -> None:
-        said, url = context.common, ""
+        said = context.common
         if said.get("socks_proxy"):
             raise CommandError("bench connects without a proxy.", "Leave out --socks-proxy.")
         self.name = ""
-        self.login: dict[str, Any] = {}
-        if context.elsewhere:
-            url = str(said.get("server_url") or "").partition(",")[0].strip()
-            self._read_login(context.credentials())
-        if not url:
+        if context.elsewhere and said.get("server_url"):
+            address = _first_reachable(context.addresses(), context.timeout)
+            credentials = context.credentials().with_userinfo(address.userinfo)
+        else:
             context.alive()
             fleet = context.lab.fleet
             home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
             self.name = str(said.get("on") or "") or (home or fleet.topology.home)[0]
             login = context.lab_login(self.name)
-            url = login["servers"][0]
-            if not context.elsewhere:
-                if file := login.get("user_credentials"):
-                    login["user_credentials"] = login_files.credentials(Path(file))
-                if file := login.get("nkeys_seed"):
-                    login["nkeys_seed_str"] = login_files.seed(Path(file))
-                self._read_login(login | context.tls_options())
-        parts = urlsplit(url if "://" in url else f"nats://{url}")
-        try:
-            self.host, self.port = parts.hostname or "", parts.port or 4222
-        except ValueError:
-            self.host = ""
-        if not self.host or parts.scheme not in ("nats", "tls"):
-            raise ClientError(
-                f"{context.where!r} is not an address for bench.", "Write it as nats://HOST:PORT"
-            )
-        if parts.scheme == "tls":
-            self.login.setdefault("tls", {})
-        if not self.login.keys() & {"user", "auth_token", "jwt", "seed"} and parts.username:
-            named = parts.password is not None
-            self.login |= (
-                {"user": unquote(parts.username), "pass": unquote(parts.password or "")}
-                if named
-                else {"auth_token": unquote(parts.username)}
-            )
-
+            address = parse_addresses(login["servers"][0])[0]
+            own = {**login, "creds": login.get("user_credentials"), "nkey": login.get("nkeys_seed")}
+            credentials = login_files.from_flags(said if context.elsewhere else own, in_url=False)
+        self.host, self.port = address.host, address.port
+        self.login: dict[str, Any] = {**credentials.unsigned_fields()}
+        if credentials.seed:
+            self.login |= {"seed": credentials.seed, "path": [path for path in sys.path if path]}
+        if (tls := context.tls_options()) or address.secure:
+            files = tls["tls"].files if "tls" in tls else {}
+            self.login["tls"] = {**files, "first": "tls_handshake_first" in tls}
         if prefix := str(said.get("inbox_prefix") or "").rstrip("."):
             check_subject(prefix)
             self.login["inbox"] = prefix
-
-    def _read_login(self, known: dict[str, Any]) -> None:
-        """A login for nats.connect, as a raw client wants it."""
-        for name, theirs in (("user", "user"), ("pass", "password"), ("auth_token", "token")):
-            if known.get(theirs):
-                self.login[name] = str(known[theirs])
-        if "user_credentials" in known:
-            self.login["jwt"], self.login["seed"] = login_files.parts(str(known["user_credentials"]))
-        if "nkeys_seed_str" in known:
-            self.login["seed"] = known["nkeys_seed_str"]
-        if "seed" in self.login:
-            self.login["path"] = [path for path in sys.path if path]
-        if "tls" in known or "tls_handshake_first" in known:
-            files = known["tls"].files if "tls" in known else {}
-            self.login["tls"] = {**files, "first": "tls_handshake_first" in known}
 
     def seen(self, context: Context) -> tuple[str, list[tuple[str, str]]]:
         """For a picture: the lab, and its servers with their states."""
@@ -97,6 +66,16 @@ class Place:
             return "elsewhere", [(self.host, "up")]
         lab = context.lab
         return lab.tape.lab, [(server.name, server.state) for server in lab.fleet.servers.values()]
+
+
+def _first_reachable(addresses: list[Address], timeout: float) -> Address:
+    """Return the first server that accepts a TCP connection; the last one is not probed."""
+    if addresses[0].websocket:
+        raise ClientError("bench does not connect over WebSocket.", "Use a nats:// or tls:// address.")
+    for address in addresses[:-1]:
+        with contextlib.suppress(OSError), socket.create_connection((address.host, address.port), timeout):
+            return address
+    return addresses[-1]
 
 
 class Job:
@@ -169,7 +148,7 @@ class Job:
         try:
             await run.start(self.spec, self.payload)
         except (Refused, ClientError) as e:
-            if REFUSED.search(str(e)) or "_ssl.c" in str(e):
+            if REFUSED.search(str(e)) or any(sign in str(e) for sign in ("_ssl.c", "TLS", "closed")):
                 await (await self.context.open("bench")).close()
             raise
 

@@ -50,7 +50,7 @@ def sentence(
     if isinstance(error, nats.errors.AuthorizationError) or "authorization violation" in str(error).lower():
         return ClientError(
             f"{where} refused the login (authorization violation).",
-            "Check user, password or credentials; without any of these flags the lab's own login is used.",
+            "Check the user and password, token or credentials.",
         )
     if (over := _NO_LONGER.search(str(error))) is not None:
         return ClientError(
@@ -102,9 +102,7 @@ def sentence(
         return ClientError(f"{where} is not an address: {said(error)}.", "Write it as nats://HOST:PORT")
     if isinstance(error, OSError):
         why = error.strerror or said(error)
-        return ClientError(
-            f"{where} cannot be reached: {why}.", "Check the address; without --server the lab is used."
-        )
+        return ClientError(f"{where} cannot be reached: {why}.", "Check the address.")
     if isinstance(error, nats.errors.Error):
         return ClientError(
             f"{doing}: {said(error)}.", f"{where} said so; %natslab log shows the server's side."

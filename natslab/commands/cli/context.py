@@ -9,26 +9,24 @@ import asyncio
 import contextlib
 import re
 import ssl
-from collections.abc import AsyncIterator, Awaitable, Callable
-from pathlib import Path
+from collections.abc import AsyncIterator, Callable
 from typing import TYPE_CHECKING, Any
-from urllib.parse import urlsplit
 
-import nats.errors
 from nats.aio.client import Client
 
 from natslab import labs
-from natslab.commands.cli import client_errors, login_files, shell_words, stored_context
+from natslab.commands.cli import client_errors, locations, login_files, shell_words, stored_context
 from natslab.commands.cli.results import one_line
 from natslab.commands.cli.server_names import place
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.listeners import Listeners
+from natslab.servers.clients import external
+from natslab.servers.clients.address import Address, parse_addresses, without_credentials
 from natslab.servers.clients.connection import Plain
+from natslab.servers.clients.external import Credentials, Guest
 from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
-from natslab.servers.clients.socks import port_to
 from natslab.servers.cluster.names import Names
 from natslab.servers.cluster.reachability import middle, reached, states, wires
-from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.tls.client import client_context
 from natslab.servers.tls.errors import SILENT
 from natslab.text import listed, without_userinfo
@@ -50,8 +48,9 @@ _ELSEWHERE = (
     "seed",
     *_TLS_FILES,
 )
+#: Flags that the shared clients of a lab cannot honour.
+_OWN_CONNECTION = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
 _ELECTION = 12.0  # seconds; measured 3 to 11
-_USERINFO = re.compile(r"(^|,\s*)(\w+://)?[^,]*@")  # of addresses, with a scheme or without
 _SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))('[^']*'|\"[^\"]*\"|\S+)")
 
 
@@ -67,18 +66,6 @@ async def _closed_after(client: Client) -> AsyncIterator[Client]:
     finally:
         with contextlib.suppress(Exception):
             await asyncio.shield(client.close())
-
-
-class Guest(Plain):
-    """A connection elsewhere. Where its permissions are known, what they forbid is not even sent."""
-
-    permit: Callable[[str], Awaitable[None]] | None = None
-
-    async def publish(self, subject: str, *args: Any, **kwargs: Any) -> None:
-        """As nats-py's. Raises ClientError for a subject that is not allowed."""
-        if self.permit is not None:
-            await self.permit(subject)
-        await super().publish(subject, *args, **kwargs)
 
 
 class Context:
@@ -183,7 +170,7 @@ class Context:
         if self.attached is not None:
             return self.attached.name
         if self.common.get("server_url"):
-            return _USERINFO.sub(r"\1\2", str(self.common["server_url"]))
+            return without_credentials(str(self.common["server_url"]))
         with contextlib.suppress(LabError):
             names = list(self.lab.fleet.servers)
             return str(self.common.get("on") or (names[0] if len(names) == 1 else "the lab"))
@@ -199,7 +186,7 @@ class Context:
 
     def check(self) -> None:
         """Take what --context says, and refuse flags that cannot work here. Raises CommandError."""
-        if self.common.get("context"):
+        if self.common.get("context") and not self.common.get("no_context"):
             self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
         there = labs.remote()
         if (
@@ -224,11 +211,11 @@ class Context:
             for name in (*_ELSEWHERE, "inbox_prefix", "as_name", "connection_name")
             if self.common.get(name)
         }
-        logins = {name for kind in stored_context.LOGINS for name in kind}
+        logins = {login_files.LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
         flags = dict(there.flags)
         if said & logins:
             flags = {name: value for name, value in flags.items() if name not in logins}
-            flags["server_url"] = _USERINFO.sub(r"\1\2", flags["server_url"])
+            flags["server_url"] = without_credentials(flags["server_url"])
         self.common |= {name: value for name, value in flags.items() if not self.common.get(name)}
         self.attached, self._shares = there, not said
         self._same_login = not said & logins
@@ -266,7 +253,7 @@ class Context:
         if self.attached is not None and self._shares:
             async with self._shared(self.attached.survey.observers[-1].client) as shared:
                 yield shared
-        elif self.elsewhere or self.lab_user or any(map(self.common.get, ("on", "inbox_prefix", "token"))):
+        elif self.elsewhere or self.lab_user or any(map(self.common.get, _OWN_CONNECTION)):
             async with _closed_after(await self.open(name)) as made:
                 yield self._at(made)
         else:
@@ -405,87 +392,55 @@ class Context:
                 )
         return None
 
-    async def _foreign(self, name: str, **options: Any) -> Guest:
-        said = self.common
-        urls = [u.strip() for u in str(said.get("server_url") or "").split(",") if u.strip()]
-        if not urls:
-            fleet = self.lab.fleet
-            self.alive()
-            on = said.get("on")
-            urls = [f"nats://127.0.0.1:{s.port}" for s in fleet.servers.values() if not on or s.name == on]
-        settings = {**self.credentials(), **options}
-        limit = min(self.timeout, 5.0)
-        refusal: NatslabError | None = None
-        for url in urls:
-            try:
-                if proxy := said.get("socks_proxy"):
-                    url, settings["tls_hostname"] = await _through(str(proxy), url, limit)
-                spare = [u for u in urls if u != url] if options.get("allow_reconnect") and not proxy else []
-                return await _connect([url, *spare], name, settings, limit)
-            except LoginRefused as e:
-                refusal = e  # the next server may take it
-            except NatslabError:
-                raise
-            except Exception as e:
-                where = _USERINFO.sub(r"\1\2", url)
-                if isinstance(e, ImportError):
-                    raise ClientError(
-                        f"{where} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp"
-                    ) from None
-                # A certificate that is refused is a ValueError too.
-                if (isinstance(e, ValueError) and not isinstance(e, ssl.SSLError)) or "connect url" in str(e):
-                    raise ClientError(
-                        f"{where!r} is not an address.", "Write it as nats://HOST:PORT"
-                    ) from None
-                if isinstance(e, ssl.SSLError) and not said.get("server_url"):
-                    where = self.where
-                refusal = client_errors.sentence(e, doing="Connecting", where=where, timeout=limit)
-                if (
-                    isinstance(e, TimeoutError)
-                    and "tls" in settings
-                    and "tls_handshake_first" not in settings
-                ):
-                    refusal = Timeout(refusal.what, SILENT)
-        assert refusal is not None
-        raise refusal
+    def addresses(self) -> list[Address]:
+        """Return the servers that --server names, or else those of the lab. Raises NatslabError."""
+        if urls := self.common.get("server_url"):
+            return parse_addresses(str(urls))
+        self.alive()
+        on, servers = self.common.get("on"), self.lab.fleet.servers.values()
+        return [Address("nats", "127.0.0.1", s.port) for s in servers if not on or s.name == on]
 
-    def credentials(self) -> dict[str, Any]:
-        """What the flags say about the login, as nats.connect wants it. Raises ClientError, CommandError."""
-        said = self.common
-        out: dict[str, Any] = {}
-        for flag in ("creds", "nkey", "tlscert", "tlskey", "tlsca"):
-            path: Path | str | None = said.get(flag)
-            if isinstance(path, Path) and not _is_file(path):
-                raise ClientError(
-                    f"There is no file {str(path)!r} (--{flag}).", "Check the name of the file."
+    async def _foreign(self, name: str, **options: Any) -> Guest:
+        """Connect to the first server that accepts the connection, or raise the most telling error."""
+        addresses, credentials = self.addresses(), self.credentials()
+        options = {"name": name, **self.tls_options(), **options}
+        proxy, timeout = str(self.common.get("socks_proxy") or ""), min(self.timeout, 5.0)
+        errors: list[tuple[bool, NatslabError]] = []
+        for index, address in enumerate(addresses):
+            others = addresses[index + 1 :] + addresses[:index] if options.get("allow_reconnect") else []
+            try:
+                return await external.connect(
+                    [address, *others], credentials, timeout=timeout, proxy=proxy, **options
                 )
-        if said.get("creds"):
-            out["user_credentials"] = login_files.credentials(said["creds"])
-        if said.get("nkey"):
-            out["nkeys_seed_str"] = login_files.seed(said["nkey"])
-        if said.get("jwt") or said.get("seed"):
-            if not (said.get("jwt") and said.get("seed")):
-                raise CommandError(
-                    "--jwt and --seed belong together.", "Give both, or a file with both: --creds"
-                )
-            out["user_credentials"] = login_files.written(said["jwt"], said["seed"])
-        if said.get("token"):
-            out["token"] = said["token"]
-        elif said.get("user"):
-            # As the CLI: a user without a password is a token.
-            out |= (
-                {"user": said["user"], "password": said["password"]}
-                if said.get("password")
-                else {"token": said["user"]}
-            )
-        elif said.get("password"):
-            raise CommandError("--password is given without --user.", "Name the user too.")
-        return out | self.tls_options()
+            except Exception as error:
+                unreachable = isinstance(error, ConnectionRefusedError | TimeoutError)
+                errors.append((unreachable, self._connect_error(error, address, options, timeout)))
+        raise min(errors, key=lambda entry: entry[0])[1]
+
+    def _connect_error(
+        self, error: Exception, address: Address, options: dict[str, Any], timeout: float
+    ) -> NatslabError:
+        where = address.url
+        if isinstance(error, ImportError):
+            return ClientError(f"{where} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp")
+        if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
+            where = self.where
+        result = client_errors.sentence(error, doing="Connecting", where=where, timeout=timeout)
+        uses_tls = address.secure or "tls" in options
+        if isinstance(error, TimeoutError) and uses_tls and "tls_handshake_first" not in options:
+            return Timeout(result.what, SILENT)
+        return result
+
+    def credentials(self) -> Credentials:
+        """Read the credentials that the flags name; those in a URL are not included. Raises NatslabError."""
+        urls = self.common.get("server_url")
+        in_url = bool(urls) and all(address.userinfo for address in parse_addresses(str(urls)))
+        return login_files.from_flags(self.common, in_url)
 
     def tls_options(self) -> dict[str, Any]:
         """What the flags say about TLS. A line to the lab that names no files takes the lab's."""
         said = self.common
-        ca, cert, key = map(said.get, _TLS_FILES)
+        ca, cert, key = (locations.file_path(said[f], f) if said.get(f) else None for f in _TLS_FILES)
         out: dict[str, Any] = {}
         url = said.get("server_url")
         if labs.lab and (own := labs.lab.fleet.certificates) and (not url or self._own_url(url)):
@@ -496,64 +451,6 @@ class Context:
         if said.get("tlsfirst") or said.get("tls_first"):
             out["tls_handshake_first"] = True
         return out
-
-
-class _GiveUp(Exception):
-    """Ends nats-py's own round of retries at the first error."""
-
-
-async def _connect(urls: list[str], name: str, settings: dict[str, Any], limit: float) -> Guest:
-    """To the first; the others are for failover, where servers do not advertise each other."""
-    client = Guest()
-    problems: list[Exception] = []
-    connecting = True
-
-    async def heard(e: Exception) -> None:
-        if isinstance(e, nats.errors.SlowConsumerError):
-            client.dropped += 1
-            return
-        if connecting:
-            problems.append(e)
-            raise _GiveUp
-        if "authorization violation" in str(e).lower():  # each further try is an error in the server's log
-            client.options["max_reconnect_attempts"] = 1
-
-    try:
-        async with asyncio.timeout(limit):
-            await client.connect(
-                servers=urls,
-                dont_randomize=True,
-                name=name,
-                connect_timeout=max(1, int(limit)),
-                error_cb=heard,
-                **{"allow_reconnect": False, **settings},
-            )
-    except BaseException as e:
-        with contextlib.suppress(Exception):
-            await asyncio.shield(client.close())
-        if client.refusal is not None and isinstance(e, Exception):
-            raise client.refusal from None
-        if isinstance(e, _GiveUp | nats.errors.NoServersError) and problems:
-            raise problems[0] from None  # later ones are of closing
-        raise
-    connecting = False
-    return client
-
-
-async def _through(proxy: str, url: str, limit: float) -> tuple[str, str]:
-    """The address by which the proxy leads to that one, and the host whose certificate is right."""
-    parts = urlsplit(url if "://" in url else f"nats://{url}")
-    host = parts.hostname or ""
-    port = await port_to(proxy, host, parts.port or 4222, limit)
-    login = f"{parts.netloc.rpartition('@')[0]}@" if "@" in parts.netloc else ""
-    return parts._replace(netloc=f"{login}127.0.0.1:{port}").geturl(), host
-
-
-def _is_file(path: Path) -> bool:
-    try:
-        return path.is_file()
-    except OSError:
-        return False
 
 
 def _inbox_prefix(text: str) -> str:

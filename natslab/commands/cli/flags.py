@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 
 import click
 
+from natslab.commands.cli.locations import scheme_of
 from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -140,6 +141,16 @@ class File(click.ParamType[Path]):
             return Path(value)
 
 
+class Location(click.ParamType[Path | str]):
+    """A file name, or a URI such as env://NAME, which stays text."""
+
+    name = "file"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path | str:
+        """The path or the URI."""
+        return str(value) if scheme_of(value) else FILE.convert(value, param, ctx)
+
+
 DURATION = Duration()
 NANOS = Nanos()
 SIZE = Size()
@@ -147,6 +158,7 @@ MESSAGE_SIZE = Size(LARGEST_MESSAGE)
 COUNT = Number(1)
 NUMBER = Number(0)
 FILE = File()
+LOCATION = Location()
 
 
 def flag(*names: str, help: str, **more: Any) -> Callable[[F], F]:
@@ -219,13 +231,13 @@ def common() -> list[click.Parameter]:
         opt("--password", help="password"),
         opt("--token", help="token"),
         opt("--connection-name", help="name of the connection"),
-        opt("--creds", type=FILE, help="credentials file"),
-        opt("--nkey", type=FILE, help="file with an nkey seed"),
-        opt("--jwt", help="user JWT; needs --seed"),
+        opt("--creds", type=LOCATION, help="credentials file"),
+        opt("--nkey", type=LOCATION, help="file with an nkey seed"),
+        opt("--jwt", help="user JWT; without --seed, a bearer token"),
         opt("--seed", help="nkey seed for --jwt"),
-        opt("--tlscert", type=FILE, help="certificate file"),
-        opt("--tlskey", type=FILE, help="private key file"),
-        opt("--tlsca", type=FILE, help="certificate authority file"),
+        opt("--tlscert", type=LOCATION, help="certificate file"),
+        opt("--tlskey", type=LOCATION, help="private key file"),
+        opt("--tlsca", type=LOCATION, help="certificate authority file"),
         yes("tlsfirst", help="TLS before anything else"),
         yes("tls-first", hidden=True, help="the same as --tlsfirst"),
         opt("--timeout", type=DURATION, default="5s", show_default=True, help="wait so long for an answer"),
@@ -236,7 +248,7 @@ def common() -> list[click.Parameter]:
         opt("--domain", hidden=True, help="the same as --js-domain"),
         opt("--inbox-prefix", help="subject prefix of inboxes"),
         opt("--colors", type=click.Choice(COLORS), help="accepted; outputs here have no colours"),
-        opt("--context", help="connect as this context says; see `nats context`"),
+        opt("--context", help="use this context, by name or .json file; see `nats context`"),
         yes("trace", help="show the API requests and replies"),
         click.Option(
             ["--no-context"], is_flag=True, default=False, help="in a terminal: without the selected context"

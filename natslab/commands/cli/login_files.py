@@ -1,74 +1,114 @@
-"""Login files: credentials (a user's JWT and nkey seed) and a seed alone, however a program saved them."""
+"""Credentials from connection flags: passwords, tokens, nkey seeds, JWTs and credentials files."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Any
 
-from nats.aio.client import RawCredentials
+from natslab import notices
+from natslab.commands.cli import locations
+from natslab.errors import ClientError, CommandError, NatslabError
+from natslab.servers.clients.external import Credentials
 
-from natslab.commands.cli import client_errors
-from natslab.errors import ClientError
-from natslab.files import decoded
+#: Set beside `user` when it comes from a context, where a user without a password is not a token.
+LITERAL_USER = "literal_user"
 
-_LARGEST = 64 * 1024
-_JWT = re.compile(r"BEGIN NATS USER JWT-*\s*([\w.=-]+?)\s*-+\s*END")
+_DECORATED_JWT = re.compile(r"BEGIN [A-Z ]{0,20}JWT-{0,20}\s*([\w.=-]+?)\s*-{3,20}\s*END")
+_BARE_JWT = re.compile(r"(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+")
 _SEED = re.compile(r"\bS[A-Z][A-Z2-7]{56}\b")
 
 
 def jwt(path: Path) -> str:
-    """The user's JWT in a credentials file; "" when it holds none. Raises ClientError."""
-    found = _JWT.search(_read(path))
-    return found[1] if found is not None else ""
-
-
-def credentials(source: Path | str) -> RawCredentials:
-    """The login in a credentials file, or in its text. Raises ClientError."""
-    text = _read(source) if isinstance(source, Path) else source
-    token, found = parts(text)
-    if not token or not found:
-        raise ClientError(
-            f"{_called(source)} is not a credentials file.",
-            "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
-        )
-    return written(token, found)
+    """Return the user's JWT in a credentials file, or "" if it has none. Raises ClientError."""
+    return parts(locations.read_file(path))[0]
 
 
 def parts(text: str) -> tuple[str, str]:
-    """The JWT and the seed in the text of such a file."""
-    token, found = _JWT.search(text), _SEED.search(text)
-    return token[1] if token else "", found[0] if found else ""
+    """Return the JWT and the seed in the text of a credentials file; "" for one that is missing."""
+    decorated, bare, seed = _DECORATED_JWT.search(text), _BARE_JWT.search(text), _SEED.search(text)
+    return decorated[1] if decorated else bare[0] if bare else "", seed[0] if seed else ""
 
 
-def written(token: str, seed: str) -> RawCredentials:
-    """The text of a credentials file with that login."""
-    return RawCredentials(
-        f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
-        f"-----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
-    )
+def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
+    """Choose and read credentials with the nats CLI's precedence: URL, user, creds, nkey, jwt.
+
+    `in_url`: every server URL contains credentials. A token accompanies the others, and a JWT accompanies
+    a user, as auth callouts need. Each flag that is not used causes a warning.
+
+    Raises NatslabError.
+    """
+    given = {
+        name for name in ("user", "password", "token", "creds", "nkey", "jwt", "seed") if flags.get(name)
+    }
+    fields = {} if in_url else _password_or_token(flags)
+    used = set() if in_url else {"token", *(("user", "password") if "user" in given else ())}
+    has_user = in_url or "user" in fields
+    kinds = ("creds", "jwt") if has_user else ("creds", "nkey", "jwt")
+    if kind := next((kind for kind in kinds if kind in given), None):
+        used |= {"jwt", "seed"} if kind == "jwt" else {kind}
+        try:
+            fields |= _keys(kind, flags)
+        except NatslabError as error:
+            if not has_user:
+                raise
+            notices.warn(f"--{kind} is not used. {error.what}")
+    if not fields and not in_url:
+        if "password" in given:
+            raise CommandError("--password is given without --user.", "Name the user too.")
+        if "seed" in given:
+            raise CommandError("--seed is given without --jwt.", "Add --jwt; for an nkey use --nkey FILE.")
+    for name in sorted(given - used):
+        winner = "the credentials in the URL" if in_url else "other credentials"
+        notices.warn(f"--{name} is not used, because {winner} take precedence.")
+    return Credentials(**fields)
 
 
-def seed(source: Path | str) -> str:
-    """The nkey seed in a file, or in its text. Raises ClientError."""
-    found = _SEED.search(_read(source) if isinstance(source, Path) else source)
-    if found is None:
+def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
+    fields = {}
+    if flags.get("user") and (flags.get("password") or flags.get(LITERAL_USER)):
+        fields = {"user": str(flags["user"]), "password": locations.secret(flags.get("password"), "password")}
+    # As in the CLI, --user without a password is a token.
+    if token := flags.get("token") or (None if fields else flags.get("user")):
+        fields["token"] = locations.secret(token, "token")
+    return fields
+
+
+def _keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
+    """Read the JWT and seed that --creds, --nkey or --jwt with --seed provide."""
+    if kind == "jwt":
+        token = parts(locations.secret(flags["jwt"], "jwt"))[0]
+        if not token:
+            raise ClientError(
+                "--jwt is not a JWT.", "Give the JWT itself (eyJ…), or its file as file://PATH."
+            )
+        if not flags.get("seed"):
+            return {"jwt": token}  # a bearer token
+        return {"jwt": token, "seed": _user_seed(locations.secret(flags["seed"], "seed"), "--seed")}
+    value = flags[kind]
+    literal = isinstance(value, str) and "\n" in value and not locations.scheme_of(value)  # from Python
+    text = value if literal else locations.read(value, kind)
+    embedded = literal or locations.scheme_of(value) == "data"
+    source = f"The text given as --{kind}" if embedded else repr(str(value)[:300])
+    if kind == "nkey":
+        return {"seed": _user_seed(text, source)}
+    token, seed = parts(text)
+    if not token or not seed:
         raise ClientError(
-            f"{_called(source)} holds no nkey seed.", "A seed has 58 letters and begins with SU."
+            f"{source} is not a credentials file.",
+            "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
         )
-    return found[0]
+    return {"jwt": token, "seed": _user_seed(seed, source)}
 
 
-def _called(source: Path | str) -> str:
-    return repr(str(source)) if isinstance(source, Path) else "What the context gives"
+def _user_seed(text: str, source: str) -> str:
+    from natslab.servers.authority import keys  # slow to import
 
-
-def _read(path: Path) -> str:
-    try:
-        with path.open("rb") as file:
-            return decoded(file.read(_LARGEST))
-    except OSError as e:
-        raise ClientError(
-            f"{str(path)!r} cannot be read: {client_errors.said(e)}.", "Check the file."
-        ) from None
-    except ValueError:
-        raise ClientError(f"{str(path)!r} is no text.", "Name the file that holds the login.") from None
+    match = _SEED.search(text)
+    if match is None:
+        raise ClientError(f"{source} holds no nkey seed.", "A seed has 58 letters and begins with SU.")
+    if (kind := keys.kind_of(match[0])) != "user":
+        problem = f"the seed of a key of the kind {kind}" if kind else "a damaged seed"
+        raise ClientError(f"{source} holds {problem}.", "A user's seed has 58 letters and begins with SU.")
+    return match[0]

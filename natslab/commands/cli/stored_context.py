@@ -6,17 +6,19 @@ and which one was before.
 
 from __future__ import annotations
 
-import base64
-import binascii
+import contextlib
 import json
 import os
+import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from natslab.commands.cli.flags import ENVIRONMENT
+from natslab.commands.cli.login_files import LITERAL_USER
 from natslab.commands.cli.results import one_line
 from natslab.errors import CommandError
-from natslab.files import decoded, rewriting
+from natslab.files import MB, LimitError, decoded, read_bytes, read_json, rewriting
 from natslab.text import available
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
@@ -58,35 +60,54 @@ def names() -> list[str]:
     return sorted(p.stem for p in (_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size)
 
 
-def load(name: str) -> dict[str, Any]:
-    """What the context says. Raises CommandError when it is not there or cannot be read."""
-    path = path_of(name)
+def is_file(name: str) -> bool:
+    """Whether `name` is the path of a context's .json file, which the CLI accepts in place of a name."""
+    return name.endswith(".json") and os.path.isfile(os.path.expanduser(name))
+
+
+def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
+    """Return the fields of a context. With `or_file`, `name` may be the path of its file.
+
+    Raises CommandError if it is missing or damaged.
+    """
+    by_file = or_file and (is_file(name) or (name.endswith(".json") and "/" in name))
+    path = Path(os.path.expanduser(name)) if by_file else path_of(name)
+    remedy = "Fix the file, or remove the context and add it again."
     try:
-        found = json.loads(decoded(path.read_bytes()))
+        content = read_json(path, MB)
     except FileNotFoundError:
         known = names()
         hint = available(known) if known else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
-        raise CommandError(f"There is no context {one_line(name, 60)}.", hint) from None
+        raise CommandError(f"There is no context {one_line(name, 200)}.", hint) from None
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Look who may read it.") from None
+    except LimitError as e:
+        raise CommandError(f"{path} cannot be read: {e}.", remedy) from None
     except ValueError:
-        found = None
-    if not isinstance(found, dict):
-        raise CommandError(f"{path} is no JSON.", "Mend it, or make the context anew.")
-    return found
+        content = None
+    if not isinstance(content, dict):
+        raise CommandError(f"{path} is not a valid JSON object.", remedy)
+    # Go matches the names of fields in any case.
+    types = {**dict.fromkeys((*FIELDS.values(), "description", "nsc"), str), "tls_first": bool}
+    fields = {(key.lower() if key.lower() in types else key): value for key, value in content.items()}
+    for field, expected in types.items():
+        if fields.get(field) is not None and not isinstance(fields[field], expected):
+            kind = "true or false" if expected is bool else "a string in quotes"
+            raise CommandError(f"In {path}, {field} must be {kind}.", remedy)
+    return fields
 
 
 def save(name: str, facts: dict[str, Any]) -> Path:
     """Write the context, readable only by its owner. Raises CommandError."""
     # What a person has changed is theirs, and outlives a lab.
-    _write(path_of(name), text_of({field: value for field, value in facts.items() if field != OF_LAB}))
+    _write({path_of(name): text_of({field: value for field, value in facts.items() if field != OF_LAB})})
     return path_of(name)
 
 
 def text_of(facts: dict[str, Any]) -> str:
     """The file of a context, with all fields that the CLI writes."""
     empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
-    return json.dumps({**_MORE, **empty, **facts}, ensure_ascii=False)
+    return json.dumps({**_MORE, **empty, **facts})
 
 
 def remove(name: str) -> None:
@@ -106,68 +127,94 @@ def previous() -> str:
 
 def select(name: str) -> None:
     """Select the context, or with "" none."""
+    files = {_folder() / "context.txt": name} if name else {}
     if before := selected():
-        _write(_folder() / "previous-context.txt", before)
-    if name:
-        _write(_folder() / "context.txt", name)
-    else:
+        files[_folder() / "previous-context.txt"] = before
+    _write(files)
+    if not name:
         (_folder() / "context.txt").unlink(missing_ok=True)
 
 
 def _said(file: str) -> str:
     try:
-        return decoded((_folder() / file).read_bytes()).strip()
+        return decoded(read_bytes(_folder() / file, MB)).strip()
     except (OSError, ValueError):
         return ""
 
 
-def _write(path: Path, text: str) -> None:
+def _write(files: Mapping[Path, str]) -> None:
+    """Write all files in full before the first one replaces its old version."""
     try:
-        path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-        with rewriting(path, 0o600) as out:
-            out.write(text.encode())
+        with contextlib.ExitStack() as pending:
+            for path, text in files.items():
+                path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                out = pending.enter_context(rewriting(path, 0o600))
+                out.write(text.encode())
+                out.flush()
     except OSError as e:
-        raise CommandError(f"{path} cannot be written: {e.strerror}.", "Look who may write there.") from None
+        raise CommandError(
+            f"{path} cannot be written: {e.strerror}.", "Check the free space and who may write there."
+        ) from None
+
+
+def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the `defaults` that still apply beside `flags`.
+
+    Flags override single values, as in the CLI. In addition, a user, credentials file, nkey or JWT among
+    them replaces one of another kind, which the CLI's fixed precedence might prefer.
+    """
+    overridden = {flag for flag, value in flags.items() if value}
+    user = flags.get("user")
+    if user and not flags.get("password") and user != defaults.get("user", user):
+        overridden.add("password")  # it belongs to another user
+    is_token = user and not (flags.get("password") or defaults.get("password"))
+    if overridden & {"creds", "nkey", "jwt"} or (user and not is_token):
+        overridden |= {
+            flag for kind in LOGINS if kind != ("token",) and kind[0] not in overridden for flag in kind
+        }
+    if is_token:
+        overridden.add("token")
+    if "@" in str(flags.get("server_url") or ""):
+        overridden |= {"user", "password", "token", "nkey"}
+    if "domain" in overridden:
+        overridden.add("js_domain")
+    return {flag: value for flag, value in defaults.items() if flag not in overridden}
 
 
 def flags_of(name: str, said: Mapping[str, Any]) -> dict[str, Any]:
-    """What the context adds to the flags that a line gives. Raises CommandError.
+    """Return what a context, given by name or file, adds to the flags in `said`. Raises NatslabError.
 
-    A line that says who connects connects with that alone.
+    Paths and URIs stay as they are written; they are read when connecting.
     """
-    facts = load(name)
-    own = {flag for flag in FIELDS if said.get(flag)}
-    logins = {flag for kind in LOGINS for flag in kind}
-    own |= logins if own & logins or "@" in str(said.get("server_url") or "") else set()
-    found = {flag: facts[field] for flag, field in FIELDS.items() if facts.get(field) and flag not in own}
-    for flag in found.keys() & {*FILES, "password", "token", "jwt", "seed"}:
-        found[flag] = _resolved(str(found[flag]), flag, name)
-    return found if "server_url" in own else {"server_url": DEFAULT_URL, **found}
-
-
-def _resolved(value: str, flag: str, name: str) -> str | Path:
-    """A file's path, or the text itself where the context or the environment holds it."""
-    scheme, _, rest = value.partition("://")
-    if value.startswith(EMBEDDED):
-        try:
-            return base64.b64decode(value.removeprefix(EMBEDDED), validate=True).decode()
-        except (binascii.Error, ValueError):
-            raise CommandError(
-                f"What the context {one_line(name, 60)} embeds as {flag} is damaged.",
-                "Make the context anew.",
-            ) from None
-    if scheme == "env" and rest:
-        if not os.environ.get(rest):
-            raise CommandError(
-                f"{one_line(rest, 60)} is not set; the context {one_line(name, 60)} has its {flag} there.",
-                "Set it in the environment.",
-            )
-        return os.environ[rest]
-    if scheme in ("op", "nsc") and rest:
+    fields = load(name, or_file=True)
+    if fields.get("windows_cert_store"):
         raise CommandError(
-            f"The context {one_line(name, 60)} takes its {flag} from another program ({scheme}).",
-            "natslab reads files: nats context add NAME --creds FILE",
+            f"The context {one_line(name, 60)} uses the Windows certificate store, which is not supported.",
+            "Export the certificate and key as PEM files, and name them in cert and key instead.",
         )
-    if flag in FILES:
-        return Path(value.removeprefix("file://")).expanduser()
-    return value
+    stored = {flag: fields[field] for flag, field in FIELDS.items() if fields.get(field)}
+    if fields.get("nsc"):
+        uri = "nsc://" + re.sub("(?i)^nsc://", "", fields["nsc"])
+        stored.setdefault("creds", uri)
+        if "server_url" not in stored and not said.get("server_url"):
+            from natslab.servers.authority import profile  # slow to import
+
+            stored["server_url"] = profile.service_urls(uri) or DEFAULT_URL
+    stored.setdefault("server_url", DEFAULT_URL)
+    flags = inherited(_missing_from_environment(stored) | stored, said)
+    if stored.get("user") and (flags.get("user") or said.get("user")) == stored["user"]:
+        flags[LITERAL_USER] = True
+    return flags
+
+
+def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:
+    """Return the credentials and TLS files that a context leaves to the CLI's environment variables."""
+    kinds = [kind for kind in LOGINS if stored.keys() & {*kind}]
+    wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGINS) for flag in kind]
+    if re.search("(?i)(tls|wss)://", stored["server_url"]) or stored.keys() & {
+        "tlsca",
+        "tlscert",
+        "tlsfirst",
+    }:
+        wanted += ["tlsca", "tlscert", "tlskey"]
+    return {flag: value for flag in wanted if (value := os.environ.get(ENVIRONMENT[f"--{flag}"]))}

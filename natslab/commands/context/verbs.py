@@ -8,6 +8,7 @@ from typing import Any
 
 import click
 
+from natslab.commands.cli import locations
 from natslab.commands.cli import stored_context as stored
 from natslab.commands.cli.context import Context, masked
 from natslab.commands.cli.flags import FORCE, JSON, flag, need_force, switch, together
@@ -15,6 +16,7 @@ from natslab.commands.cli.info import Facts, Names
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.errors import CommandError, NatslabError
+from natslab.servers.clients.address import without_credentials
 from natslab.text import command
 
 CONTEXT = NATS.group(
@@ -49,7 +51,7 @@ _SAVING = together(
 def add(context: Context, name: str, description: str | None, select: bool, embed: bool) -> Facts:
     """Keep the flags of the line that say where to connect and as whom, or change a context that is there."""
     base = name if name in stored.names() else context.common.get("context")
-    facts = stored.load(base) if base else {}
+    facts = stored.load(base, or_file=base != name) if base else {}
     return _save(context, name, facts, description, select, embed)
 
 
@@ -61,7 +63,7 @@ def copy(
     context: Context, source: str, name: str, description: str | None, select: bool, embed: bool
 ) -> Facts:
     """Make a context from another, with the flags of the line changed."""
-    facts = stored.load(source)
+    facts = stored.load(source, or_file=True)
     if name in stored.names():
         raise CommandError(
             f"There is a context {one_line(name, 60)} already.",
@@ -81,39 +83,29 @@ def _save(
         )
     if given:  # it takes the place of one of another kind
         facts |= {stored.FIELDS[key]: "" for kind in stored.LOGINS if kind not in given for key in kind}
+        facts["nsc"] = ""
+        if context.given & {"user", "token", "nkey"}:
+            facts["url"] = without_credentials(facts.get("url") or "")  # they would take precedence
     for key, field in stored.FIELDS.items():
         if key in context.given or (key == "tlsfirst" and said.get("tls_first")):
             value = said.get(key) or said.get("tls_first")
             facts[field] = str(value.absolute()) if isinstance(value, Path) else value
-    if (
-        said.get("user")
-        and not said.get("password")
-        and "user" in context.given
-        and not facts.get("password")
-    ):
+    if "user" in context.given and not facts.get("password"):
         facts["token"], facts["user"] = facts["user"], ""  # as the CLI: a user without a password is a token
     facts["url"] = facts.get("url") or stored.DEFAULT_URL
     if description is not None:
         facts["description"] = description
     if embed:
-        for field in ("creds", "nkey"):
-            if (
-                facts.get(field)
-                and "://" not in facts[field]
-                and not facts[field].startswith(stored.EMBEDDED)
-            ):
-                facts[field] = stored.EMBEDDED + base64.b64encode(_content(Path(facts[field]))).decode()
+        for flag_name in ("creds", "nkey", "jwt", "seed"):
+            location = facts.get(field := stored.FIELDS[flag_name]) or ""
+            scheme = locations.scheme_of(location)
+            if scheme == "file" or (location and not scheme and flag_name in stored.FILES):
+                content = locations.read(location, flag_name).encode()
+                facts[field] = stored.EMBEDDED + base64.b64encode(content).decode()
     stored.save(name, facts)
     if select:
         stored.select(name)
     return _shown(name)
-
-
-def _content(path: Path) -> bytes:
-    try:
-        return path.read_bytes()
-    except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the name of the file.") from None
 
 
 @CONTEXT.verb("ls", "list", "l", example="%nats context ls", records="")
@@ -155,7 +147,8 @@ def contexts(context: Context, completion: bool, names: bool) -> Names | Rows | 
 @FORCE
 def rm(context: Context, name: str, force: bool) -> Text:
     """Remove a context."""
-    stored.load(name)
+    if not stored.path_of(name).is_file():  # a damaged one can be removed
+        stored.load(name)
     need_force(
         force,
         f"This removes the context {one_line(name, 60)}.",
@@ -217,9 +210,10 @@ async def validate(context: Context, name: str | None, connect: bool) -> Rows:
     rows = []
     for one in [name] if name else stored.names():
         try:
-            said = stored.flags_of(one, {})
-            missing = [str(v) for v in said.values() if isinstance(v, Path) and not v.is_file()]
-            trouble = f"There is no file {missing[0]}." if missing else await _tried(one) if connect else ""
+            line = _line_for(one)
+            line.credentials()
+            line.tls_options()
+            trouble = await _tried(one) if connect else ""
         except NatslabError as e:
             trouble = e.what
         rows.append([one, trouble or "OK"])
@@ -239,12 +233,16 @@ def _named(name: str | None) -> str:
     return found
 
 
+def _line_for(name: str) -> Context:
+    line = Context("context", "nats context", {"context": name, "timeout": 2.0}, None)
+    line.check()
+    return line
+
+
 async def _tried(name: str) -> str:
     """Why it does not let one in; "" when it does."""
-    line = Context("context", "nats context", {"context": name, "timeout": 2.0}, None)
     try:
-        line.check()
-        async with line.client("natslab"):
+        async with _line_for(name).client("natslab"):
             return ""
     except NatslabError as e:
         return e.what
@@ -259,6 +257,7 @@ def _shown(name: str) -> Facts:
         "nkey": "NKey", "cert": "Certificate", "key": "Key", "ca": "CA", "tls_first": "TLS First",
         "jetstream_api_prefix": "JS API Prefix", "jetstream_event_prefix": "JS Event Prefix",
         "jetstream_domain": "JS Domain", "inbox_prefix": "Inbox Prefix", "color_scheme": "Color Scheme",
+        "nsc": "NSC Lookup", "socks_proxy": "SOCKS5 Proxy",
     }  # fmt: skip
     pairs = [(label, str(shown[field])) for field, label in labels.items() if shown.get(field)]
     result = _Shown({"": pairs}, {"name": name, **shown})
@@ -282,8 +281,8 @@ class _Shown(Facts):
 def _without_secrets(facts: dict[str, Any]) -> dict[str, Any]:
     return {
         k: "****" if v and k in _SECRET
-        else "embedded" if str(v).startswith(stored.EMBEDDED)
-        else masked(v) if k == "url"
+        else "embedded" if locations.scheme_of(v) == "data"
+        else masked(v) if v and k in ("url", "socks_proxy")
         else v
         for k, v in facts.items()
     }  # fmt: skip

@@ -7,21 +7,21 @@ import contextlib
 import os
 import re
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
 import click
 
 from natslab import labs
 from natslab.attached import Attached
 from natslab.commands.cli import client_errors, stored_context
-from natslab.commands.cli.context import Context, Guest
-from natslab.commands.cli.flags import DURATION, ENVIRONMENT, FILE, common, flag, switch, together
+from natslab.commands.cli.context import Context
+from natslab.commands.cli.flags import DURATION, ENVIRONMENT, LOCATION, common, flag, switch, together
+from natslab.commands.cli.login_files import LITERAL_USER
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Text, one_line
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
+from natslab.servers.clients.external import Guest
 from natslab.sources.survey.observer import INBOX, LAME_DUCKS, Observer
 from natslab.sources.survey.source import EVERY, Survey
 from natslab.tape.tape import Tape
@@ -40,7 +40,7 @@ READ_ONLY = f"""\
     "$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*", "$JS.API.CONSUMER.INFO.*.*"]}}
   subscribe: {{allow: ["{INBOX}.>"]}}}}}}"""
 
-_LOGIN = {name for kind in stored_context.LOGINS for name in kind}
+_LOGIN = {LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
 _OF_LINES = [
     p
     for p in common()
@@ -60,8 +60,8 @@ WHERE = together(
     flag("--system", help="a second login, of the system account: a context, or a URL that holds it"),
     flag("--system-user", help="the same as a user, on the same servers"),
     flag("--system-password", help="its password"),
-    flag("--system-creds", type=FILE, help="the same as a credentials file"),
-    flag("--system-nkey", type=FILE, help="the same as a file with an nkey seed"),
+    flag("--system-creds", type=LOCATION, help="the same as a credentials file"),
+    flag("--system-nkey", type=LOCATION, help="the same as a file with an nkey seed"),
     flag("--system-inbox-prefix", help="subject prefix of its inboxes"),
 )
 
@@ -146,27 +146,29 @@ def connect(target: str | None, name: str | None, every: float, flags: Mapping[s
         if shared:
             shared["server_url"] = Context("", "", shared, None).where  # without the first login
         logins.append(_resolved(shared | second))
+    for login in logins:  # here, because warnings about unused flags are not collected on the loop
+        Context("", "", login, None).credentials()
     return run(_open(name, every, logins))
 
 
 def _place(target: str | None) -> dict[str, Any]:
     if not target:
         return {}
-    address = target not in stored_context.names() and (
-        target == "localhost" or any(c in target for c in ":.@")
-    )
+    is_context = target in stored_context.names() or (target.endswith(".json") and "://" not in target)
+    address = not is_context and (target == "localhost" or any(c in target for c in ":.@,"))
     return {"server_url" if address else "context": target}
 
 
 def _with_environment(said: dict[str, Any]) -> dict[str, Any]:
-    """What the CLI's variables add; a context that the line names stands alone."""
+    """What the CLI's variables add; beside a context that the line names, only what it leaves out."""
     if "context" in said:
         return said
     found = {
         p.name or "": p.type(v) for p in _OF_LINES if (v := os.environ.get(ENVIRONMENT.get(p.opts[0], "")))
     }
-    if said.keys() & _LOGIN - {"user"} or "@" in said.get("server_url", ""):
-        found = {key: value for key, value in found.items() if key not in _LOGIN}
+    if "user" in said:
+        found.pop("user", None)  # NATS_PASSWORD then belongs to the user of the line
+    found = stored_context.inherited(found, said)
     if "server_url" not in said and (chosen := os.environ.get("NATS_CONTEXT") or stored_context.selected()):
         found["context"] = chosen
     if not (found | said).keys() & {"server_url", "context"}:
@@ -175,14 +177,9 @@ def _with_environment(said: dict[str, Any]) -> dict[str, Any]:
 
 
 def _resolved(said: dict[str, Any]) -> dict[str, Any]:
-    said |= {key: Path(said[key]).expanduser() for key in stored_context.FILES if _is_path(said.get(key))}
     if "context" in said:
         said |= stored_context.flags_of(said["context"], said)
     return {"inbox_prefix": INBOX, **said}
-
-
-def _is_path(value: object) -> bool:
-    return isinstance(value, str) and "\n" not in value
 
 
 async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) -> Attached:
@@ -198,7 +195,7 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
             )
         flags = logins[0]
         name = name or one_line(
-            flags.get("context") or first.info.get("cluster") or _host(lines[0].where), 60
+            flags.get("context") or first.info.get("cluster") or lines[0].addresses()[0].host, 60
         )
         tape = Tape(lab=name, foreign=True)
         survey = Survey(
@@ -232,11 +229,6 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
             raise ClientError(said.what, "Check the address and the login.") from None
         raise said from None
     return observer
-
-
-def _host(urls: str) -> str:
-    url = urls.partition(",")[0]
-    return urlsplit(url if "://" in url else f"//{url}").hostname or url
 
 
 @NATSLAB.verb("detach", example="%natslab detach", records="")

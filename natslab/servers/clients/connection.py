@@ -52,6 +52,7 @@ class Plain(Authenticating):
     """nats-py's client, with less time for headers: they took most of what a message cost."""
 
     _parse_header_lines = staticmethod(read_lines)
+    proxy = ""  # the SOCKS proxy that every connection has to use
 
     def __init__(self) -> None:
         super().__init__()
@@ -98,7 +99,7 @@ class Plain(Authenticating):
             await super()._process_connect_init()
         except ConnectionError:
             server, first = self._current_server, self.options["tls_handshake_first"]
-            if server and self._server_info.get("tls_verify") and not first:
+            if server and self._server_info.get("tls_verify") and not first and not self.proxy:
                 host, port = server.uri.hostname or "", server.uri.port or 4222
                 name = self.options.get("tls_hostname") or server.tls_name or host
                 await asyncio.to_thread(raise_alert, host, port, self.ssl_context, name)

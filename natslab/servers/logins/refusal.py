@@ -33,6 +33,8 @@ def review(attempt: Attempt) -> LoginRefused | None:
     who = f" of user {verdict.user[:60]}" if verdict.user and verdict.user.isprintable() else ""
     did = "ended" if "Authentication" in attempt.answer else "refused"  # said only to who was in
     what = f"{server} {did} the login{who} ({attempt.answer}): {verdict.reason.why}."
+    if limit(attempt) and not who:
+        what = f"{server} refused the connection ({attempt.answer}): {verdict.reason.why}."
     if attempt.answer == TIMEOUT:
         what = f"The login{who} timed out before {server} refused it: {verdict.reason.why}."
     error = LoginRefused(what, verdict.reason.fix)

@@ -7,7 +7,7 @@ import logging
 import socket
 import ssl
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from natslab.errors import ClientError
 
@@ -31,7 +31,7 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
         else:
             context.load_default_certs()
         if cert:
-            context.load_cert_chain(cert, key)
+            context.load_cert_chain(cert, key, password=lambda: _refuse_encrypted(Path(key or cert)))
     except OSError as e:
         if cert and getattr(e, "reason", "") in ("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
             raise ClientError(
@@ -42,6 +42,14 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
             f"The TLS files cannot be used: {e.strerror or e}.", "Give PEM files in UTF-8."
         ) from None
     return context
+
+
+def _refuse_encrypted(key: Path) -> NoReturn:
+    """Called for the pass phrase, which OpenSSL would otherwise request on the terminal."""
+    raise ClientError(
+        f"The private key in {key.name} is encrypted, and natslab does not ask for a pass phrase.",
+        "Write a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
+    )
 
 
 def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) -> None:

@@ -1,0 +1,101 @@
+"""Server URLs, parsed as nats.go parses them."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from urllib.parse import unquote
+
+from natslab.errors import ClientError
+
+_DEFAULT_PORTS = {"nats": 4222, "tls": 4222, "ws": 80, "wss": 443}
+_URL = re.compile(
+    r"(?:(?P<scheme>[A-Za-z][\w+.-]*)://)?"
+    r"(?:(?P<userinfo>[^/?#]*)@)?"
+    r"(?P<host>\[[0-9A-Fa-f:.]+(?:%25[\w.-]+)?\]|[\w.-]*)"
+    r"(?::(?P<port>[0-9]{0,5}))?"
+    r"(?P<path>(?!//)[/?#][^@\s]*)?"
+)
+
+
+@dataclass(frozen=True)
+class Address:
+    """One server URL. `userinfo` is (user, password) or (token, None), percent-decoded."""
+
+    scheme: str
+    host: str
+    port: int
+    path: str = ""
+    userinfo: tuple[str, str | None] | None = field(default=None, repr=False)
+
+    @property
+    def secure(self) -> bool:
+        """Whether the scheme requires TLS."""
+        return self.scheme in ("tls", "wss")
+
+    @property
+    def websocket(self) -> bool:
+        """Whether the scheme is ws or wss."""
+        return self.scheme in ("ws", "wss")
+
+    @property
+    def url(self) -> str:
+        """The complete URL, without credentials."""
+        host = f"[{self.host}]" if ":" in self.host else self.host
+        return f"{self.scheme}://{host}:{self.port}{self.path}"
+
+
+def parse_addresses(urls: str) -> list[Address]:
+    """Parse a comma-separated list of server URLs. Raises ClientError, which quotes no credentials.
+
+    If one URL requires TLS, all returned addresses do, so that failover never reaches a plain connection.
+    """
+    parts = [url.strip() for url in urls.split(",") if url.strip()]
+    matches = [match for url in parts if (match := _URL.fullmatch(url)) and _is_complete(match)]
+    if not parts or len(matches) < len(parts):
+        hint = "Write it as nats://HOST:PORT, or nats://[::1]:4222 for IPv6."
+        if "@" in urls:
+            hint += " In a password, write / ? # , as %2F %3F %23 %2C."
+        raise ClientError(f"{without_credentials(urls)[:200]!r} is not an address.", hint)
+    schemes = [(match["scheme"] or "").lower() for match in matches]
+    if unknown := [scheme for scheme in schemes if scheme not in ("", "tcp", *_DEFAULT_PORTS)]:
+        raise ClientError(
+            f"A URL that begins with {unknown[0][:20]}:// is not an address of a NATS server.",
+            "Use nats://, tls://, ws:// or wss://.",
+        )
+    # As in nats.go, a URL without a scheme follows the first one.
+    default = "ws" if schemes[0] in ("ws", "wss") else "nats"
+    schemes = ["nats" if scheme == "tcp" else scheme or default for scheme in schemes]
+    if len({scheme in ("ws", "wss") for scheme in schemes}) > 1:
+        raise ClientError("WebSocket URLs and other URLs cannot be mixed.", "List only one kind.")
+    secure = next((scheme for scheme in schemes if scheme in ("tls", "wss")), None)
+    return [
+        _address(match, secure or scheme, _DEFAULT_PORTS[scheme])
+        for match, scheme in zip(matches, schemes, strict=True)
+    ]
+
+
+def _is_complete(match: re.Match[str]) -> bool:
+    return 0 < int(match["port"]) < 65536 if match["port"] else bool(match["host"])
+
+
+def _address(match: re.Match[str], scheme: str, default_port: int) -> Address:
+    userinfo = None
+    if match["userinfo"]:
+        user, colon, password = match["userinfo"].partition(":")
+        userinfo = unquote(user), unquote(password) if colon else None
+    return Address(
+        scheme,
+        unquote(match["host"].strip("[]")) or "127.0.0.1",
+        int(match["port"] or default_port),
+        (match["path"] or "") if scheme in ("ws", "wss") else "",
+        userinfo,
+    )
+
+
+def without_credentials(urls: str) -> str:
+    """Return a list of URLs as it was written, less the credentials. It need not be valid."""
+    parts = [url for url in urls.split(",") if url.strip()]
+    if not all(_URL.fullmatch(url.strip()) for url in parts):
+        parts = [urls]  # a comma may be part of a password
+    return ",".join(re.sub(r"^(\s*\w+://)?.*@", r"\1", url, flags=re.DOTALL) for url in parts)
