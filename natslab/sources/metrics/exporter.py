@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 
 from natslab.sources.diagnosis.reports import Json
@@ -86,9 +87,17 @@ def _stream(stream: Json, account: Labels) -> Iterator[Sample]:
     labels |= {"stream_name": stream["name"], "stream_raft_group": at(stream, "stream_raft_group", "")}
     yield from read("jetstream_stream", STREAM | _LIMITS, stream, labels)
     kind = "mirror" if stream.get("mirror") else "source"
-    for origin in [stream["mirror"]] if kind == "mirror" else at(stream, "sources", []):
+    origins = [stream["mirror"]] if kind == "mirror" else at(stream, "sources", [])
+    uses = Counter(origin["name"] for origin in origins)
+    for origin in origins:
         where = {f"{kind}_{key}": at(origin, f"external.{key}", "") for key in ("api", "deliver")}
         where[f"{kind}_name"] = origin["name"]
+        if uses[origin["name"]] > 1:  # the exporter's own labels would be the same for these
+            moves = [
+                f"{at(move, 'src', '>')} {at(move, 'dest', '')}"
+                for move in at(origin, "subject_transforms", [])
+            ]
+            where["source_filter"] = ", ".join(map(str.strip, moves)) or at(origin, "filter_subject", "")
         yield from read(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | where)
     for one in at(stream, "consumer_detail", []):
         consumer = labels | _leader("consumer", one.get("cluster"), server)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Collection
 from typing import Any, NamedTuple
 
 from natslab.errors import NatslabError
@@ -15,6 +14,8 @@ _ASKED: dict[str, Json] = {
     "JSZ": dict.fromkeys(("accounts", "streams", "consumer", "config", "raft"), True),
     "STATSZ": {},
 }
+# A lab's servers answer over client connections, on which a reply may have any size: one page is enough.
+_ASKED_IN_LAB = _ASKED | {"JSZ": _ASKED["JSZ"] | {"limit": 1_000_000}}
 
 
 class Report(NamedTuple):
@@ -26,10 +27,14 @@ class Report(NamedTuple):
 
 
 class Poll(NamedTuple):
-    """The reports of those that answered, and how many should have."""
+    """The reports of those that answered, and how many should have.
+
+    `partial` names the servers whose streams or consumers were not all read, to stay within `max_payload`.
+    """
 
     reports: list[Report]
     expected: int
+    partial: tuple[str, ...] = ()
 
 
 def at(said: Any, path: str, default: Any = 0) -> Any:
@@ -44,7 +49,7 @@ async def of_lab(fleet: Fleet) -> Poll:
 
     async def ask(name: str) -> Report | None:
         try:
-            return Report(*[await fleet.ask(name, what, **body) for what, body in _ASKED.items()])
+            return Report(*[await fleet.ask(name, what, **body) for what, body in _ASKED_IN_LAB.items()])
         except NatslabError:
             return None
 
@@ -55,14 +60,18 @@ async def of_lab(fleet: Fleet) -> Poll:
 async def of_attached(system: Observer) -> Poll:
     """Expected are the servers that were heard lately, and no fewer than the meta group has."""
 
-    async def ask(what: str, expect: Collection[str], timeout: float = PATIENCE) -> dict[str, Json]:
-        answers = await system.gather(
-            f"$SYS.REQ.SERVER.PING.{what}", _ASKED[what], expect=expect, timeout=timeout
-        )
-        return {server_of(one): one.get("data") or one.get("statsz") or {} for one in answers}
+    def by_server(replies: list[Json]) -> dict[str, Json]:
+        return {server_of(reply): reply.get("data") or reply.get("statsz") or {} for reply in replies}
 
-    varz = await ask("VARZ", system.servers)
-    jsz, statsz = await asyncio.gather(ask("JSZ", varz, 3 * PATIENCE), ask("STATSZ", varz))
+    varz = by_server(await system.gather("$SYS.REQ.SERVER.PING.VARZ", expect=system.servers))
+    pager = await system.pager("JSZ", varz, 3 * PATIENCE)
+    replies = await asyncio.gather(
+        pager.request("JSZ", _ASKED["JSZ"]), system.gather("$SYS.REQ.SERVER.PING.STATSZ", expect=varz)
+    )
+    jsz, statsz = map(by_server, replies)
     reports = [Report(v, jsz.get(name, {}), statsz.get(name, {})) for name, v in sorted(varz.items()) if v]
     sizes = [at(report.varz, "jetstream.meta.cluster_size") for report in reports]
-    return Poll(reports, max(1, len(system.servers), *sizes))
+    partial = tuple(
+        name for name in varz if any(pager.is_partial(name, part) for part in ("consumers", "JSZ"))
+    )
+    return Poll(reports, max(1, len(system.servers), *sizes), partial)

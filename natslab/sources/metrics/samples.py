@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from natslab.escaping import prometheus_label
 from natslab.sources.metrics.reports import at
 
 Labels = dict[str, str]
-
-_ESCAPED = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
 class Sample(NamedTuple):
@@ -21,7 +20,7 @@ class Sample(NamedTuple):
     type: str = "gauge"
 
     def __repr__(self) -> str:
-        labels = ",".join(f'{k}="{v.translate(_ESCAPED)}"' for k, v in sorted(self.labels.items()))
+        labels = ",".join(f'{k}="{prometheus_label(v)}"' for k, v in sorted(self.labels.items()))
         value = repr(float(self.value)).removesuffix(".0")
         return f"{self.name}{{{labels}}} {value}" if labels else f"{self.name} {value}"
 
@@ -38,11 +37,16 @@ def read(
 
 
 def grouped(samples: Iterable[Sample]) -> Scrape:
-    """By name, as the text format wants them."""
-    scrape: Scrape = {}
+    """Group samples by name, as the text format wants them; of a repeated series only the first is kept."""
+    series: dict[str, dict[frozenset[tuple[str, str]], Sample]] = {}
+    labels, identity = None, frozenset[tuple[str, str]]()
     for sample in samples:
-        scrape.setdefault(sample.name, []).append(sample)
-    return scrape
+        if sample.labels is not labels:  # consecutive samples mostly share theirs
+            labels = sample.labels
+            # Prometheus takes an empty label for a missing one.
+            identity = frozenset((key, prometheus_label(value)) for key, value in labels.items() if value)
+        series.setdefault(sample.name, {}).setdefault(identity, sample)
+    return {name: list(distinct.values()) for name, distinct in series.items()}
 
 
 def exposition(scrape: Scrape) -> str:

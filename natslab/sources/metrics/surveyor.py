@@ -53,6 +53,7 @@ def samples(poll: Poll) -> Iterator[Sample]:
     yield Sample("nats_up", {}, int(bool(poll.reports)))
     yield Sample("nats_survey_expected_count", {}, poll.expected)
     yield Sample("nats_survey_surveyed_count", {}, len(poll.reports))
+    yield from (Sample("natslab_jsz_partial", {"server_name": name}, 1) for name in poll.partial)
     for report in poll.reports:
         who = {key: report.varz[key] for key in ("server_name", "server_id")}
         cluster = at(report.varz, "cluster.name", "")
