@@ -65,8 +65,9 @@ class Bash(BashComplete):
 
 def _words(line: str) -> list[str]:
     """Split a line up to the cursor; the last word is empty if the line ends between two words."""
-    *words, last = split_arg_string(f"{line}x")
-    return [*words, re.sub(r"\\(?=[$`])", "", last[:-1]) if '"' in line else last[:-1]]
+    # Unlike bash, shlex keeps the backslash of \$ and \` inside double quotes.
+    *words, last = (re.sub(r"\\(?=[$`])", "", word) for word in split_arg_string(f"{line}x"))
+    return [*words, last[:-1]]
 
 
 class Zsh(ZshComplete):

@@ -10,7 +10,7 @@ from natslab.bench.answers import ACK
 from natslab.loop import run
 from natslab.servers.clients.direct_get import moment
 from tests.kit.foreign import PASSWORD, Foreign
-from tests.kit.streams import Bench, refusal
+from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line
 
 PUBLISHERS = ["sync", "async --batch 50", "atomic --batch 2", "fast --batch 10"]
@@ -67,8 +67,8 @@ def test_a_reader_that_pauses_counts_a_batch_that_stays_incomplete(go: Bench) ->
     assert go("bench js fetch --stream {S} --msgs 5 --sleep 1ms --timeout 500ms").count == 3
 
 
-def test_nats_py_is_not_compared_with_a_paced_run(go: Bench) -> None:
-    assert "--throughput" in refusal("bench pub a --msgs 1 --throughput 10 --nats-py").hint
+def test_nats_py_beside_a_paced_run_is_marked_as_unpaced(go: Bench) -> None:
+    assert "full speed" in go("bench pub {s} --msgs 1 --throughput 10 --nats-py").notes[0]
 
 
 @pytest.mark.parametrize(("config", "held"), [({"retention": "interest"}, 0), ({"max_msgs": 7}, 7)])

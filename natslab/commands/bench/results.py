@@ -54,6 +54,8 @@ class Measured(Result):
         self.beside = beside or {}
         loop = "open loop" if job.open_loop else "closed loop"
         history.record(job.context, job.flags.get("subject", ""), meter, self.rate, loop)
+        if job.flags.get("nats_py") and (job.spec["rate"] or job.flags.get("sleep")):
+            self.warn("nats-py ran at full speed; --throughput and --sleep do not apply to it.")
         if job.flags["csv"] is not None:
             csv_file.write(job.flags["csv"], meters)
             self.notes.append(f"what each client measured is in {job.flags['csv']}.")

@@ -103,11 +103,6 @@ class Job:
             raise CommandError(
                 "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
             )
-        if flags.get("nats_py") and (flags.get("throughput") or flags.get("sleep")):
-            raise CommandError(
-                "nats-py is measured at full speed, which cannot be compared with a paced run.",
-                "Leave out --nats-py, or --throughput and --sleep.",
-            )
         self.msgs: int = _planned(flags)
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
         self.total = self.msgs if shared else self.msgs * self.clients
