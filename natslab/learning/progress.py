@@ -31,7 +31,7 @@ from natslab.learning import course
 
 FILE = "natslab-progress.jsonl"
 FORMAT = 1
-MAX_SIZE = 16 * MB
+MAX_SIZE = 4 * MB
 
 _CONTENT = re.compile(r"[^\s\ufeff].*")  # a line without its indentation
 

@@ -15,6 +15,7 @@ from natslab.commands.cli import client_errors, login_files
 from natslab.commands.cli.context import Context
 from natslab.commands.core.message import header_of
 from natslab.errors import ClientError, CommandError
+from natslab.files import LimitError, read_bytes
 from natslab.servers.clients.address import Address, parse_addresses
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.logins.attempt import REFUSED
@@ -236,7 +237,9 @@ def _payload(flags: dict[str, Any]) -> bytes:
     if path is None:
         return bytes(max(0, flags["size"]))
     try:
-        return path.read_bytes()
+        return read_bytes(path)
+    except LimitError as e:
+        raise CommandError(f"{str(path)!r} cannot be a payload: {e}.", "Name a smaller file.") from None
     except OSError as e:
         raise ClientError(
             f"{str(path)!r} cannot be read: {client_errors.said(e)}.", "Check the name of the file."
