@@ -99,8 +99,8 @@ def test_what_is_read(text: str, want: dict[str, Any]) -> None:
         ("sealed: 1", "sealed is true or false", ""),
         ("retention: forever", "'forever' is no retention: limits, interest or workqueue.", ""),
         ("storage: off", "one of file, memory, and False is none", ""),
-        ("subjects: &a [*a]", "neither YAML nor JSON", "Check line 1"),
-        ("[" * 5000, "neither YAML nor JSON", ""),
+        ("subjects: &a [*a]", "contains itself", "plain values"),
+        ("[" * 5000, "levels deep", ""),
     ],
 )
 def test_what_is_refused(text: str, what: str, hint: str) -> None:
@@ -116,7 +116,7 @@ def test_aliases_that_explode_are_no_danger() -> None:
     bomb = "a: &a [x,x,x,x,x,x,x,x,x]\n" + "".join(
         f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]\n" for a, b in zip("abcdefgh", "bcdefghi", strict=True)
     )
-    with pytest.raises(CommandError, match="no field 'a'"):
+    with pytest.raises(CommandError, match="aliases expanded"):
         read_config(bomb, STREAM, "stream")
 
 
