@@ -1,6 +1,6 @@
 """Escaping of untrusted text (names, headers, payloads): one function for each kind of output.
 
-HTML and SVG use `html.escape`; server configurations are written by `natslab.servers.config.syntax`.
+HTML and SVG use `html.escape`.
 """
 
 from __future__ import annotations
@@ -87,3 +87,13 @@ def csv_cell(text: str) -> str:
         cell.lstrip().startswith(("=", "+", "-", "@")) and cell != "-" and not _NUMBER.fullmatch(cell)
     )
     return f"'{cell}" if is_formula else cell
+
+
+# U+DC80 to U+DCFF stand for bytes that are not UTF-8, as in file names.
+_CONFIG_ESCAPES = {n: f"\\x{n & 0xFF:02x}" for n in (*range(0x20), 0x7F, *range(0xDC80, 0xDD00))}
+_CONFIG_ESCAPES |= {ord("\\"): "\\\\", ord('"'): '\\"'}
+
+
+def config_string(text: str) -> str:
+    """Return `text` as a quoted value for a nats-server configuration."""
+    return f'"{text.translate(_CONFIG_ESCAPES)}"'

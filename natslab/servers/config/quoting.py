@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from natslab.errors import LabError
+from natslab.escaping import config_string
 
 
 def quote(text: str) -> str:
     """`text` as a quoted value; anything can be said. Raises LabError for half a character."""
-    _encodable(text)
-    return '"' + "".join(_ESCAPES.get(c) or c for c in text) + '"'
+    quoted = config_string(text)
+    _encodable(quoted)
+    return quoted
 
 
 def key(text: str) -> str:
@@ -22,9 +24,6 @@ def key(text: str) -> str:
             "Leave out control characters and use only one kind of quotation mark.",
         )
     return f"'{text}'" if '"' in text else f'"{text}"'
-
-
-_ESCAPES = {chr(n): f"\\x{n:02x}" for n in (*range(0x20), 0x7F)} | {"\\": "\\\\", '"': '\\"'}
 
 
 def _encodable(text: str) -> None:

@@ -1,0 +1,416 @@
+"""A parser for nats-server's configuration format that accepts and reads what the server does.
+
+The format has oddities, which are reproduced on purpose: `[1]` lacks its bracket, `a{` is a key, and a
+lone `/` after a value is skipped. The exception is text in which the server silently drops or misplaces a
+value (`{a: }`, `1kbb`, a file that ends inside quotes): that is refused.
+Errors never quote a value, because any value may be a password.
+"""
+
+from __future__ import annotations
+
+import codecs
+import math
+import os
+import re
+from datetime import datetime
+from pathlib import Path
+from typing import Any, NoReturn
+
+from natslab.errors import LabError
+from natslab.files import decoded
+
+MAX_DEPTH = 30  # maps, lists, includes and environment variables inside each other
+MAX_TEXT = 4 * 1024 * 1024  # characters, with all includes and environment variables
+MAX_SOURCES = 2_000  # included files and environment variables
+MAX_VALUES = 100_000  # as written
+MAX_EXPANDED_VALUES = 500_000  # copied by references to variables
+MAX_EXPANDED_TEXT = 16 * 1024 * 1024  # characters in those copies
+
+_SPACE = r"\t-\r \x85\xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000"
+_COMMENT = r"(?:#|//)[^\r\n]*+"
+_GAP = re.compile(rf"(?:[{_SPACE}]++|{_COMMENT})*+")
+_SPACES = re.compile(rf"[{_SPACE}]*+")
+_BLANKS = re.compile(r"[ \t]*+")
+_REST_OF_KEY = re.compile(rf"[^{_SPACE}:=]*+")
+_AFTER_INCLUDE = re.compile(rf"[{_SPACE}]")
+_END_OF_TOP_VALUE = re.compile(rf"(?:[ \t]++|/(?!/))*+(?:{_COMMENT}|(?P<separator>[\r\n;,])|(?=\}})|\Z)")
+_END_OF_MAP_VALUE = re.compile(rf"[ \t]*+(?:{_COMMENT})?+(?:[\r\n;,/]|(?=\}})|\Z)")
+_END_OF_LIST_VALUE = re.compile(rf"[ \t]*+(?:{_COMMENT})?+(?:[\r\n,/]|(?=\])|\Z)")
+_END_OF_INNER_BRACES = re.compile(rf"(?:[ \t\r\n]++|/(?!/))*+(?:{_COMMENT}|[;,]|(?=\}}))")
+_INCLUDED_NAME = re.compile(r""""([^"]*+)"|'([^']*+)'|(?![\[{(\d\\\r\n"'-])([^ \t\r\n;}']*+)'?""")
+_DOUBLE_QUOTED = re.compile(r'"((?:[^"\\]++|\\.)*+)"', re.DOTALL)
+_SINGLE_QUOTED = re.compile(r"'([^']*+)'")
+_TEXT_BLOCK = re.compile(r"\((?:(.*?\n)\)(?=\n)|(.*\n\))\Z)", re.DOTALL)
+_WORD = re.compile(r"((?:[^ \t\r\n;,\]}'\\]++|\\.?)*+)('?)", re.DOTALL)
+_VALID_ESCAPES = re.compile(r'(?:[^\\]++|\\(?:[tnr"\\]|x[0-9a-fA-F]{2}))*+')
+_NUMBER = re.compile(r"(-?\d++)(?:(\.\d++)(\.[\d.:-]*+)?|([kmgtpeKMGTPE][bBiI]*+))?")
+_END_OF_INTEGER = re.compile(r"[ \t\r\n;,}]|\Z")
+_DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.ASCII)
+_UNITS = {"": 1} | {
+    letter + ending: (1024 if ending else 1000) ** power
+    for power, letter in enumerate("kmgtpe", 1)
+    for ending in ("", "b", "i", "ib")
+}
+_BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
+_BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
+_CURLY = "“”‘’„"
+_QUOTE_IT = "If it is text, put it in quotation marks."
+
+
+class Map(dict[str, Any]):
+    """A parsed map. `variables` holds those of its keys that a `$key` refers to."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.variables: set[str] = set()
+
+
+class Reader:
+    """Reads one configuration with its includes and environment variables, within shared limits.
+
+    `warnings` collects sentences about text that nats-server does not read as its author meant it.
+    """
+
+    def __init__(self) -> None:
+        self.warnings: list[str] = []
+        self.text_size = self.sources = self.values = self.expanded_values = self.expanded_text = 0
+        self.open_sources: list[str] = []
+        self.environment: dict[str, Any] = {}
+
+    def read_text(self, text: str, folder: Path | None = None) -> Map:
+        """Parse `text`. Includes are in `folder`; without one, any path may be included. Raises LabError."""
+        return _Parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).document()
+
+    def read_file(self, path: Path) -> Map:
+        """Parse the file at `path`. Raises LabError."""
+        text = self.load(path)
+        if text is None:
+            raise LabError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
+        self.open_sources.append(os.path.realpath(path))
+        return _Parser(self, text, path.parent, "the configuration", 0).document()
+
+    def load(self, path: Path) -> str | None:
+        """Return the text of a regular file, or None if it cannot be read. Stops just past the size limit."""
+        try:
+            if not path.is_file():
+                return None
+            with path.open("rb") as file:
+                content = file.read(MAX_TEXT + 1)
+            if len(content) > MAX_TEXT:
+                raise LabError(f"{path.name!r} is larger than 4 MiB.", "natslab reads no more than that.")
+            if not content.startswith(_BYTE_ORDER_MARKS):
+                return content.decode(errors="surrogateescape")  # the server reads bytes: Latin-1 is fine
+            self.warnings.append(
+                f"nats-server cannot read {path.name!r} as it is saved: "
+                "save it as UTF-8 without a byte order mark."
+            )
+            return decoded(content)
+        except (OSError, ValueError):
+            return None
+
+
+class _Parser:
+    """Recursive descent over one text: a cell, a file or an environment variable."""
+
+    def __init__(self, reader: Reader, text: str, folder: Path | None, source: str, depth: int) -> None:
+        self._reader, self._text, self._folder, self._source = reader, text, folder, source
+        self._depth = depth
+        self._at = 0
+        self._scopes = [Map()]
+
+    def document(self) -> Map:
+        """Parse the whole text. Braces at the top level, as in JSON, group nothing."""
+        self._check_text()
+        braces = 0
+        while self._take(_GAP) and self._at < len(self._text):
+            if self._skip("{"):
+                self._count_value()
+                braces += 1
+            elif braces and self._skip("}"):
+                braces -= 1
+                if braces and not self._take(_END_OF_INNER_BRACES):
+                    self._fail("goes on after a closing brace", "Check that the braces match.")
+            elif self._text[self._at] == "/":
+                self._fail("begins with a single slash", "A comment begins with # or //.")
+            elif self._entry(top=True):
+                end = self._end_of_value(_END_OF_TOP_VALUE)
+                if braces and not end["separator"] and self._at == len(self._text):
+                    self._fail("ends inside a bracket that is never closed", "Add its }.")
+                if not braces and not end["separator"]:
+                    self._skip("}")
+        return self._scopes[0]
+
+    def _check_text(self) -> None:
+        self._reader.text_size += len(self._text)
+        if self._reader.text_size > MAX_TEXT:
+            self._fail("brings the text to more than 4 MiB", "natslab reads no more than that.")
+        if "\0" in self._text:
+            self._at = self._text.index("\0")
+            self._fail("has a NUL character, so it is no text file", "Save it as UTF-8.")
+
+    def _entry(self, *, top: bool) -> bool:
+        """Parse a key with its value, or an include. Returns False for a stray `}` that ends the text."""
+        quoted = self._text[self._at] in "\"'"
+        start = self._at
+        key = self._key(top)
+        if not quoted and key.lower() == "include" and _AFTER_INCLUDE.match(self._text, self._at):
+            self._include()
+            return True
+        self._take(_SPACES)
+        if top and key == "}" and self._at == len(self._text):
+            return False
+        separated = self._skip(":") or self._skip("=")
+        self._take(_BLANKS if top else _SPACES)
+        following = self._text[self._at : self._at + 1]
+        if (not following and not separated) or following in (("\r", "\n") if top else (",", "}")):
+            self._at = start
+            self._fail("has a key without a value", "Write key: value, and check that the braces match.")
+        scope = self._scopes[-1]
+        scope[key] = self._value()
+        scope.variables.discard(key)
+        return True
+
+    def _key(self, top: bool) -> str:
+        first = self._text[self._at]
+        if first in ":=" or (first == "]" and not top):
+            self._fail(f"has {first} where a key belongs", "Write key: value.")
+        if first in "\"'":
+            start, end = self._at + 1, self._text.find(first, self._at + 1)
+            if end < 0:
+                self._fail("opens a quotation mark that is never closed", f"Add its {first}.")
+            self._at = end + 1
+            return self._text[start:end]
+        self._skip("/")
+        start = self._at
+        self._at = min(self._at + 1, len(self._text))
+        self._take(_REST_OF_KEY)
+        return self._text[start : self._at]
+
+    def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+        end = self._take(pattern)
+        if end is None:
+            self._fail_after_value()
+        return end
+
+    def _fail_after_value(self) -> NoReturn:
+        line = self._text[self._text.rfind("\n", 0, self._at) + 1 : self._at]
+        if re.search(f"[{_CURLY}]", line):
+            self._fail("has curly quotation marks", 'Write key: "value".')
+        if re.search(r"(?:^|[\s{,])\w++[{\[]", line):
+            self._fail("has a key that touches its bracket", "Put a space or a colon between them: key { … }")
+        self._fail(
+            "goes on after a value",
+            'Put a comma between two settings, and quote text with spaces and durations such as "1.5s".',
+        )
+
+    def _value(self) -> Any:
+        self._count_value()
+        first = self._text[self._at : self._at + 1]
+        if first in ("{", "["):
+            self._descend()
+            self._at += 1
+            value = self._map() if first == "{" else self._list()
+            self._depth -= 1
+            return value
+        if first in ('"', "'", "("):
+            pattern = {'"': _DOUBLE_QUOTED, "'": _SINGLE_QUOTED, "(": _TEXT_BLOCK}[first]
+            if not (match := self._take(pattern)):
+                self._fail(f"opens a {first} that is never closed", "Close it; a ) needs a line to itself.")
+            return self._unescape(match[1]) if first == '"' else match[match.lastindex or 1]
+        if first in ("-", ".") or first.isdecimal():
+            return self._number()
+        return self._word()
+
+    def _map(self) -> Map:
+        opened = self._at
+        self._scopes.append(Map())
+        while not self._closes("}", opened):
+            self._entry(top=False)
+            self._end_of_value(_END_OF_MAP_VALUE)
+        return self._scopes.pop()
+
+    def _list(self) -> list[Any]:
+        opened, items = self._at, []
+        while not self._closes("]", opened):
+            if self._text[self._at] in ",/":
+                self._fail(f"has {self._text[self._at]} where a value belongs", _QUOTE_IT)
+            items.append(self._value())
+            self._end_of_value(_END_OF_LIST_VALUE)
+        return items
+
+    def _closes(self, bracket: str, opened: int) -> bool:
+        self._take(_GAP)
+        if self._at == len(self._text):
+            self._at = opened
+            if re.search(r"[\s,\[]\d++\]", self._text[opened - 1 : opened + 1000]):
+                self._fail("has a list whose ] touches a number", "nats-server needs a space before it.")
+            self._fail("opens a bracket that is never closed", f"Add its {bracket}.")
+        return self._skip(bracket)
+
+    def _number(self) -> Any:
+        """Parse a value that begins like a number: an integer, a float, a date, an address or a word."""
+        if date := self._take(_DATE):
+            try:
+                return datetime.fromisoformat(date[0])
+            except ValueError:
+                self._fail("has a date that does not exist", _QUOTE_IT)
+        match = _NUMBER.match(self._text, self._at)
+        if match is None:
+            self._fail("has a value that begins like a number and is none", _QUOTE_IT)
+        digits, fraction, address, unit = match.groups("")
+        following = self._text[match.end() : match.end() + 1]
+        if not (fraction or unit) and (following == "." or (following == "-" and digits[0] != "-")):
+            self._fail("has a value that begins like a number and is none", _QUOTE_IT)
+        if not fraction and (unit or digits[0] != "-") and not _END_OF_INTEGER.match(following):
+            # After bare digits the server takes the next character as text, even the ] of a list.
+            start, self._at = self._at, match.end() + (not unit)
+            return self._word(self._text[start : self._at])
+        self._at = match.end()
+        if address:
+            return match[0]
+        if unit.lower() not in _UNITS:
+            self._fail("has a number with an unknown unit", "Write K, M or G, or KB, MB or GB.")
+        if not match[0].isascii() or not math.isfinite(float(digits + fraction)):
+            self._fail("has a number that nats-server cannot read", _QUOTE_IT)
+        if fraction:
+            return float(match[0])
+        number = int(digits.lstrip("-0") or 0) * (-1 if digits[0] == "-" else 1)
+        if not -(2**63) <= number < 2**63:
+            self._fail("has a number that is too large", _QUOTE_IT)
+        return (number * _UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
+
+    def _word(self, prefix: str = "") -> Any:
+        match = self._take(_WORD)
+        assert match is not None  # the pattern matches the empty string too
+        word, apostrophe = match.groups()
+        if prefix or apostrophe or "\\" in word:
+            return prefix + self._unescape(word)
+        if word.startswith("$") and not word.startswith("$2a$"):  # that is a bcrypt hash
+            return self._variable(word[1:])
+        if word.startswith(tuple(_CURLY)):
+            self._reader.warnings.append(
+                f"A value in {self._source} has curly quotation marks, which nats-server takes as part of it."
+            )
+        return _BOOLEANS.get(word.lower(), word)
+
+    def _unescape(self, text: str) -> str:
+        if "\\" not in text:
+            return text
+        if not _VALID_ESCAPES.fullmatch(text):
+            self._fail("has a backslash that escapes nothing", "Double it, or use single quotation marks.")
+        try:
+            content = text.encode(errors="surrogateescape").decode("unicode_escape").encode("latin-1")
+        except UnicodeError:
+            self._fail("has half a Unicode character", "Use whole characters.")
+        return content.decode(errors="surrogateescape")
+
+    def _variable(self, name: str) -> Any:
+        for scope in reversed(self._scopes):
+            if name in scope:
+                scope.variables.add(name)
+                return self._count_expansion(scope[name])
+        if name not in self._reader.environment:
+            if name not in os.environ:
+                self._fail_undefined(name)
+            # The server parses the variable's text as the value of a key in a file of its own.
+            parsed = self._nested(f"pk={os.environ[name]}", Path(), f"${name}", f"${name}")
+            self._reader.environment[name] = parsed["pk"]
+        return self._count_expansion(self._reader.environment[name])
+
+    def _fail_undefined(self, name: str) -> NoReturn:
+        if name.startswith("{"):
+            self._fail("has a variable in braces, which nats-server does not know", "Write $NAME.")
+        if re.match(r"2[bxy]\$", name):
+            self._fail("has a bcrypt hash that reads as a variable", "Put it in quotation marks.")
+        self._fail(
+            f"uses ${name[:30]}, which is set neither above it in the same file nor in the environment",
+            "Set it; or, if it is a subject or a hash, put it in quotation marks.",
+        )
+
+    def _include(self) -> None:
+        self._take(_BLANKS)
+        if not (match := self._take(_INCLUDED_NAME)):
+            self._fail("has an include without a file name", 'Write include "FILE".')
+        name = match[match.lastindex or 1]
+        # In a file, the server looks even for an absolute path below the file's folder.
+        path = Path(os.path.normpath(name if self._folder is None else f"{self._folder}/{name}"))
+        text = self._reader.load(path)
+        if text is None:
+            self._fail(
+                f"includes {name[:200]!r}, which is no text file that can be read",
+                "Give its path relative to the including file.",
+            )
+        included = self._nested(text, path.parent, name, os.path.realpath(path))
+        scope = self._scopes[-1]
+        scope.update(included)
+        scope.variables.difference_update(included)
+        scope.variables.update(included.variables)
+
+    def _nested(self, text: str, folder: Path, source: str, identity: str) -> Map:
+        """Parse an included file or an environment variable; neither sees the variables around it."""
+        reader = self._reader
+        if identity in reader.open_sources:
+            self._fail(f"leads back to {source}, in a cycle", "Take that reference out.")
+        reader.sources += 1
+        if reader.sources > MAX_SOURCES:
+            self._fail_limit(MAX_SOURCES, "includes and environment variables")
+        self._descend()
+        reader.open_sources.append(identity)
+        parsed = _Parser(reader, text, folder, source, self._depth).document()
+        reader.open_sources.pop()
+        self._depth -= 1
+        return parsed
+
+    def _descend(self) -> None:
+        self._depth += 1
+        if self._depth > MAX_DEPTH:
+            self._fail_depth()
+
+    def _count_value(self) -> None:
+        self._reader.values += 1
+        if self._reader.values > MAX_VALUES:
+            self._fail_limit(MAX_VALUES, "values")
+
+    def _count_expansion(self, value: Any) -> Any:
+        """Charge one more copy of a variable's value against the limits, and return the value."""
+        reader, level, depth = self._reader, [value], self._depth
+        while level:
+            reader.expanded_values += len(level)
+            below: list[Any] = []
+            for item in level:
+                if isinstance(item, str):
+                    reader.expanded_text += len(item)
+                elif isinstance(item, list):
+                    below += item
+                elif isinstance(item, dict):
+                    reader.expanded_text += sum(map(len, item))
+                    below += item.values()
+            if reader.expanded_values > MAX_EXPANDED_VALUES:
+                self._fail_limit(MAX_EXPANDED_VALUES, "values copied from variables")
+            if reader.expanded_text > MAX_EXPANDED_TEXT:
+                self._fail_limit(MAX_EXPANDED_TEXT, "characters copied from variables")
+            if depth > MAX_DEPTH:
+                self._fail_depth()
+            level, depth = below, depth + 1
+        return value
+
+    def _take(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
+        if match := pattern.match(self._text, self._at):
+            self._at = match.end()
+        return match
+
+    def _skip(self, character: str) -> bool:
+        present = self._text.startswith(character, self._at)
+        self._at += present
+        return present
+
+    def _fail_depth(self) -> NoReturn:
+        self._fail(f"is nested more than {MAX_DEPTH} deep", "natslab reads no deeper than that.")
+
+    def _fail_limit(self, limit: int, what: str) -> NoReturn:
+        self._fail(f"passes the limit of {limit:,} {what}", "natslab reads no more than that.")
+
+    def _fail(self, problem: str, hint: str) -> NoReturn:
+        before = self._text[: self._at]
+        line = before.count("\n") + before.count("\r") - before.count("\r\n") + 1
+        raise LabError(f"Line {line} of {self._source} {problem}.", hint) from None
