@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import random
+import re
 
 import nats
 import pytest
@@ -127,3 +129,83 @@ def test_the_verb_needs_no_lab() -> None:
         parse("server mapping foo.* bar other.x").run()
     with pytest.raises(CommandError, match="source and a destination"):
         parse("server mapping").run()
+
+
+NAMES = ["wildcard", "partition", "split", "left", "right", "splitFromLeft", "SplitfromRight"]
+NAMES += ["sliceFromLeft", "slicefromright", "Split", "SPLIT"]
+ARGUMENTS = [
+    *"111222330",
+    "-1",
+    "+2",
+    " 1",
+    "2 ",
+    "-",
+    "--",
+    "ab",
+    "",
+    "é",
+    "x y",
+    "4294967296",
+    "-4294967295",
+]
+LITERALS = ["x", "$1", "$2", "$0", "$9", "$x", "$", "a*", "*", "{{}}", "x{{wildcard(1)}}", "{{x}}", ""]
+
+
+def random_token(rng: random.Random) -> str:
+    if rng.random() < 0.2:
+        return rng.choice(LITERALS)
+    name = rng.choice(NAMES)
+    count = rng.randint(0, 3) if name == "partition" or rng.random() < 0.1 else 1 + (name != "wildcard")
+    arguments = [rng.choice(ARGUMENTS if n or rng.random() < 0.3 else "12") for n in range(count)]
+    if name.lower() == "split" and count == 2 and rng.random() < 0.7:
+        arguments[1] = "-"
+    space = rng.choice(["", "", " "])
+    return "{{" + space + name + space + "(" + f",{space}".join(arguments) + ")" + space + "}}"
+
+
+@pytest.mark.parametrize("count", [400, pytest.param(20_000, marks=pytest.mark.soak)])
+def test_random_mappings_agree_with_a_streams_transform(fleet: Fleet, count: int) -> None:
+    """A stream also stores the subjects that no subscription could receive."""
+    rng = random.Random(count)
+
+    async def compare() -> int:
+        compared = 0
+        async with await nats.connect(**fleet.login()) as client:
+
+            async def api(subject: str, **body: object) -> dict:
+                return json.loads(
+                    (await client.request(f"$JS.API.{subject}", json.dumps(body).encode(), 20)).data
+                )
+
+            config = {"name": "S", "subjects": ["a.>"], "storage": "memory"}
+            await api("STREAM.CREATE.S", **config)
+            for _ in range(count):
+                source = rng.choice(["a.*.*", "a.*.*", "a.*.*.>", "a.*", "a.>", "a.b"])
+                tokens = ["out", *(random_token(rng) for _ in range(rng.randint(1, 2)))]
+                dest = ".".join(tokens + [">"] * (source.endswith(">") != (rng.random() < 0.03)))
+                answer = await api(
+                    "STREAM.UPDATE.S", **config, subject_transform={"src": source, "dest": dest}
+                )
+                try:
+                    mapping = Mapping(source, dest)
+                except CommandError:
+                    assert "error" in answer, (source, dest)
+                    continue
+                assert "error" not in answer, (source, dest)
+                for _ in range(3):
+                    subject = re.sub(
+                        "[*>]", lambda _: "".join(rng.choices("ab--é", k=rng.randint(1, 7))), source
+                    )
+                    sequence = json.loads((await client.request(subject, b"", 20)).data)["seq"]
+                    stored = (await api("STREAM.MSG.GET.S", seq=sequence))["message"]["subject"]
+                    assert mapping.apply(subject) == stored, (source, dest, subject)
+                compared += 1
+        return compared
+
+    assert count / 5 < run(compare()) < count * 0.9
+
+
+def test_the_verb_shows_a_result_with_an_empty_token() -> None:
+    result = parse("server mapping 'a.*' 'b.{{split(1,-)}}' a.--x").run()
+    assert result.json()["to"] == "b..x"
+    assert result.notes

@@ -17,7 +17,6 @@ from natslab.commands.cli.unreachable import absent, states_of
 from natslab.commands.server.ask import ALL, ARCHIVE, Servers, polled
 from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError, ServerError
-from natslab.servers.clients.subject import check_subject
 from natslab.text import available, size
 
 SERVER = NATS.group("server", "srv", "sys", "system", help="What the servers say about themselves.")
@@ -262,8 +261,7 @@ def mappings(context: Context, source: str | None, dest: str | None, subject: st
         raise CommandError(
             f"{subject} does not match {source}.", "The mapping would leave this subject alone."
         )
-    try:
-        check_subject(to)
-    except CommandError as e:
-        raise CommandError(f"{subject} would become {to!r}, which is no subject.", e.what) from None
-    return Text(to, source=source, dest=dest, subject=subject, to=to)
+    result = Text(to, source=source, dest=dest, subject=subject, to=to)
+    if "" in to.split("."):
+        result.notes.append("That has an empty token: a stream stores it, and no subscription can name it.")
+    return result

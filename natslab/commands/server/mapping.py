@@ -1,6 +1,6 @@
 """Subject mappings as nats-server applies them: source pattern, destination with functions, subject.
 
-The rules are the server's (documentation of subject mapping; agreement with a real server is tested).
+The server's oddities are kept, such as an empty first token after a split; a test compares the two.
 """
 
 from __future__ import annotations
@@ -11,13 +11,26 @@ from collections.abc import Callable
 
 from natslab.errors import CommandError
 from natslab.servers.clients.subject import check_subject
+from natslab.subjects import covers
 
-_FUNCTION = re.compile(r"\{\{\s*([A-Za-z]+)\s*\(([^()]*)\)\s*\}\}")
-_DOLLAR = re.compile(r"\$(\d+)")
 _HINT = 'For example: %nats server mapping "ord.*.*" "shop.{{wildcard(2)}}.{{wildcard(1)}}" ord.1.2'
+_INTEGER = re.compile(r"[+-]?[0-9]{1,100}")
+_INT32 = 2**31
+#: In the order in which the server tries them. Each word of a name may begin in either case.
+_FUNCTIONS = {
+    name.replace(" ", ""): re.compile(
+        r"\{\{\s*" + "".join(f"[{w[0]}{w[0].upper()}]{w[1:]}" for w in name.split()) + r"\s*\((.*)\)\s*\}\}",
+        re.ASCII,
+    )
+    for name in (
+        *("wildcard", "partition", "split from left", "split from right", "slice from left"),
+        *("slice from right", "right", "left", "split", "random"),
+    )
+}
 
-#: Words are bytes, as in the server: it cuts them between two bytes of a letter too.
-Piece = bytes | Callable[[list[bytes]], bytes]
+#: Makes one token of the destination from those of the subject. They are bytes, as in the server, which
+#: also cuts between two bytes of a letter.
+Piece = Callable[[list[bytes]], bytes]
 
 
 class Mapping:
@@ -27,25 +40,18 @@ class Mapping:
     """
 
     def __init__(self, source: str, dest: str) -> None:
-        check_subject(source, wildcards=True)
+        _check_pattern(source)
         self.source = source.split(".")
         self.dest = dest
         self._stars = [i for i, token in enumerate(self.source) if token == "*"]
         self._rest = self.source[-1] == ">"
-        self._used: set[int] = set()
-        self._tokens: list[list[Piece]] = []
-        self._tail = False
-        check_subject(re.sub(r"\{\{.*?\}\}", "x", dest), wildcards=True)
-        tokens = _tokens(dest)
-        for i, token in enumerate(tokens):
-            if token == ">" and i == len(tokens) - 1:
-                self._tail = True
-            else:
-                self._tokens.append(self._token(token))
-        if self._tail and not self._rest:
+        tokens = dest.split(".")
+        _check_pattern(".".join("x" if _is_call(token) else token for token in tokens))
+        if tokens[-1] == ">" and not self._rest:
             raise CommandError(f"{dest} ends in > and {source} does not.", "Both end in >, or none.")
-        if self._rest and not self._tail:
+        if self._rest and tokens[-1] != ">":
             raise CommandError(f"{source} ends in > and {dest} does not.", "Both end in >, or none.")
+        self._pieces = [self._piece(token) for token in tokens if token != ">"]
 
     def apply(self, subject: str) -> str | None:
         """Where `subject` goes, or None when the source does not match it.
@@ -53,114 +59,84 @@ class Mapping:
         Raises CommandError for a subject that cannot be published.
         """
         check_subject(subject)
-        parts = subject.split(".")
-        for i, token in enumerate(self.source):
-            if token == ">":
-                if len(parts) <= i:
-                    return None
-                break
-            if len(parts) <= i or (token not in ("*", parts[i])):
-                return None
-        else:
-            if len(parts) != len(self.source):
-                return None
-        words = [part.encode() for part in parts]
-        out = [b"".join(p if isinstance(p, bytes) else p(words) for p in token) for token in self._tokens]
-        if self._tail:
-            out += words[len(self.source) - 1 :]
-        return b".".join(out).decode(errors="replace")
+        if not covers(".".join(self.source), subject):
+            return None
+        words = subject.encode().split(b".")
+        rest = words[len(self.source) - 1 :] if self._rest else []
+        return b".".join([*(piece(words) for piece in self._pieces), *rest]).decode(errors="replace")
 
-    def _token(self, token: str) -> list[Piece]:
+    def _piece(self, token: str) -> Piece:
         if token == "*":
             raise CommandError(
                 f"{self.dest} holds a *, which a destination cannot.",
                 "Say which of the source's: {{wildcard(1)}}",
             )
-        if (dollar := _DOLLAR.fullmatch(token)) is not None:
-            return [self._star(int(dollar[1]))]
-        found = _FUNCTION.fullmatch(token)
-        if found is not None:
-            return [self._function(found[1], found[2])]
-        if "{{" in token or "}}" in token:
-            raise CommandError(f"{token} is no mapping function.", _HINT)
-        return [token.encode()]
-
-    def _star(self, n: int) -> Piece:
-        at = self._index(n)
-        return lambda words: words[at]
-
-    def _function(self, name: str, inside: str) -> Piece:
-        args = [a.strip() for a in inside.split(",")] if inside.strip() else []
-        kind = name.lower()
-        if kind == "wildcard" and len(args) == 1:
-            return self._star(self._int(name, args[0]))
-        if kind == "partition" and args:
-            buckets = self._positive(name, args[0])
-            chosen = [self._index(self._int(name, a)) for a in args[1:]]
-            return lambda words: str(
-                _fnv1a(b"".join(words[i] for i in chosen) if chosen else b".".join(words)) % buckets
-            ).encode()
-        if kind == "random" and len(args) == 1:
-            most = self._positive(name, args[0])
-            return lambda _words: str(random.randrange(most)).encode()
-        if kind == "split" and len(args) == 2:
-            star, sign = self._index(self._int(name, args[0])), args[1]
-            if not sign or "." in sign or " " in sign:
-                raise CommandError(
-                    f"{name} cannot split at {sign!r}.", "Use a sign that is neither blank nor dot."
-                )
-            return lambda words: b".".join(p for p in words[star].split(sign.encode()) if p)
-        if kind in _CUTS and len(args) == 2:
-            star, number = self._index(self._int(name, args[0])), self._positive(name, args[1])
-            cut = _CUTS[kind]
-            return lambda words: cut(words[star], number)
+        if token[0] == "$" and _INTEGER.fullmatch(token[1:]) and abs(int(token[1:])) < 2**63:
+            return self._function("wildcard", [token[1:]])
+        if not _is_call(token):
+            return lambda _words: token.encode()
+        for name, pattern in _FUNCTIONS.items():
+            if call := pattern.search(token):
+                return self._function(name, re.split(r",\s*", call[1], flags=re.ASCII))
         raise CommandError(
-            f"{{{{{name}({inside})}}}} is no mapping function.",
+            f"{token} is no mapping function.",
             "There are wildcard, partition, random, split, splitFromLeft, splitFromRight, sliceFromLeft, "
             "sliceFromRight, left and right.",
         )
 
-    def _index(self, n: int) -> int:
-        """Where the wildcard number `n` stands in a subject."""
-        if not 1 <= n <= len(self._stars):
+    def _function(self, name: str, arguments: list[str]) -> Piece:
+        count = {"wildcard": 1, "random": 1, "partition": len(arguments)}.get(name, 2)
+        if len(arguments) != count:
+            raise CommandError(f"{name} takes {'one argument' if count == 1 else 'two arguments'}.", _HINT)
+        if name in ("partition", "random"):
+            return self._bucket(name, arguments)
+        at = self._index(_integer(name, arguments[0]))
+        if name == "wildcard":
+            return lambda words: words[at]
+        if name == "split":
+            separator = arguments[1]
+            if " " in separator:
+                raise CommandError(
+                    f"split cannot split at {separator!r}.", "Use a separator that is neither space nor dot."
+                )
+            return lambda words: _split(words[at], separator)
+        size = _integer(name, arguments[1], -_INT32, _INT32)
+        return lambda words: _CUTS[name](words[at], size) if 0 < size < len(words[at]) else words[at]
+
+    def _bucket(self, name: str, arguments: list[str]) -> Piece:
+        buckets = _integer(name, arguments[0], end=_INT32) % 2**32 or 1
+        if name == "random":
+            return lambda _words: b"%d" % random.randrange(min(buckets, 2**32 - buckets))
+        numbers = [_integer(name, argument) for argument in arguments[1:]]
+        chosen = [self._index(number) for number in numbers] if self._stars or self._rest else []
+        return lambda words: (
+            b"%d" % (_fnv1a(b"".join(words[i] for i in chosen) if chosen else b".".join(words)) % buckets)
+        )
+
+    def _index(self, number: int) -> int:
+        """Return the position of a wildcard in a subject. Below 1, the server takes the first token."""
+        if number > len(self._stars) or not (self._stars or self._rest):
             raise CommandError(
-                f"{self.dest} uses the wildcard number {n}, and the source has {len(self._stars)}.",
+                f"{self.dest} uses the wildcard number {number}, and the source has {len(self._stars)}.",
                 "Wildcards are counted from 1; only * counts.",
             )
-        return self._stars[n - 1]
-
-    def _int(self, name: str, text: str) -> int:
-        if not re.fullmatch(r"\d{1,9}", text, re.ASCII):
-            raise CommandError(f"{name}: {text!r} is not a number.", _HINT)
-        return int(text)
-
-    def _positive(self, name: str, text: str) -> int:
-        number = self._int(name, text)
-        if number < 1:
-            raise CommandError(f"{name}: the number must be at least 1.", _HINT)
-        return number
+        return self._stars[number - 1] if number > 0 else 0
 
 
-def _tokens(dest: str) -> list[str]:
-    """Split at dots outside of {{...}}."""
-    out, depth, token, i = [], 0, "", 0
-    while i < len(dest):
-        if dest.startswith("{{", i):
-            depth += 1
-            token += "{{"
-            i += 2
-        elif dest.startswith("}}", i) and depth:
-            depth -= 1
-            token += "}}"
-            i += 2
-        elif dest[i] == "." and not depth:
-            out.append(token)
-            token = ""
-            i += 1
-        else:
-            token += dest[i]
-            i += 1
-    return [*out, token]
+def _check_pattern(pattern: str) -> None:
+    """To the server, a * or > inside a token is an ordinary character."""
+    check_subject(pattern, wildcards=">" in pattern.split(".")[:-1])
+
+
+def _is_call(token: str) -> bool:
+    return len(token) > 4 and token.startswith("{{") and token.endswith("}}")
+
+
+def _integer(function: str, text: str, start: int = -(2**63), end: int = 2**63) -> int:
+    digits = text.strip(" ")
+    if not _INTEGER.fullmatch(digits) or not start <= int(digits) < end:
+        raise CommandError(f"{function}: {text[:40]!r} is not a number that it takes.", _HINT)
+    return int(digits)
 
 
 def _fnv1a(data: bytes) -> int:
@@ -170,31 +146,23 @@ def _fnv1a(data: bytes) -> int:
     return value
 
 
-def _split_left(text: bytes, n: int) -> bytes:
-    return text[:n] + b"." + text[n:] if n < len(text) else text
+def _split(text: bytes, separator: str) -> bytes:
+    """Split without empty parts; but the server begins with a dot after two or more leading separators."""
+    parts = text.split(separator.encode()) if separator else [letter.encode() for letter in text.decode()]
+    joined = b".".join(filter(None, parts))
+    return b"." + joined if joined and parts[:2] == [b"", b""] else joined
 
 
-def _split_right(text: bytes, n: int) -> bytes:
-    return text[:-n] + b"." + text[-n:] if n < len(text) else text
+def _slice(text: bytes, size: int, first: int) -> bytes:
+    return b".".join([text[:first], *(text[i : i + size] for i in range(first, len(text), size))])
 
 
-def _slice_left(text: bytes, n: int) -> bytes:
-    return b".".join(text[i : i + n] for i in range(0, len(text), n)) if n < len(text) else text
-
-
-def _slice_right(text: bytes, n: int) -> bytes:
-    if n >= len(text):
-        return text
-    head = len(text) % n
-    parts = [text[:head]] if head else []
-    return b".".join([*parts, *(text[i : i + n] for i in range(head, len(text), n))])
-
-
+#: For a size between 0 and the length of the text; any other leaves the text whole.
 _CUTS: dict[str, Callable[[bytes, int], bytes]] = {
-    "splitfromleft": _split_left,
-    "splitfromright": _split_right,
-    "slicefromleft": _slice_left,
-    "slicefromright": _slice_right,
-    "left": lambda text, n: text[:n],
-    "right": lambda text, n: text[-n:],
+    "splitfromleft": lambda text, size: text[:size] + b"." + text[size:],
+    "splitfromright": lambda text, size: text[:-size] + b"." + text[-size:],
+    "slicefromleft": lambda text, size: _slice(text, size, size),
+    "slicefromright": lambda text, size: _slice(text, size, len(text) % size or size),
+    "left": lambda text, size: text[:size],
+    "right": lambda text, size: text[-size:],
 }
