@@ -69,6 +69,11 @@ class TestReplicas:
             info = go("js stream info ORDERS")
             assert not [r for r in info.cluster.replicas if r.get("lag") or not r.current]
 
+    def test_a_stream_that_is_too_large_gets_advice_about_room(self, lab: Lab) -> None:
+        error = refusal("js stream add BIG --subjects big --storage memory --max-bytes 500000000 --defaults")
+        assert "--max-bytes" in error.hint
+        assert "replicas" not in str(error)
+
     def test_more_replicas_than_servers(self, lab: Lab, go: Bench) -> None:
         error = refusal("js stream add FIVE --subjects five --replicas 5 --defaults")
         assert isinstance(error, JetStreamError)

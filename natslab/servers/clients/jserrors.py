@@ -515,6 +515,20 @@ def _line(names: Mapping[str, str], found: re.Match[str]) -> str:
 #: One code for several things, which only the server's words tell apart.
 _BY_WORDS: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
     10005: [
+        # The server lists every reason; the last match decides, so the most specific ones come last.
+        *(
+            (re.compile(reason), ("No server can take {place}: {said}", hint))
+            for reason, hint in {
+                "peer offline": "Start the servers that are down, or ask for fewer replicas.",
+                "miscellaneous issue": "A server may have reached max_ha_assets: remove a replicated stream "
+                "or consumer, or raise that limit.",
+                "exclude tag set": "Servers with the tag !jetstream take no streams: remove it from one.",
+                "server tag not unique": "unique_tag wants another value for each replica: tag more servers, "
+                "or ask for fewer replicas.",
+                "insufficient storage": "Lower --max-bytes, remove streams that reserve room, or raise the "
+                "servers' max_mem or max_file; %nats server report jetstream shows their use.",
+            }.items()
+        ),
         (
             re.compile(r'preferred server "(?P<server>[^"]*)" not known'),
             ("{server} cannot lead {group}: it has no part in it", "%natslab status shows the servers."),
