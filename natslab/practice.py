@@ -19,6 +19,7 @@ from natslab.errors import CommandError, ServerError
 from natslab.loop import run
 from natslab.servers.clients.subject import check_subject
 from natslab.servers.clients.workload import Workload, ignore
+from natslab.servers.config.quoting import quote
 from natslab.servers.process import binary, disk
 from natslab.servers.process.supervisor import supervisor
 from natslab.text import available
@@ -84,12 +85,12 @@ class Shop:
         keeper, exited = supervisor(), asyncio.Event()
         folder = await keeper.make_folder()
         self._undo.push_async_callback(keeper.remove_folder, folder)
-        secret = {user: json.dumps(password) for user, password in self._passwords.items()}
+        secret = {user: quote(password) for user, password in self._passwords.items()}
         watcher, viewer = READ_ONLY.split("# in your account")
         conf = f"""
             server_name: shop-1
             listen: "127.0.0.1:-1"
-            jetstream {{store_dir: {json.dumps(str(folder), ensure_ascii=False)}
+            jetstream {{store_dir: {quote(str(folder))}
               max_mem: 64MB, max_file: 256MB}}
             system_account: SYS
             accounts {{

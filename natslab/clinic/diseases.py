@@ -13,6 +13,7 @@ from typing import NamedTuple
 from natslab.clinic.programs import Program
 from natslab.clinic.teams import Pipeline, Service, Team
 from natslab.lab import Lab
+from natslab.servers.config.quoting import key, quote
 from natslab.servers.config.server import Export
 
 _SERVICES = ("prices", "stock", "search", "login", "quotes", "rating", "routes", "credit")
@@ -104,7 +105,7 @@ def missing_import(plan: Plan) -> Case:
 def stale_mapping(plan: Plan) -> Case:
     """A subject mapping sends the requests to where nobody listens. Both programs are right."""
     it = plan.service
-    plan.conf = f'accounts {{A {{mappings {{"{it.subject}": "{it.other_subject}"}} }} }}'
+    plan.conf = f"accounts {{A {{mappings {{{key(it.subject)}: {quote(it.other_subject)}}} }} }}"
     return Case(_fails(it), ["%natslab conf --reset"])
 
 

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from natslab.escaping import config_string
 from natslab.subjects import matches
 from natslab.text import quoted
 
@@ -225,4 +225,4 @@ def _joins(queue: str, right: Right) -> bool:
 
 
 def _quoted(entries: Iterable[str]) -> str:
-    return json.dumps(list(entries), ensure_ascii=False)
+    return f"[{', '.join(map(config_string, entries))}]"

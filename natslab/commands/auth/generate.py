@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 import secrets
+import shlex
 from pathlib import Path
 
 import click
@@ -38,27 +40,32 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
     if target.exists():
         raise CommandError(f"There is {one_line(str(target), 200)} already.", "Take another name.")
     folder = target.absolute()
+    name = re.sub(r"[^\w.-]+", "-", target.name)  # the server refuses spaces in its name
     common = [
         f'listen: "127.0.0.1:{port}"',
-        f"server_name: {quote(target.name or 'server')}",
-        f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}",
+        f"server_name: {quote(name or 'server')}",
     ]
+    jetstream = f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}"
     if operator is not None or Operator.all(home()):
         trusted = operator_of(operator)
         lines = [*common, *trust(trusted, folder / "accounts")]
         how = f"It trusts the operator {trusted.name}."
+        if trusted.nats.get("system_account"):
+            lines.insert(len(common), jetstream)
+        else:
+            how += " That has no system account, so JetStream is off and no account can be pushed."
     else:
         password = secrets.token_hex(16)
-        lines = [*common, f"authorization {{ user: app, password: {quote(password)} }}"]
+        lines = [*common, jetstream, f"authorization {{ user: app, password: {quote(password)} }}"]
         how = "Its user is app; the password stands in the file."
     store.write(folder / "server.conf", "\n".join(lines) + "\n")
-    return Text(f"{how}\nStart it: nats-server -c {one_line(str(target / 'server.conf'), 200)}")
+    return Text(f"{how}\nStart it: nats-server -c {one_line(shlex.quote(str(target / 'server.conf')), 400)}")
 
 
 def trust(operator: Operator, folder: Path) -> list[str]:
     """The lines with which a server trusts the operator, and keeps account claims in `folder`."""
     accounts = {one.subject: one.token for one in operator.accounts()}
-    return Trust(operator.token, str(operator.nats["system_account"]), accounts).lines(folder, "2m")
+    return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).lines(folder, "2m")
 
 
 @SERVER.verb("passwd", "mkpasswd", "pass", "password", example="%nats server passwd --generate", records="")

@@ -18,12 +18,15 @@ class Trust:
     accounts: Mapping[str, str]
 
     def lines(self, folder: Path, interval: str) -> list[str]:
-        """With a full resolver in `folder`, which compares with those of other servers every `interval`."""
+        """With a full resolver in `folder`, which compares with those of other servers every `interval`.
+
+        That resolver needs a system account; without one, the server knows only the preloaded accounts.
+        """
         kept = f"dir: {quote(str(folder))}, allow_delete: true, interval: {quote(interval)}"
+        full = [f"system_account: {quote(self.system)}", f"resolver {{ type: full, {kept} }}"]
         return [
             f"operator: {quote(self.operator)}",
-            f"system_account: {quote(self.system)}",
-            f"resolver {{ type: full, {kept} }}",
+            *(full if self.system else ["resolver: MEMORY"]),
             "resolver_preload {",
             *(f"  {key(public)}: {quote(token)}" for public, token in self.accounts.items()),
             "}",
