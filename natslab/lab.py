@@ -367,10 +367,14 @@ class Lab:
         """Lay any nats-server configuration over that of one server, or of all; it stays on loopback.
 
         They reload, or restart where they must. `reset` first forgets what earlier calls added; `force`
-        restarts also when a stream in memory is lost. Raises LabError; then nothing has changed.
+        restarts also when a stream in memory is lost. The result's `kept` and `warnings` list what does not
+        take effect as written. Raises LabError; then nothing has changed.
         """
         names = [server] if server else list(self.fleet.servers)
-        done = self.do(configuring.configure(self.fleet, text, names, reset=reset, force=force))
+        clients = self.hub.on_this_loop
+        done = self.do(
+            configuring.configure(self.fleet, text, names, reset=reset, force=force, clients=clients)
+        )
         if done.restarted:
             self.do(self.reconnected())
         self.look()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.config import overlay
 from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.servers.logins import configured, refusal
 from natslab.servers.logins.attempt import (
@@ -73,7 +74,7 @@ class Logins:
             return Verdict()  # a verdict takes milliseconds, and one user may have a thousand clients
         if (
             not attempt.answer
-            and attempt.sent.get("user") in _OWN
+            and str(attempt.sent.get("user")).removeprefix(overlay.ALIAS_PREFIX) in _OWN
             and not self._refused(attempt.sent["user"])
         ):
             return Verdict()

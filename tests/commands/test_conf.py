@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+import json
 import re
 
+import nats
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from natslab import labs
+from natslab.commands.cli import stored_context
 from natslab.commands.run import parse
 from natslab.errors import LabError
 from natslab.lab import Lab
+from natslab.loop import run
 from natslab.servers.config import syntax
+from tests.kit.foreign import until
 
 
 def conf(body, words=""):
@@ -90,10 +96,10 @@ def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
     ("body", "said"),
     [
         ("max_paylod: 1", "`max_paylod: 1`.*mean max_payload"),
-        ("accounts: [A, B]", "no map"),
+        ("accounts { A: 5 }", "no map"),
         ("max_payload: big", "wrong kind"),
         ("debug: true\naccounts {", "Line 2 .* never closed"),
-        ("server_tags: [“a”]", "curly"),
+        ("server_tags: [“a b”]", "curly"),
         ("a: $JS.API.>", "quotation marks"),
         ("a: " + "[" * 2000, "nested"),
         ("include absent.conf", "no text file"),
@@ -101,7 +107,12 @@ def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
         ("accounts { B { imports: [{stream: {account: A, subject: x}}] } }", "export that subject"),
         ("websocket { port: -1 }", "no_tls"),
         ("leaf { remotes: [{url: 'nats://u:hunter2@hub.invalid'}] }", "leads to hub.invalid"),
-        ("accounts { SYS { users: [{user: sys, password: hunter2}] } }", "sys"),
+        ("accounts { B { users: [{user: natslab-sys, password: hunter2}] } }", "natslab itself"),
+        ("accounts { B { users: [{user: sys, password: hunter2}], nonsense: 1 } }", "nonsense"),
+        ("system_account: S, accounts { S {}, SYS {} }", "another name"),
+        ("max_connections: ${LIMIT}", r"Write \$NAME"),
+        ("ping_interval: 5, max_paylod: 1", "mean max_payload"),
+        ("root: operator.jwt", "--auth jwt"),
     ],
     ids=lambda value: value[:20],
 )
@@ -130,3 +141,94 @@ def test_all_servers_take_it_or_none():
         with pytest.raises(LabError, match="n3 is down"):
             conf("max_payload: 4KB")
         assert [lab.server(one).report("varz")["max_payload"] for one in ("n1", "n2")] == [2048, 1024]
+
+
+@pytest.mark.parametrize(
+    ("body", "reported"),
+    [
+        ("ping_interval: 2m", "ping_interval"),
+        ("server_tags: [“a”]", "curly"),
+        ("prof_block_rate: 1", "Block profiling"),
+        ("NO_SYS_ACC: true, net: 0.0.0.0", "host and no_system_account"),
+        ("jetstream { enable: false }", "jetstream.enabled"),
+        ('cluster { name: shop, listen: "127.0.0.1:-1" }', "cluster is set aside"),
+        ("ws { no_tls: true }", "websocket has no effect"),
+        ("http_base_path: /nats", "http_base_path has no effect"),
+        ("authorization { permissions { pub: a } }", "only to the users in that block"),
+    ],
+)
+def test_a_setting_without_its_plain_effect_is_reported(n1, body, reported):
+    (note,) = conf(body).notes
+    assert reported in note
+    parse("js stream add ORDERS --subjects orders --defaults").run()
+
+
+def test_settings_take_effect_in_any_spelling(n1):
+    conf("max_connections: 100, jetstream: enabled, system_account: SYS")
+    result = conf("Max_Conn: 500, max_subs: $Max_Conn, proxies { trusted: [] }")
+    varz = n1.report("varz")
+    assert (varz["max_connections"], varz["max_subscriptions"], result.notes) == (500, 500, [])
+
+    conf("maps { old: new }, authorization { username: till, pass: tea }")
+    listener = parse("nats sub new").run()
+    parse("nats pub old x").run()
+    assert account_of(n1, "till", "tea") == "$G"
+    until(lambda: listener.count == 1)
+
+
+def test_quotas_that_would_switch_jetstream_off_are_refused(n1):
+    with pytest.raises(LabError, match="insufficient memory"):
+        conf("accounts { B { jetstream { max_mem: 10GB } } }")
+    parse("js stream add ORDERS --subjects orders --defaults").run()
+
+
+def account_of(server, user, password):
+    """Log in and return the account that the server reports."""
+
+    url = f"nats://127.0.0.1:{server.report('varz')['port']}"
+
+    async def ask():
+        async with await nats.connect(url, user=user, password=password, allow_reconnect=False) as client:
+            return json.loads((await client.request("$SYS.REQ.USER.INFO", b"", 5)).data)["data"]["account"]
+
+    return run(ask())
+
+
+def test_users_may_have_the_names_of_the_labs_own():
+    parse("natslab up --servers 2").run()
+    with labs.current() as lab:
+        listener = parse("nats sub orders").run()
+        before = lab.server("n1").conf()
+        conf("""
+            system_account: OPS
+            accounts {
+              OPS { users: [{user: sys, password: s}], exports: [{stream: alarms}] }
+              SHOP { users: [{user: app, password: a}, {user: watcher, password: w}]
+                     imports: [{stream: {account: OPS, subject: alarms}}] }
+            }
+        """)
+        accounts = [account_of(lab.server("n2"), user, user[0]) for user in ("sys", "app", "watcher")]
+        assert accounts == ["SYS", "SHOP", "SHOP"]
+        for count, user in (1, "natslab-app"), (2, "app"):
+            parse("nats pub orders x").run()
+            until(lambda count=count: listener.count == count)
+            assert account_of(lab.server("n1"), user, lab.login["password"]) == "A"
+            contexts = stored_context.path_of("natslab").parent.glob("natslab*.json")
+            assert any(json.loads(path.read_text())["user"] == user for path in contexts)
+            assert lab.server("n2").report("varz")["server_name"] == "n2"
+            conf(None, "--reset")
+        assert lab.server("n1").conf() == before
+
+
+def test_a_cluster_keeps_what_holds_it_together():
+    with Lab.up(3) as lab:
+        done = lab.configure("cluster { name: shop, authorization {user: r, pass: p}, compression: s2_fast }")
+        assert done.kept == ["cluster.name", "cluster.authorization"]
+        parse("js stream add ORDERS --subjects orders --replicas 3 --defaults").run()
+        routes = lab.server("n1").report("routez")["routes"]
+        assert [route["compression"] for route in routes] == ["s2_fast"] * 2
+
+
+def test_the_user_of_the_labs_leafnodes_keeps_its_password():
+    with Lab.leafnodes(watch=False) as lab, pytest.raises(LabError, match="log in as leaf"):
+        lab.configure("accounts { A { users: [{user: leaf, password: other}] } }")

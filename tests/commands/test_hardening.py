@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+import re
+import socket
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from natslab import Lab
+from natslab.servers.process import binary
+from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 
 HARD = """
@@ -63,4 +68,99 @@ def test_a_file_needs_no_lab(tmp_path: Path) -> None:
     assert "no text file" in refusal(f"%natslab audit -c {file}").what
     file.write_text("port: 4222")
     assert failing(f"-c {file}") == {"login": ["clients"], "tls": ["clients"]}
-    assert "shape" in refusal("%natslab audit", "authorization {users: [5]}").what
+    assert "shape" in refusal("%natslab audit", "authorization {users: [x]}").what
+
+
+SYSTEM = "accounts { SYS { users: [{user: sys, password: p}] } }"
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "",
+        f"system_account: SYS, {SYSTEM}",
+        f"system: SYS, {SYSTEM}, mappings {{a: b}}",
+        f"System_Account: SYS, {SYSTEM}",
+        f"system_account: SYS, {SYSTEM}, authorization {{ timeout: 1 }}",
+        f"system_account: SYS, no_system_account: true, {SYSTEM}",
+        SYSTEM,
+        SYSTEM.replace("SYS", "$SYS"),
+        "system_account: SYS, accounts { SYS { users: [{user: sys, password: p}] }, B {} }",
+        "system_account: SYS, accounts { SYS { users: [{user: sys, password: p}] }, T: {}, U: $T }",
+        "accounts: [A, B]",
+        "authorization { users: [] }",
+        "authorization { password: p }",
+        'authorization { token: "" }',
+        "Authorization { Username: u, Pass: p }",
+        "authorization { users: [{username: u, pass: p}] }, no_auth_user: u",
+        "authorization { users: [{user: u, pass: p}] }, ws { no_auth_user: u, @ }",
+        "ws { authentication { token: t }, @ }",
+        "ws { authorization { timeout: 1 }, @ }",
+        f"system_account: SYS, {SYSTEM}, websocket {{ @ }}",
+        "leaf { listen: '127.0.0.1:-1', authorization { username: u, pass: p } }",
+        "leaf { listen: '127.0.0.1:-1', authorization { account: B } }, accounts { B {} }",
+        f"leaf {{ listen: '127.0.0.1:-1' }}, system_account: SYS, {SYSTEM}",
+        f"leaf {{ listen: '127.0.0.1:-1' }}, {SYSTEM}",
+    ],
+)
+def test_login_fails_for_exactly_the_listeners_that_admit_a_stranger(body: str, tmp_path: Path) -> None:
+    file, log = tmp_path / "nats.conf", tmp_path / "log"
+    file.write_text("listen: '127.0.0.1:-1'\n" + body.replace("@", "listen: '127.0.0.1:-1', no_tls: true"))
+    with subprocess.Popen([binary.find(), "-c", file, "-l", log]) as server:
+        try:
+            until(lambda: log.exists() and "Server is ready" in log.read_text())
+            ports = re.findall(r"Listening for (\w+) \w+ on \S+:(\d+)", log.read_text())
+            admitting = {kind for kind, port in ports if admits_stranger(kind, int(port))}
+        finally:
+            server.kill()
+    names = {"client": "clients", "leafnode": "leafnodes", "websocket": "websocket"}
+    assert set(failing(f"-c {file}").get("login", [])) == {names[kind] for kind in admitting}
+
+
+def admits_stranger(kind: str, port: int) -> bool:
+    """Whether the listener answers a PING that follows a CONNECT without credentials."""
+    request = b'CONNECT {"verbose": false, "name": "stranger"}\r\nPING\r\n'
+    with socket.create_connection(("127.0.0.1", port), timeout=20) as connection:
+        if kind == "websocket":
+            connection.sendall(
+                b"GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
+                b"Sec-WebSocket-Key: MDEyMzQ1Njc4OWFiY2RlZg==\r\nSec-WebSocket-Version: 13\r\n\r\n"
+            )
+            request = bytes([0x82, 0x80 | len(request), 0, 0, 0, 0]) + request
+        received = connection.recv(4096)
+        connection.sendall(request)
+        while b"PONG" not in received and b"-ERR" not in received and (more := connection.recv(4096)):
+            received += more
+    return b"PONG" in received
+
+
+@pytest.mark.parametrize(
+    ("body", "check", "who"),
+    [
+        ("authorization {username: shop, pass: tea}", "passwords", ["shop"]),
+        ('authorization {user: shop, pass: "$2a$tea"}', "passwords", ["shop"]),
+        ('authorization {user: shop, pass: "$2x$11$tea"}', "passwords", None),
+        ("leaf {port: 1, authorization {users: [{user: e, pass: tea}]}}", "passwords", ["e of leafnodes"]),
+        ("authorization {permissions {import: a, export: b}, users: [{user: u}]}", "permissions", None),
+        ("authorization {permissions {pub: a, sub: b}, user: u}", "permissions", ["u"]),
+        ('authorization {users: [{user: u, authorization {pub: a, sub: "> q"}}]}', "permissions", ["u"]),
+        ("authorization {users: [{user: u, permission {allow_responses: {}, sub: a}}]}", "permissions", None),
+        ("authorization {auth_hook {users: [u]}}", "callout", ["$G"]),
+        ("tls {verify: true}", "login", None),
+        ("tls {verify: true}, allow_non_tls: true", "login", ["clients"]),
+        ("root: operator.jwt", "login", None),
+        ("jetstream {store: /data}", "storage", ["the server"]),
+        ("jetstream {enable: false}", "storage", None),
+        ("net: 127.0.0.2, monitor_port: 8222", "monitoring", None),
+        ("trace: true, trace_headers: true", "trace", None),
+    ],
+)
+def test_checks_follow_the_servers_spellings_and_rules(body: str, check: str, who: list[str] | None) -> None:
+    assert failing(body=body).get(check) == who
+
+
+def test_the_servers_objections_are_passed_on_and_nothing_is_created(tmp_path: Path) -> None:
+    body = f'ping_interval: 2m, max_paylod: 1, port: "1", resolver {{ type: full, dir: "{tmp_path}/jwt" }}'
+    notes = " ".join(go("%natslab audit", body).notes)
+    assert re.search("refuses.*at port.*max_paylod.*warns.*ping_interval", notes)
+    assert not list(tmp_path.iterdir())

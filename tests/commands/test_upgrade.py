@@ -1,15 +1,21 @@
 """Servers of several versions, from their real wheels. Lesson 29 upgrades a cluster under load."""
 
+import asyncio
+import os
 import socket
 import subprocess
 import sys
+import sysconfig
+import venv
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 import natslab
 from natslab import Lab, NatslabError
-from natslab.servers.cluster.upgrading import API_LEVELS
+from natslab.servers.cluster.configuring import configure
+from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
 from natslab.servers.process import binary, releases
 from natslab.text import release
 from tests.kit.foreign import go, until
@@ -98,3 +104,47 @@ def test_a_kernel_that_dies_during_the_download_leaves_nothing(tmp_path):
             assert list(tmp_path.glob("natslab/.install-*"))
             kernel.kill()
             until(lambda: [one.name for one in tmp_path.rglob("*")] == ["natslab"], 10)
+
+
+def test_a_warning_does_not_stop_an_upgrade():
+    with Lab.up(watch=False) as lab:
+        lab.configure("ping_interval: 30")
+        assert lab.server("n1").upgrade("2.14").version == lab.server("n1").report("varz")["version"]
+
+
+@pytest.mark.parametrize(
+    ("action", "state"),
+    [("upgrade", "lame duck"), ("upgrade", "starting"), ("restart", "down"), ("configure", "down")],
+)
+def test_an_interrupt_leaves_the_server_running(action, state):
+    async def interrupt(fleet):
+        server = fleet.server("n1")
+        work = {
+            "upgrade": lambda: upgrade(fleet, "n1", "2.14", False, lambda _: None),
+            "restart": server.restart,
+            "configure": lambda: configure(fleet, "max_subs: 5000", ["n1"], reset=False, force=False),
+        }
+        task = asyncio.create_task(work[action]())
+        stop_listening = fleet.listen(lambda change: change.state == state and task.cancel())
+        await asyncio.wait([task])
+        stop_listening()
+        return task.cancelled(), server.state, server.overlay
+
+    with Lab.up(watch=False) as lab:
+        assert lab.do(interrupt(lab.fleet)) == (True, "up", {})
+
+
+def test_another_version_is_fetched_in_an_environment_without_pip(tmp_path):
+    venv.create(tmp_path / "env", with_pip=False)
+    packages = tmp_path / "packages"
+    packages.mkdir()
+    for path in Path(sysconfig.get_path("purelib")).iterdir():
+        if path.name != "pip":
+            (packages / path.name).symlink_to(path)
+    env = {"XDG_CACHE_HOME": str(tmp_path), binary.VARIABLE: str(binary.find())}
+    env["PYTHONPATH"] = os.pathsep.join([str(Path(natslab.__file__).parents[1]), str(packages)])
+    code = "from natslab.servers.process import releases; print(releases.program('2.14.6'))"
+    program = subprocess.check_output(
+        [tmp_path / "env/bin/python", "-c", code], env=os.environ | env, text=True
+    )
+    assert binary.version(Path(program.strip())) == "2.14.6"

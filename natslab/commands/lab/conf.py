@@ -34,6 +34,5 @@ def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text
     result = Text(" ".join(said), **vars(done))
     if done.kept:
         result.notes.append(f"The lab keeps its own {listed(done.kept)}.")
-    if "no_auth_user" in (context.body or ""):
-        result.notes.append("With no_auth_user every program on this machine gets in.")
+    result.notes += done.warnings
     return result

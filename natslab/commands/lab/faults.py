@@ -15,6 +15,7 @@ from natslab.commands.cli.server_names import Place, is_role, only
 from natslab.commands.lab.held_messages import term_message
 from natslab.errors import CommandError, LabError
 from natslab.loop import loop
+from natslab.servers.process import config_check
 
 _SERVER = click.argument("server", required=False)
 _FORCE = switch("--force", "-f", help="also the last server that runs")
@@ -127,7 +128,10 @@ def reload(context: Context, server: str | None) -> Text:
     """Let a server read its configuration again; %%natslab reload n1 gives it a new one in the cell body."""
     one = only(server)
     one.server.reload(context.body)
-    return Text(f"{one.begins} took the configuration.", server=one.name)
+    result = Text(f"{one.begins} took the configuration.", server=one.name)
+    lab = labs.current()
+    result.notes += config_check.as_notes(lab.do(lab.fleet.server(one.name).config_warnings()))
+    return result
 
 
 def _did(one: Place, what: str, *, named: bool = True) -> Text:

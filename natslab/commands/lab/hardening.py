@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import Collection
 from pathlib import Path
 
 import click
@@ -14,9 +15,10 @@ from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Rows, one_line
 from natslab.commands.cli.server_names import only
 from natslab.errors import CommandError
-from natslab.files import decoded
-from natslab.servers.config import callout, hardening, overlay, syntax
+from natslab.servers.config import callout, hardening, syntax
+from natslab.servers.config.overlay import ALIAS_PREFIX
 from natslab.servers.config.server import LAB, SYS
+from natslab.servers.process import binary, config_check
 from natslab.text import listed
 
 #: The users and accounts by which natslab itself works, which a learner cannot change.
@@ -33,15 +35,19 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     """
     if sum(one is not None for one in (server, config, context.body)) > 1:
         raise CommandError("That names two configurations.", "Give a server, --config or a cell body.")
-    spared: tuple[str, ...] = ()
-    if config is not None:
-        configurations = [syntax.parse(_read(config), config.parent)]
-    elif context.body is not None:
-        configurations = [syntax.parse(context.body)]
+    source = config or context.body
+    warnings: list[str] = []
+    if source is not None:
+        loaded = syntax.load(source)
+        configurations = [loaded.settings]
+        findings = _findings(configurations, ())
+        warnings = [*loaded.warnings, *_server_notes(loaded.settings)]
     else:
-        servers, spared = labs.current().fleet.servers, _OWN
-        configurations = [servers[name].settings for name in ([only(server).name] if server else servers)]
-    findings = _findings(configurations, spared)
+        fleet = labs.current().fleet
+        servers = [fleet.servers[name] for name in ([only(server).name] if server else fleet.servers)]
+        configurations = [one.settings for one in servers]
+        aliases = fleet.accounts.aliases
+        findings = _findings(configurations, {*_OWN, *(ALIAS_PREFIX + role for role in aliases)} - aliases)
     failed = [one for one in findings if one.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
@@ -50,12 +56,13 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
         [dataclasses.asdict(one) for one in findings],
     )
     result.notes += [f"{one.check}: {one.fix}" for one in failed]
-    unseen = ["natslab's own users, such as app"] if spared else []
+    unseen = ["natslab's own users, such as app"] if source is None else []
     if any("operator" in one for one in configurations):
         unseen.append("what JWTs say")
     if any(one.check == "callout" for one in findings):
         unseen.append("what the callout grants")
     result.notes += [f"Not checked: {'; '.join(unseen)}."] if unseen else []
+    result.notes += warnings
     result.exits(int(bool(failed)))
     return result
 
@@ -64,12 +71,12 @@ def _verdict(failing: list[str]) -> str:
     return one_line(f"FAIL: {listed(failing)}", 80) if failing else "pass"
 
 
-def _findings(configurations: list[syntax.Settings], spared: tuple[str, ...]) -> list[hardening.Finding]:
+def _findings(configurations: list[syntax.Settings], spared: Collection[str]) -> list[hardening.Finding]:
     """Of several servers, each check once."""
     found: dict[str, hardening.Finding] = {}
     try:
         for settings in configurations:
-            for one in hardening.audit(overlay.canonical(settings), spared):
+            for one in hardening.audit(settings, spared):
                 failing = found.setdefault(one.check, one).failing
                 failing += [who for who in one.failing if who not in failing]
     except (TypeError, AttributeError):
@@ -80,10 +87,9 @@ def _findings(configurations: list[syntax.Settings], spared: tuple[str, ...]) ->
     return list(found.values())
 
 
-def _read(path: Path) -> str:
-    try:
-        if path.is_file():
-            return decoded(path.read_bytes())
-    except (OSError, ValueError):
-        pass
-    raise CommandError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
+def _server_notes(settings: syntax.Settings) -> list[str]:
+    """Return what the installed nats-server objects to, so that a broken file does not look sound."""
+    verdict = config_check.check_settings(binary.find(), settings)
+    errors = sorted(set(verdict.errors))
+    notes = [one_line(f"nats-server refuses this configuration: {error}.", 200) for error in errors[:5]]
+    return notes + config_check.as_notes(verdict.warnings)

@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import os
+from pathlib import Path
+from typing import Any
 
 from natslab.commands.cli import stored_context
 from natslab.errors import CommandError, ServerError
+from natslab.files import write_atomic
 from natslab.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
@@ -33,7 +37,17 @@ async def write(lab: Lab) -> None:
                 stored_context.remove(name)
             path, text = stored_context.path_of(name), stored_context.text_of(facts)
             if await supervisor().make_file(path, text, lab.fleet.folder):
+                lab.fleet.accounts.changed.add(functools.partial(_follow_user, lab, path, facts))
                 return
+
+
+def _follow_user(lab: Lab, path: Path, facts: dict[str, Any]) -> None:
+    """Rewrite the context when a configuration has taken the name of the lab's user, or has freed it."""
+    user = lab.login.get("user", "")
+    if user != facts["user"] and path.exists():
+        facts["user"] = user
+        with contextlib.suppress(OSError):
+            write_atomic(path, stored_context.text_of(facts), 0o600)
 
 
 def _stale(name: str) -> bool:

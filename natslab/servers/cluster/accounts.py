@@ -38,6 +38,8 @@ class Accounts:
         self.changed: Listeners[[]] = Listeners()
         #: Awaited after each change, so that it is on the tape before the next message; a source sets it.
         self.look: Callable[[], Awaitable[object]] | None = None
+        #: The lab's own users that the servers also know under an alias.
+        self.aliases: set[str] = set()
         self._all = {
             one.name: replace(one, users=tuple(map(self.credentials.issue, one.users))) for one in first
         }
@@ -45,7 +47,7 @@ class Accounts:
     @property
     def served(self) -> tuple[Account, ...]:
         """All accounts as the servers have them, with what natslab needs to watch."""
-        return tenancy.watched(self._all)
+        return tuple(tenancy.with_aliases(account, self.aliases) for account in tenancy.watched(self._all))
 
     @property
     def tenants(self) -> dict[str, Account]:
@@ -189,6 +191,16 @@ class Accounts:
                     available(f"{one.subject} from {one.account}" for one in kept),
                 )
             new[account] = replace(home, imports=kept)
+
+    async def serve_aliases(self, roles: set[str]) -> None:
+        """Give the servers a copy of each of these users under its alias, and of no other."""
+        before, self.aliases = self.aliases, roles
+        try:
+            async with self._changing():
+                pass
+        except Exception:
+            self.aliases = before
+            raise
 
     def login(self, name: str) -> dict[str, Any]:
         """What that user shows, as options of `nats.connect`. Raises LabError when there is none."""

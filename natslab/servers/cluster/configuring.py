@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
@@ -12,9 +12,12 @@ import nats.errors
 from nats.aio.client import Client
 
 from natslab.errors import LabError, ServerError
-from natslab.servers.config import overlay, refusals, syntax
+from natslab.servers.cluster import aliases
+from natslab.servers.config import confining, overlay, refusals, syntax
 from natslab.servers.config.syntax import Settings
+from natslab.servers.process import config_check
 from natslab.servers.process.server import NeedsRestart, Server
+from natslab.servers.process.uninterrupted import uninterrupted
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -22,40 +25,108 @@ if TYPE_CHECKING:
 
 @dataclass
 class Configured:
-    """Which servers took it while they ran and which had to restart; the keys that stay the lab's."""
+    """The result of `Lab.configure`.
+
+    `reloaded` and `restarted` name servers, `kept` has the keys that stay the lab's, and `warnings` has a
+    sentence for each other setting that does not take effect as written, and for each warning of the server.
+    """
 
     reloaded: list[str] = field(default_factory=list)
     restarted: list[str] = field(default_factory=list)
     kept: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
 
 
-async def configure(fleet: Fleet, text: str, names: Sequence[str], *, reset: bool, force: bool) -> Configured:
-    """As `Lab.configure`. Raises LabError; then every server has what it had."""
-    wanted = overlay.canonical(syntax.parse(text))
-    done = Configured()
+async def configure(
+    fleet: Fleet,
+    text: str,
+    names: Sequence[str],
+    *,
+    reset: bool,
+    force: bool,
+    clients: Callable[[], Iterable[Client]] = tuple,
+) -> Configured:
+    """As `Lab.configure`. Raises LabError; then every server has what it had.
+
+    `clients` returns the lab's clients on this loop, which reconnect if their user's name is taken.
+    """
+    wanted = await asyncio.to_thread(syntax.load, text)
+    done = Configured(warnings=wanted.warnings)
+    plans = {
+        fleet.server(name): confining.Confined(
+            wanted.settings, fleet.server(name).settings_under({}), first=name == names[0]
+        )
+        for name in names
+    }
+    taken = set().union(*(overlay.taken_names(plan.settings) for plan in plans.values()))
     before: dict[Server, Settings] = {}
     try:
-        for server in map(fleet.server, names):
-            running = server.settings_under({}) if reset else server.settings
-            taken, done.kept = overlay.confined(wanted, running, first=not before)
+        if taken:
+            await uninterrupted(aliases.use(fleet, aliases.needed(fleet) | taken, clients()))
+        for server, plan in plans.items():
             before[server] = server.overlay
-            new = taken if reset else overlay.merged(server.overlay, taken, revising=True)
-            try:
-                await server.reload(overlay=new)
-                done.reloaded.append(server.name)
-            except NeedsRestart:
-                if not force:
-                    await _spare_memory(fleet, server)
-                server.overlay = new
-                await _restart(server)
-                done.restarted.append(server.name)
-            await _logs_in(fleet, server)
-            if done.restarted and all(one.state == "up" for one in fleet.servers.values()):
-                await fleet.ready()
+            new = plan.settings if reset else overlay.merged(server.overlay, plan.settings, revising=True)
+            logged = await _apply(fleet, server, new, done, force=force)
+            done.kept += plan.kept
+            done.warnings += [*plan.notes, *confining.caveats(plan.settings, server.settings)]
+            done.warnings += config_check.as_notes([*await server.config_warnings(), *logged])
     except BaseException:
-        await asyncio.shield(asyncio.gather(*(_take_back(server, old) for server, old in before.items())))
+        await uninterrupted(_take_back_all(before))
         raise
+    finally:
+        with contextlib.suppress(ServerError):  # an alias that stays does no harm
+            await uninterrupted(aliases.use(fleet, aliases.needed(fleet), clients()))
+    done.warnings += [
+        f"{role} is now your user. The lab's own logs in as {overlay.ALIAS_PREFIX}{role}"
+        + (": connect your own clients again, with lab.login." if role == "app" else ".")
+        for role in sorted(taken & fleet.accounts.aliases)
+    ]
+    done.kept, done.warnings = list(dict.fromkeys(done.kept)), list(dict.fromkeys(done.warnings))
     return done
+
+
+async def _apply(fleet: Fleet, server: Server, new: Settings, done: Configured, *, force: bool) -> list[str]:
+    """Give one server the overlay `new`, and return the warnings about it that the server logs."""
+    log_size = server.log_size()
+    relinks = new.get("cluster") != server.overlay.get("cluster")  # a reload may close the routes
+    if await _reloads(server, new):
+        done.reloaded.append(server.name)
+    else:
+        if not force:
+            await _spare_memory(fleet, server)
+        server.overlay = new
+        await _restart(server)
+        done.restarted.append(server.name)
+    problems = server.logged_problems(log_size)
+    # A reload succeeds even so, and leaves some accounts without JetStream.
+    if failure := next((line for line in problems if "enabling jetstream" in line.lower()), None):
+        raise ServerError(
+            f"Server {server.name} refused the new configuration: {failure}.", refusals.advice(failure)
+        )
+    await _logs_in(fleet, server)
+    if (done.restarted or relinks) and all(one.state == "up" for one in fleet.servers.values()):
+        await fleet.ready()
+    return config_check.logged_warnings(problems)
+
+
+async def _reloads(server: Server, new: Settings) -> bool:
+    """Reload the server with the overlay `new`. Returns False if that needs a restart."""
+    was_up = server.state == "up"
+    if was_up and ("proxies" in new) != ("proxies" in server.overlay):  # that reload crashes 2.15.1
+        return False
+    try:
+        await server.reload(overlay=new)
+    except NeedsRestart:
+        return False
+    except ServerError:
+        if not was_up or server.state != "down":
+            raise
+        await uninterrupted(server.start())
+        raise ServerError(
+            f"Server {server.name} crashed when it reloaded this configuration.",
+            "It runs again as it was, but without the streams that it had only in memory.",
+        ) from None
+    return True
 
 
 async def _restart(server: Server) -> None:
@@ -94,6 +165,10 @@ async def _logs_in(fleet: Fleet, server: Server) -> None:
             ) from None
     finally:
         await client.close()
+
+
+async def _take_back_all(before: dict[Server, Settings]) -> None:
+    await asyncio.gather(*(_take_back(server, old) for server, old in before.items()))
 
 
 async def _take_back(server: Server, old: Settings) -> None:

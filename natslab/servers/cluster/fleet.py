@@ -139,8 +139,9 @@ class Fleet:
     def url(self, name: str | None = None) -> str:
         """One server (or the first) with the learner's password in it, if there is one. Raises LabError."""
         server = next(iter(self.servers.values())) if name is None else self.server(name)
-        login = f"app:{self._logins.app}@" if "password" in self.accounts.login("app") else ""
-        return f"nats://{login}127.0.0.1:{server.port}"
+        login = self.accounts.login("app")
+        userinfo = f"{login['user']}:{login['password']}@" if "password" in login else ""
+        return f"nats://{userinfo}127.0.0.1:{server.port}"
 
     def server(self, name: str) -> Server:
         """The server of that name. Raises LabError when there is none."""
@@ -310,7 +311,7 @@ class Fleet:
         urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
         service = self.callout if role == callout.USER else None
         login = service.login if service else self.accounts.login(role)
-        tls = self.certificates.login(role) if self.certificates else {}
+        tls = self.certificates.login(login.get("user", role)) if self.certificates else {}
         return {"servers": urls, **tls, **login}
 
     def _operator(self) -> LabOperator:

@@ -76,6 +76,11 @@ class SystemConnections:
         self._gate = asyncio.Lock()
         self._closed = False
 
+    @property
+    def clients(self) -> list[Client]:
+        """The connections that have been made."""
+        return list(self._made.values())
+
     async def connection(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
         """The connection of that role to the server `name`, or to any. Raises ServerError."""
         if len(servers) == 1:

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from natslab.servers.config.overlay import GLOBAL
 from natslab.servers.config.syntax import Settings
 
-_PEERS = ("cluster", "gateway", "leafnodes")
-_CONNECTIONS = ("max_connections", "max_conn")
-_DISK = ("max_file", "max_store", "max_disk", "store", "disk")
+_BCRYPT = re.compile(r"\$2[abxy]\$\d\d\$")
+_LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|\[?::1\]?", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -30,21 +31,39 @@ class _Audited:
         self.settings = settings
         self.authorization = _block(settings, "authorization")
         self.callout = _block(self.authorization, "auth_callout")
-        named = _block(settings, "accounts")
-        self.accounts = {name: _block(named, name) for name in named if name not in spared}
-        homes = {name: _block(named, name) for name in named} | {"$G": self.authorization}
-        entries = [(name, user) for name, home in homes.items() for user in home.get("users", [])]
-        entries += [("$G", self.authorization)] if self.authorization.keys() & {"user", "token"} else []
-        self.asks_login = bool(entries or settings.keys() & {"operator", "operators", "trusted_keys"})
+        named = settings.get("accounts", {})
+        accounts = {name: _block(named, name) for name in named}  # a list of names has no blocks
+        self.accounts = {name: account for name, account in accounts.items() if name not in spared}
+        self.system = settings.get("system_account") or "$SYS"
+        others = {
+            name: _block(settings, name) for name in ("websocket", "mqtt", "cluster", "gateway", "leafnodes")
+        }
+        self.listeners = {"clients": settings} | {
+            name: block for name, block in others.items() if _opens(block.get("listen") or block.get("port"))
+        }
+
+        entries = [
+            {"permissions": home.get("default_permissions"), **user, "account": name}
+            for name, home in (accounts | {GLOBAL: self.authorization}).items()
+            for user in home.get("users", [])
+        ]
+        entries += _single_login(self.authorization)
+        operator = bool(settings.get("operator") or settings.get("trusted_keys"))
+        # So that a password for the system account alone locks nobody out, the server then adds a
+        # no_auth_user of its own.
+        only_system = list(accounts) == [self.system] and "authorization" not in settings and not operator
+        #: Whether a connection without credentials gets in, unless its listener has a login of its own.
+        self.admits_anybody = only_system or not (entries or operator) or bool(settings.get("no_auth_user"))
+
+        for name in ("websocket", "mqtt", "leafnodes"):
+            own = _block(self.listeners.get(name), "authorization")
+            logins = [*_single_login(own), *own.get("users", [])]
+            entries += [{"account": GLOBAL, **login, "listener": name} for login in logins]
         #: By name, each with its account and the permissions that hold for it.
         self.users = {
-            name: {"permissions": homes[home].get("default_permissions"), **user, "account": home}
-            for home, user in entries
+            f"{name} of {user['listener']}" if "listener" in user else name: user
+            for user in entries
             if (name := str(user.get("user") or user.get("nkey") or "the token")) not in spared
-        }
-        others = {name: _block(settings, name) for name in ("websocket", "mqtt", *_PEERS)}
-        self.listeners = {"clients": settings} | {
-            name: block for name, block in others.items() if block.keys() & {"listen", "port"}
         }
 
 
@@ -73,8 +92,22 @@ def _block(settings: Any, name: str) -> Settings:
     return found if isinstance(found, dict) else {}
 
 
-def _limited(block: Settings, spellings: tuple[str, ...]) -> bool:
-    return any(block.get(name, -1) not in (-1, 0) for name in spellings)
+def _single_login(authorization: Settings) -> list[Settings]:
+    """Return the login of a block that has no list of users, if it has one. An empty name is none."""
+    login = {
+        key: authorization[key] for key in ("user", "password", "token", "nkey") if authorization.get(key)
+    }
+    return [login | {"account": GLOBAL}] if login.keys() - {"password"} else []
+
+
+def _opens(address: object) -> bool:
+    """Whether a port or a `host:port` opens a listener."""
+    return bool(address) and str(address).rpartition(":")[2] != "0"
+
+
+def _limited(limit: object) -> bool:
+    """A limit of 0 allows nothing; only a negative one allows all."""
+    return limit is not None and not str(limit).startswith("-")
 
 
 def _maps_certificates(listener: Settings) -> bool:
@@ -84,12 +117,16 @@ def _maps_certificates(listener: Settings) -> bool:
 @_check("login", "every listener asks for a login", "Add users or authorization; remove no_auth_user.")
 def _login(it: _Audited) -> _Judged:
     for name, block in it.listeners.items():
-        own = _block(block, "authorization").keys() - {"timeout"}
+        tls = _block(block, "tls")
+        own = _block(block, "authorization") if name != "clients" else {}
         if name in ("cluster", "gateway"):
-            yield name, own or _block(block, "tls").get("ca_file")  # servers always verify each other
+            yield name, own.get("user") or tls.get("ca_file")  # servers always verify each other
+        elif (tls.get("verify") or tls.get("verify_and_map")) and not block.get("allow_non_tls"):
+            yield name, True
+        elif block.get("no_auth_user"):
+            yield name, False
         else:
-            anonymous = block.get("no_auth_user") or (it.settings.get("no_auth_user") and not own)
-            yield name, (own or it.asks_login or _block(block, "tls").get("verify")) and not anonymous
+            yield name, _single_login(own) or own.get("users") or not it.admits_anybody
 
 
 @_check("tls", "every listener demands TLS", "Give each a tls block, and no allow_non_tls; a lab: --tls")
@@ -102,39 +139,44 @@ def _tls(it: _Audited) -> _Judged:
 @_check("monitoring", "ports without a login stay on loopback", 'Write http: "127.0.0.1:8222"; no prof_port.')
 def _monitoring(it: _Audited) -> _Judged:
     settings = it.settings
-    usual = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host") or settings.get("net")
+    usual = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host", "")
     for name in ("http", "https", "prof_port"):
         host = str(settings.get(name, "")).rpartition(":")[0] or usual
-        yield name, not settings.get(name) or host in ("127.0.0.1", "localhost", "[::1]", "::1")
+        yield name, not _opens(settings.get(name)) or _LOOPBACK.fullmatch(host)
 
 
 @_check("passwords", "users have a bcrypt hash or an nkey", "Store what `nats server passwd` prints.")
 def _passwords(it: _Audited) -> _Judged:
     for name, user in it.users.items():
-        secret = str(user.get("password") or user.get("pass") or user.get("token") or "")
+        secret = str(user.get("password") or user.get("token") or "")
         otherwise = "nkey" in user or any(map(_maps_certificates, it.listeners.values()))
-        yield name, secret.startswith(("$2a$", "$2b$", "$2y$")) if secret else otherwise
+        yield name, _BCRYPT.match(secret) if secret else otherwise
 
 
 @_check("permissions", "users have allow lists", "List subjects under publish and subscribe, and not >.")
 def _permissions(it: _Audited) -> _Judged:
     for name, user in it.users.items():
-        if user["account"] not in (it.settings.get("system_account"), "$SYS", it.callout.get("account")):
-            may = _block(user, "permissions")
-            only_replies = may.get("allow_responses") and not may.get("publish")
-            yield name, (only_replies or _narrow(may.get("publish"))) and _narrow(may.get("subscribe"))
+        if (
+            user["account"] not in (it.system, it.callout.get("account"))
+            and user.get("listener") != "leafnodes"
+        ):
+            permissions = _block(user, "permissions")
+            replies = permissions.get("allow_responses", False) is not False
+            publish, subscribe = permissions.get("publish"), permissions.get("subscribe")
+            yield name, _narrow(publish, closed_by_default=replies) and _narrow(subscribe)
 
 
-def _narrow(rule: Any) -> bool:
+def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
     lists = (rule.get("allow"), rule.get("deny")) if isinstance(rule, dict) else (rule, None)
     allow, deny = ([one] if isinstance(one, str) else one or [] for one in lists)
-    return ">" in deny or (bool(allow) and ">" not in allow)
+    everything = any(subject.partition(" ")[0] in (">", "*.>") for subject in allow)  # a queue may follow
+    return ">" in deny or (not everything if allow else closed_by_default)
 
 
 @_check("callout", "the auth callout has an account to itself", "Move them: they can read every login.")
 def _callout(it: _Audited) -> _Judged:
     if it.callout:
-        yield "$G", it.callout.get("account")  # the account of all who are given none
+        yield GLOBAL, it.callout.get("account", GLOBAL) != GLOBAL  # the account of all who are given none
         for name, user in it.users.items():
             yield (
                 name,
@@ -145,7 +187,7 @@ def _callout(it: _Audited) -> _Judged:
 @_check("origins", "the WebSocket names its pages", "Set allowed_origins in websocket; a lab: --origin")
 def _origins(it: _Audited) -> _Judged:
     if block := it.listeners.get("websocket"):
-        yield "websocket", any(value for name, value in block.items() if "origin" in name)
+        yield "websocket", block.get("same_origin") or block.get("allowed_origins")
 
 
 @_check("exports", "exports name who may import", "Add accounts: [NAME] to each export.")
@@ -158,17 +200,20 @@ def _exports(it: _Audited) -> _Judged:
 @_check("connections", "accounts have a connection limit", "In the account: limits {max_connections: 100}")
 def _connections(it: _Audited) -> _Judged:
     for name, account in it.accounts.items():
-        if name not in (it.settings.get("system_account"), "$SYS"):
-            yield name, _limited(_block(account, "limits"), _CONNECTIONS)
+        if name != it.system:
+            yield name, _limited(_block(account, "limits").get("max_connections"))
 
 
 @_check("storage", "JetStream has a disk quota", "In server and account: jetstream {max_file: 100MB}")
 def _storage(it: _Audited) -> _Judged:
     for name, block in {"the server": it.settings, **it.accounts}.items():
-        if block.get("jetstream", False) not in (False, "disabled", "disable"):
-            yield name, _limited(_block(block, "jetstream"), _DISK)
+        jetstream = _block(block, "jetstream")
+        switch = jetstream.get("enabled", block.get("jetstream", False))
+        if str(switch).lower() not in ("false", "disabled", "disable"):
+            yield name, _limited(jetstream.get("max_file"))
 
 
 @_check("trace", "payloads stay out of the log", "Set trace and trace_verbose to false.")
 def _trace(it: _Audited) -> _Judged:
-    yield "the server", not (it.settings.get("trace") or it.settings.get("trace_verbose"))
+    traces = it.settings.get("trace") or it.settings.get("trace_verbose")
+    yield "the server", not traces or it.settings.get("trace_headers")  # which leaves the payloads out

@@ -1,71 +1,37 @@
-"""An overlay: a person's settings, laid over the lab's own and confined to loopback."""
+"""An overlay: a user's settings, laid over the lab's own."""
 
 from __future__ import annotations
 
-import copy
-import secrets
 from collections.abc import Iterator
 from typing import Any
-from urllib.parse import urlsplit
 
-from natslab import secrecy
-from natslab.errors import LabError
-from natslab.servers.config.links import RANDOM
-from natslab.servers.config.server import TRACES
+from natslab.servers.config.keys import canonical as canonical
+from natslab.servers.config.server import LEARNER
 from natslab.servers.config.syntax import Settings
 
-#: Other spellings of keys, by the block that they stand in. Of two in one file the server takes either.
-_ALIASES = {
-    "": {
-        "leaf": "leafnodes", "ws": "websocket", "logfile": "log_file", "pidfile": "pid_file",
-        "storedir": "store_dir", "system": "system_account", "logfile_size_limit": "log_size_limit",
-        "http_port": "http", "monitor_port": "http", "https_port": "https", "maps": "mappings",
-        "account_resolver": "resolver", "accounts_resolver": "resolver",
-    },
-    "jetstream": {
-        "store": "store_dir", "storedir": "store_dir", "max_memory_store": "max_mem",
-        "max_mem_store": "max_mem", "max_file_store": "max_file", "ek": "key", "encryption_key": "key",
-    },
-    "users": {"username": "user", "pass": "password", "permission": "permissions"},
-    "permissions": {"pub": "publish", "sub": "subscribe"},
-    "default_permissions": {"pub": "publish", "sub": "subscribe"},
-}  # fmt: skip
-#: Blocks whose keys are names that a person chose, so that their case counts.
-_NAMED = {
-    "accounts",
-    "mappings",
-    "maps",
-    "resolver_preload",
-    "server_metadata",
-    "default_js_domain",
-    "headers",
-}
-#: By these natslab finds a server, reads its log and removes what it wrote.
-_THE_LABS = (
-    "listen port host net client_advertise server_name system_account no_system_account store_dir "
-    "log_file logtime logtime_utc syslog remote_syslog pid_file ports_file_dir prof_port resolver"
-).split()
-_LISTENERS = ("cluster", "gateway", "leafnodes", "websocket", "mqtt")
-_ADDRESS = ("listen", "port", "host", "net", "advertise", "cluster_advertise", "leafnode_advertise")
-_DIALLED = ("routes", "url", "urls")
+GLOBAL = "$G"  # the account of users that are in no other
+#: Put before the name of one of the lab's own users while an overlay has a user of that name.
+ALIAS_PREFIX = "natslab-"
+ALIASABLE = ("app", "sys", "watcher")
 
 
-def canonical(value: Any, block: str = "") -> Any:
-    """The same settings with each key in lower case and in one spelling."""
-    if isinstance(value, list):
-        return [canonical(one, block) for one in value]
-    if not isinstance(value, dict):
-        return value
-    if block in _NAMED:
-        return {name: canonical(one, "named") for name, one in value.items()}
-    spelt = {_ALIASES.get(block, {}).get(name.lower(), name.lower()): one for name, one in value.items()}
-    return {name: canonical(one, name) for name, one in spelt.items()}
+def applied(base: Settings, overlay: Settings) -> Settings:
+    """Return `base` with the overlay merged in, and without the lab's users whose names it takes."""
+    taken = taken_names(overlay)
+    accounts = {
+        name: account | {"users": [user for user in account["users"] if login_name(user) not in taken]}
+        for name, account in base.get("accounts", {}).items()
+        if taken and "users" in account
+    }
+    if accounts:
+        base = base | {"accounts": base["accounts"] | accounts}
+    return dict(merged(base, overlay))
 
 
 def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) -> Any:
-    """`over` laid over `under`: maps merge, users go by name, imports and exports are added.
+    """`over` laid over `under`: maps merge, users go by name; imports, exports and remotes are added.
 
-    `revising`: both are the person's, so what is said again of a user, of imports or exports replaces.
+    `revising`: both are overlays, so a user, or a list of imports, exports or remotes, is replaced.
     """
     if isinstance(under, dict) and isinstance(over, dict):
         return under | {
@@ -73,105 +39,34 @@ def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) ->
         }
     if isinstance(under, list) and isinstance(over, list):
         if block == "users":
-            old, new = ({_login(one): one for one in users} for users in (under, over))
+            old, new = ({login_name(one): one for one in entries} for entries in (under, over))
             return list((old | new if revising else merged(old, new)).values())
-        if block in ("imports", "exports") and not revising:
+        if block in ("imports", "exports", "remotes") and not revising:
             return [*under, *(one for one in over if one not in under)]
     return over
 
 
-def _login(user: Any) -> str:
+def login_name(user: Any) -> str:
+    """Return the name or the public nkey of an entry of `users`."""
     return str(user.get("user") or user.get("nkey") if isinstance(user, dict) else user)
 
 
-def confined(wanted: Settings, running: Settings, *, first: bool) -> tuple[Settings, list[str]]:
-    """What a server that runs with `running` takes of `wanted`, and the keys that stay the lab's.
+def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
+    """Yield the account and the entry of each user. Malformed entries are left for the server to refuse."""
+    for name, account in {GLOBAL: settings.get("authorization"), **settings.get("accounts", {})}.items():
+        entries = account.get("users") if isinstance(account, dict) else None
+        if isinstance(entries, list):
+            yield from ((name, user) for user in entries if isinstance(user, dict))
 
-    A port can be had once: only the `first` server gets it. Raises LabError for an address elsewhere.
+
+def taken_names(overlay: Settings) -> set[str]:
+    """Return the names of the lab's own users that the overlay gives to users of its own.
+
+    An entry for `app` in the learner's account that has no password only adds to the lab's user.
     """
-    taken = copy.deepcopy(wanted)
-    for user in _users(taken.get("accounts", {})):
-        _spare_own(user)
-        _let_traces_pass(user)
-    kept = _drop(taken, _THE_LABS)
-    if isinstance(taken.get("jetstream"), dict):
-        kept += _drop(taken["jetstream"], ["store_dir"], "jetstream.")
-    else:
-        kept += _drop(taken, ["jetstream"])
-    for name in taken.keys() & {"http", "https"}:
-        taken[name] = _on_loopback(taken[name] if first else RANDOM)
-    for name in _LISTENERS:
-        if not isinstance(block := taken.get(name), dict):
-            continue
-        port = block.get("listen", block.get("port"))
-        dropped = _drop(block, _ADDRESS, f"{name}.")
-        if "listen" in running.get(name, {}):
-            kept += dropped + _drop(block, ["routes", "gateways"], f"{name}.")
-        elif port is not None:
-            block["listen"] = _on_loopback(port if first else RANDOM)
-            if name in ("cluster", "gateway"):  # the others ask for a user's login
-                block.setdefault(
-                    "authorization", {"user": "peer", "password": secrecy.keep(secrets.token_hex(16))}
-                )
-    for block, url in _dialled(taken):
-        if _host(url) not in ("127.0.0.1", "localhost", "::1"):
-            raise LabError(
-                f"{block} leads to {_host(url) or 'another machine'}, and a lab stays on this one.",
-                "Leave it out; %natslab up --servers 3, super and leaf join servers of the lab.",
-            )
-    return taken, kept
-
-
-def _users(accounts: Any) -> Iterator[Any]:
-    if not isinstance(accounts, dict) or not all(isinstance(one, dict) for one in accounts.values()):
-        raise LabError(
-            "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
-        )
-    for account in accounts.values():
-        users = account.get("users")
-        yield from users if isinstance(users, list) else ()
-
-
-def _spare_own(user: Any) -> None:
-    name = _login(user)
-    if name in ("sys", "watcher") or (name == "app" and "password" in user):
-        raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
-
-
-def _let_traces_pass(user: Any) -> None:
-    """A server drops an allowed message from a leafnode that may not publish to its trace's subject."""
-    may = user.get("permissions") if isinstance(user, dict) else None
-    if _login(user).partition("-")[0] != "leaf" or not isinstance(may, dict):
-        return
-    for way in ("publish", "subscribe"):
-        block, key = (may[way], "allow") if isinstance(may.get(way), dict) else (may, way)
-        if allowed := block.get(key):
-            block[key] = [*(allowed if isinstance(allowed, list) else [allowed]), TRACES]
-
-
-def _drop(block: Settings, names: tuple[str, ...] | list[str], prefix: str = "") -> list[str]:
-    return [prefix + name for name in names if block.pop(name, None) is not None]
-
-
-def _on_loopback(address: object) -> str:
-    return f"127.0.0.1:{str(address).rpartition(':')[2]}"
-
-
-def _dialled(value: Any, *path: str) -> Iterator[tuple[str, str]]:
-    """Each address that a server would connect to, after its key."""
-    if isinstance(value, dict):
-        for name, one in value.items():
-            if name not in _NAMED:
-                yield from _dialled(one, *path, name)
-    elif isinstance(value, list):
-        for one in value:
-            yield from _dialled(one, *path)
-    elif path[-1] in _DIALLED:
-        yield ".".join(path), str(value)
-
-
-def _host(url: str) -> str:
-    try:
-        return urlsplit(url if "//" in url else f"//{url}").hostname or ""
-    except ValueError:
-        return ""
+    return {
+        name
+        for account, user in users(overlay)
+        if (name := login_name(user)) in ALIASABLE
+        and (name != "app" or account != LEARNER or "password" in user)
+    }

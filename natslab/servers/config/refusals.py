@@ -5,24 +5,17 @@ from __future__ import annotations
 import difflib
 import re
 
-#: The keys that people write most, to say what a misspelt one may mean.
-_KEYS = """
-    accounts allow allow_responses allowed_connection_types allowed_origins auth_callout authorization ca_file
-    cert_file cipher cluster compression debug default_permissions deny domain exports gateway handshake_first
-    imports jetstream key_file lame_duck_duration leafnodes limits mappings max_connections max_consumers
-    max_control_line max_file max_mem max_payload max_pending max_streams max_subscriptions mqtt no_auth_user
-    no_tls password permissions ping_interval ping_max prefix publish remotes server_tags service stream
-    subject subscribe sync_interval timeout tls trace users verify verify_and_map websocket write_deadline
-""".split()
+from natslab.servers.config import keys
 
 _ADVICE = {
     "import not authorized": "Let the other account export that subject, to this account or to all",
     "account not defined": "Define that account too, or correct its name",
     "cycle": "Take one import out of the circle, or give it another subject",
     "can not have a token": "A lab has several users; lab.token_server() starts a server that takes a token",
-    "can not have a single user": "A lab has several users: put yours into accounts.A.users",
+    "insufficient .*resources": "Lower the accounts' quotas, or raise max_mem or max_file in jetstream",
+    "can not have a single user": "Put that user into the list of users",
     "duplicate user": "Give each user a name of its own, across all accounts",
-    "operators? do|operator mode|trusted operator": "For operator mode: %natslab up --auth jwt",
+    "operators? do|operator mode|(trusted|requires) operator": "For operators: %natslab up --auth jwt",
     "websocket requires tls": "Add no_tls: true, or a tls block",
     "private key does not match": "Name the key that this certificate was made for",
     "uses port": "Name another port, or -1 for any",
@@ -37,10 +30,10 @@ _ADVICE = {
 def advice(said: str, now: str = "nothing has changed") -> str:
     """One sentence; it ends with how things are `now`."""
     if unknown := re.search(r'(?i)unknown field (?:name )?"([^"]+)"', said):
-        near = difflib.get_close_matches(unknown[1], _KEYS, 1, 0.75)
+        near = difflib.get_close_matches(unknown[1].lower(), sorted(keys.all_spellings()), 1, 0.75)
         do = (
             f"Perhaps you mean {near[0]}"
-            if near and near[0] != unknown[1]
+            if near and near[0] != unknown[1].lower()
             else "No such key belongs in that block"
         )
     else:

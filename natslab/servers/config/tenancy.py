@@ -8,12 +8,13 @@ from dataclasses import replace
 
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
+from natslab.servers.config.overlay import ALIAS_PREFIX
 from natslab.servers.config.server import LAB, LEARNER, OWN, SYS, TRACES, Account, Export, Import, User
 from natslab.subjects import covers, overlaps
 from natslab.text import listed
 
 _NAME = re.compile(r"[A-Za-z][\w-]{0,31}", re.ASCII)
-_OWN_USER = re.compile(r"app|sys|watcher|peer|leaf(-.*)?")
+_OWN_USER = re.compile(rf"({ALIAS_PREFIX})?(app|sys|watcher)|peer|leaf(-.*)?")
 
 
 def check_name(name: str, kind: str) -> None:
@@ -105,6 +106,12 @@ def _without_traces(user: User) -> User:
     if hears and TRACES not in user.subscribe_deny:
         return replace(user, subscribe_deny=(*user.subscribe_deny, TRACES))
     return user
+
+
+def with_aliases(account: Account, roles: set[str]) -> Account:
+    """Return the account with a copy, under its alias, of each user that `roles` names."""
+    copies = (replace(user, name=ALIAS_PREFIX + user.name) for user in account.users if user.name in roles)
+    return replace(account, users=(*account.users, *copies))
 
 
 def at_hub(accounts: Sequence[Account], password: str) -> tuple[Account, ...]:

@@ -9,7 +9,6 @@ import json
 import os
 import re
 import signal
-import subprocess
 import sys
 import time
 from collections.abc import Awaitable, Callable
@@ -22,14 +21,16 @@ from natslab import secrecy
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
+from natslab.servers.config.keys import canonical
 from natslab.servers.config.links import RANDOM
-from natslab.servers.config.overlay import canonical, merged
+from natslab.servers.config.overlay import applied
 from natslab.servers.config.server import Config
 from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import WireType
-from natslab.servers.process import disk
+from natslab.servers.process import config_check, disk
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.process.uninterrupted import uninterrupted
 
 State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "removed"]
 
@@ -155,11 +156,12 @@ class Server:
             await self._kill("killed")
 
     async def restart(self) -> None:
-        """Stop it where it runs, and start it on the same port and the same store. Raises ServerError."""
+        """Stop it where it runs, and start it on the same port and the same store. Raises ServerError.
+
+        An interrupt does not leave it stopped.
+        """
         async with self._busy:
-            if self.state != "down":
-                await self._stop("restarting")
-            await self._start()
+            await uninterrupted(self._restart())
 
     async def freeze(self) -> None:
         """Let it stand still (SIGSTOP): its connections stay, it answers nothing. Raises ServerError."""
@@ -193,13 +195,22 @@ class Server:
     async def replace(self, program: Path) -> None:
         """Leave by lame duck mode, and start as another program on the same port and store.
 
-        Raises ServerError when that one does not start; then the old one runs.
+        Raises ServerError when that one does not start; then the old one runs. After an interrupt, one of
+        the two runs.
         """
         await self._validate(program)
-        if self.state == "up":
-            await self.lame_duck()
-        with contextlib.suppress(ServerError):  # then the restart ends it
-            await self._until("down", within=_LAME_DUCK)
+        try:
+            if self.state == "up":
+                await uninterrupted(self.lame_duck())
+            with contextlib.suppress(ServerError):  # then the restart ends it
+                await self._until("down", within=_LAME_DUCK)
+        except asyncio.CancelledError:
+            if self.state != "up":  # nothing calls a server back from lame duck mode
+                await uninterrupted(self.restart())
+            raise
+        await uninterrupted(self._restart_as(program))
+
+    async def _restart_as(self, program: Path) -> None:
         old, self.program = self.program, program
         try:
             await self.restart()
@@ -219,7 +230,7 @@ class Server:
             self._refuse("down", hint=self._start_hint)
             self._refuse("frozen", "lame duck", "starting", hint="Only a server that is up can reload.")
             # Once begun, an interrupt must not leave file and server in disagreement.
-            await asyncio.shield(asyncio.ensure_future(self._reload(new, overlay)))
+            await uninterrupted(self._reload(new, overlay))
 
     @property
     def own_text(self) -> bool:
@@ -273,6 +284,20 @@ class Server:
             and want in line.text.casefold()
         ]
 
+    def log_size(self) -> int:
+        """Return the size of its log in bytes, for `logged_problems`."""
+        return self.config.log.stat().st_size if self.config.log.exists() else 0
+
+    def logged_problems(self, offset: int) -> list[str]:
+        """Return the warnings and errors in its log after `offset` bytes."""
+        lines = parse_log(secrecy.hidden(self._read_log(offset)))
+        return [self._plain(line.text) for line in lines if line.level in ("warn", "error")]
+
+    async def config_warnings(self) -> list[str]:
+        """Return the warnings of `nats-server -t` about its configuration; a reload does not report them."""
+        verdict = await asyncio.to_thread(config_check.check_file, self.program, self._conf_path)
+        return verdict.warnings
+
     # how
 
     @property
@@ -287,7 +312,7 @@ class Server:
         return self._text if self._text is not None else self.config.text()
 
     def _merged(self, base: str, overlay: Settings) -> Settings:
-        return dict(merged(canonical(syntax.parse(base, self.folder)), overlay))
+        return applied(canonical(syntax.parse(base, self.folder)), overlay)
 
     def _running(self) -> str:
         return syntax.dumps(self.settings) if self.overlay else self._base()
@@ -298,14 +323,17 @@ class Server:
 
     async def _validate(self, program: Path) -> None:
         """`nats-server -t`. Raises Refused."""
-        argv = [str(program), "-t", "-c", str(self._conf_path)]
-        done = await asyncio.to_thread(subprocess.run, argv, capture_output=True, text=True)
-        if done.returncode:
-            said = self._plain(done.stderr.partition("\n")[0].removeprefix("nats-server: "))
+        verdict = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
+        if verdict.errors:
             raise Refused(
-                f"That version refuses the configuration of {self.name}: {secrecy.hidden(said)}.",
+                f"That version refuses the configuration of {self.name}: {self._plain(verdict.errors[0])}.",
                 f"Take that setting out first; `%natslab conf {self.name}` shows it.",
             )
+
+    async def _restart(self) -> None:
+        if self.state != "down":
+            await self._stop("restarting")
+        await self._start()
 
     async def _start(self) -> None:
         if self.config.http == RANDOM and self.http is not None:
@@ -330,7 +358,7 @@ class Server:
         disk.write(self._conf_path, self._running())
         for old in self.folder.glob("*.ports"):  # left behind by SIGKILL
             old.unlink(missing_ok=True)
-        self._log_from = self.config.log.stat().st_size if self.config.log.exists() else 0
+        self._log_from = self.log_size()
         self._ending = ""
         self._awake = "up"
         self.id = ""
@@ -513,7 +541,8 @@ class Server:
 
     def _refusal(self, said: str, unseen: str | None) -> Refused:
         """`unseen`: the text, when the person has not written it and its lines' numbers say nothing."""
-        said = self._plain(said.strip().partition("\n")[0])
+        errors = (line for line in said.strip().split("\n") if not config_check.is_warning(line))
+        said = self._plain(next(errors, said))
         if "not support" in said:  # old and new values follow: Go's structures, with passwords and keys
             said = said.partition(": old=")[0]
         if unseen and (at := re.match(r"line (\d+): (.*)", said)):

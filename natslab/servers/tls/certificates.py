@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab.errors import LabError, ServerError
+from natslab.servers.config.overlay import ALIAS_PREFIX
 from natslab.servers.config.server import Config
 from natslab.servers.config.tls import Tls
 from natslab.servers.config.topology import Topology
@@ -25,7 +26,7 @@ from natslab.text import available
 _NAME = re.compile(r"\w[\w@.+-]{0,59}", re.ASCII)
 _LOOPBACK = ("127.0.0.1", "localhost")
 _YEAR = 365 * 86400
-_OBSERVERS = ("sys", "watcher")
+_OBSERVERS = ("sys", "watcher", f"{ALIAS_PREFIX}sys", f"{ALIAS_PREFIX}watcher")
 
 
 @dataclass(frozen=True)

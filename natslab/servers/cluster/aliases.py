@@ -1,0 +1,55 @@
+"""Frees the names of the lab's own users for a configuration that has users of the same names."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from nats.aio.client import Client
+
+from natslab.servers.cluster import rollout
+from natslab.servers.config import overlay
+
+if TYPE_CHECKING:
+    from natslab.servers.cluster.fleet import Fleet
+
+_RECONNECT = 5.0  # seconds
+
+
+def needed(fleet: Fleet) -> set[str]:
+    """Return the lab's users whose names the overlay of some server takes."""
+    return set().union(*(overlay.taken_names(server.overlay) for server in fleet.servers.values()))
+
+
+async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
+    """Make exactly these users of the lab log in under an alias, on every server. Raises ServerError.
+
+    A server closes for good the connections of a user that it no longer has. So the new name is added
+    first, then natslab's connections and `clients` reconnect with it, and the old name goes last.
+    """
+    accounts = fleet.accounts
+    roles = {role for role in roles if "user" in accounts.login(role)}  # nkeys have no names
+    before = accounts.aliases
+    if roles == before:
+        return
+    rollout.check(fleet)
+    await accounts.serve_aliases(before | roles)
+    connections = [*fleet.own.clients, *clients]
+    moved = []
+    for role in roles ^ before:
+        login = accounts.login(role)
+        old = login["user"], login["password"]
+        login["user"] = overlay.ALIAS_PREFIX + role if role in roles else role
+        for client in connections:
+            if (client.options.get("user"), client.options.get("password")) == old:
+                client.options |= {key: value for key, value in fleet.login(role).items() if key != "servers"}
+                if client.is_connected:
+                    moved.append(client)
+                    await client.force_reconnect()
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(_RECONNECT):
+            while not all(client.is_connected or client.is_closed for client in moved):
+                await asyncio.sleep(0.01)
+    await accounts.serve_aliases(roles)

@@ -1,0 +1,257 @@
+"""Fits a user's configuration into a lab, and records each setting that is set aside or changed for that."""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterable, Iterator
+from typing import Any
+from urllib.parse import urlsplit
+
+from natslab.errors import LabError
+from natslab.servers.config import callout, keys, overlay
+from natslab.servers.config.links import RANDOM
+from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES
+from natslab.servers.config.syntax import Settings
+
+#: By these natslab finds a server, reads its log and removes what it wrote.
+_THE_LABS = (
+    "listen port host client_advertise server_name system_account no_system_account store_dir "
+    "log_file logtime logtime_utc syslog remote_syslog pid_file ports_file_dir prof_port resolver"
+).split()
+_ADDRESS = ("listen", "port", "host", "advertise")
+#: By these the servers of a lab find and admit each other, over one wire for each pair.
+_LINKS = {
+    "cluster": ("name", "routes", "authorization", "pool_size", "accounts"),
+    "gateway": ("name", "gateways", "authorization"),
+    "leafnodes": ("authorization",),
+    "websocket": (),
+    "mqtt": (),
+}
+_STARTED_BY = {"cluster": "%natslab up --servers 3", "gateway": "%natslab super EAST=3 WEST=3"}
+_LOOPBACK = ("127.0.0.1", "localhost", "::1", "[::1]")
+#: Settings that do nothing unless the configuration has one of some others.
+_NEEDS = {
+    "http_base_path": ("http", "https"),
+    "allow_non_tls": ("tls",),
+    "resolver_tls": ("operator",),
+    "resolver_preload": ("operator",),
+    "resolver_pinned_accounts": ("operator",),
+}
+
+
+class Confined:
+    """What a server whose own configuration is `base` takes of the canonical settings `wanted`.
+
+    `settings` is the result, `kept` has the keys that stay the lab's, and `notes` a sentence for each other
+    change. A port can be opened once, so only the `first` server gets it.
+    Raises LabError for what no lab can take, such as an address on another machine.
+    """
+
+    def __init__(self, wanted: Settings, base: Settings, *, first: bool) -> None:
+        self.settings = copy.deepcopy(wanted)
+        self.kept: list[str] = []
+        self.notes: list[str] = []
+        self._base, self._first = base, first
+        self._fit_operator()
+        self._fit_accounts()
+        self._fit_users()
+        self._keep("", _THE_LABS)
+        self._fit_jetstream()
+        for name in ("http", "https"):
+            if name in self.settings:
+                self.settings[name] = self._on_loopback(name, self.settings[name])
+        for name in _LINKS:
+            if isinstance(self.settings.get(name), dict):
+                self._fit_listener(name)
+        _refuse_other_machines(self.settings)
+
+    def _keep(self, block: str, names: Iterable[str]) -> None:
+        """Remove these keys of a block, and record those whose value is not the lab's anyway."""
+        wanted, own = (part.get(block, {}) if block else part for part in (self.settings, self._base))
+        for name in names:
+            if name in wanted and wanted.pop(name) != own.get(name):
+                self.kept.append(f"{block}.{name}".lstrip("."))
+
+    def _fit_operator(self) -> None:
+        foreign = [name for name in ("operator", "trusted_keys") if name in self.settings]
+        if "operator" not in self._base:
+            if foreign:
+                raise LabError(
+                    f"{foreign[0]} needs operator mode, and this lab has configured users.",
+                    "For operator mode: %natslab up --auth jwt",
+                )
+            return
+        if foreign:
+            self._keep("", [*foreign, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"])
+        for name in ("accounts", "mappings"):
+            if name in self.settings:
+                raise LabError(
+                    f"In operator mode {name} are in JWTs, and not in a server's configuration.",
+                    "Change them with %nats auth account, and push it.",
+                )
+
+    def _fit_accounts(self) -> None:
+        settings = self.settings
+        accounts = settings.get("accounts", {})
+        if isinstance(accounts, list) and all(isinstance(name, str) for name in accounts):
+            accounts = settings["accounts"] = {name: {} for name in accounts}
+        if not isinstance(accounts, dict) or not all(isinstance(one, dict) for one in accounts.values()):
+            raise LabError(
+                "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
+            )
+        if LAB in accounts:
+            self.notes.append(f"{LAB} is also natslab's own account: its users see the lab's traces.")
+        system = str(settings.get("system_account", "$SYS"))
+        if system != SYS and system in accounts:
+            if SYS in accounts:
+                raise LabError(
+                    f"The system account is {system}, and a lab calls its system account {SYS}.",
+                    f"Give your account {SYS} another name.",
+                )
+            _rename_account(settings, system, SYS)
+            settings.pop("system_account", None)
+            self.notes.append(f"The system account {system} is called {SYS} in a lab, with all its users.")
+        if settings.get("mappings"):
+            learner = {LEARNER: {"mappings": settings["mappings"]}}
+            settings["accounts"] = overlay.merged(learner, settings.get("accounts", {}))
+            self.notes.append(f"mappings at the top level apply to the lab's account {LEARNER} too.")
+
+    def _fit_users(self) -> None:
+        block = self.settings.get("authorization")
+        if isinstance(block, dict):
+            if "user" in block and "users" not in block:  # beside the lab's users it must be in a list
+                block["users"] = [{name: block.pop(name) for name in ("user", "password") if name in block}]
+            if "users" in block:
+                self.notes.append(
+                    f"The users in authorization are in the account {overlay.GLOBAL}, without JetStream and "
+                    f"apart from the lab's clients; to join those, put them into accounts.{LEARNER}.users."
+                )
+        listeners = [self.settings, self.settings.get("websocket"), self.settings.get("mqtt")]
+        if any(isinstance(listener, dict) and listener.get("no_auth_user") for listener in listeners):
+            self.notes.append("With no_auth_user every program on this machine gets in.")
+        own = {overlay.login_name(user): account for account, user in overlay.users(self._base)}
+        for account, user in overlay.users(self.settings):
+            name = overlay.login_name(user)
+            leaf = name.partition("-")[0] == "leaf" and name in own
+            service = name == callout.USER and own.get(name) == callout.ACCOUNT
+            replaces = (leaf or service) and ("password" in user or account != own[name])
+            if replaces or name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
+                who = "The lab's leafnodes log" if leaf else "natslab itself logs"
+                raise LabError(f"{who} in as {name}.", "Give your user another name.")
+            if name.partition("-")[0] == "leaf":
+                _let_traces_pass(user)
+
+    def _fit_jetstream(self) -> None:
+        block = self.settings.get("jetstream")
+        if isinstance(block, dict):
+            if block.get("enabled") is True:
+                del block["enabled"]
+            in_domain = "domain" in self._base.get("jetstream", {})
+            self._keep("jetstream", ["store_dir", "enabled", *(["domain"] if in_domain else [])])
+        elif str(block).lower() in ("true", "enabled", "enable"):
+            del self.settings["jetstream"]
+        else:
+            self._keep("", ["jetstream"])
+
+    def _fit_listener(self, name: str) -> None:
+        block = self.settings[name]
+        if "listen" in self._base.get(name, {}):
+            self._keep(name, [*_ADDRESS, *_LINKS[name]])
+        elif name in _STARTED_BY:  # JetStream would wait for servers that never come
+            del self.settings[name]
+            self.notes.append(f"{name} is set aside, as this server has none: {_STARTED_BY[name]}")
+        else:
+            self._keep(name, ["advertise"])
+            host, port = block.pop("host", None), block.pop("port", None)
+            address = block.get("listen", port if host is None or port is None else f"{host}:{port}")
+            if address is not None:
+                block["listen"] = self._on_loopback(name, address)
+            elif host is not None:
+                self.kept.append(f"{name}.host")
+
+    def _on_loopback(self, name: str, address: object) -> str:
+        host, _, port = str(address).rpartition(":")
+        if host and host not in _LOOPBACK:
+            self.notes.append(f"{name} listens on 127.0.0.1, not on {host}: a lab stays on this machine.")
+        if not self._first and port not in ("0", str(RANDOM)):
+            self.notes.append(f"Only the first server has port {port} for {name}; the others pick their own.")
+            port = str(RANDOM)
+        return f"127.0.0.1:{port}"
+
+
+def caveats(wanted: Settings, result: Settings) -> Iterator[str]:
+    """Yield a sentence for each `wanted` setting that does nothing, or does harm, in `result`."""
+    for name, needed in _NEEDS.items():
+        if wanted.get(name) and not result.keys() & needed:
+            yield f"{name} has no effect without {needed[0]}."
+    for name in ("ocsp", "ocsp_cache"):
+        blocks = [result, *(result.get(listener, {}) for listener in _LINKS)]
+        if wanted.get(name) and not any("tls" in block for block in blocks):
+            yield f"{name} has no effect without tls."
+    for name in ("websocket", "mqtt", "leafnodes"):
+        if name in wanted and not result[name].keys() & {"listen", "remotes"}:
+            yield f"{name} has no effect without a port: add port: -1 for any."
+    if wanted.get("no_header_support"):
+        yield "Without headers, message traces and parts of JetStream no longer work."
+    authorization = result.get("authorization", {})
+    if "default_permissions" in wanted.get("authorization", {}) and not authorization.get("users"):
+        yield (
+            "The permissions in authorization apply only to the users in that block; "
+            f"for the lab's, write accounts.{LEARNER}.default_permissions."
+        )
+
+
+def _rename_account(settings: Settings, old: str, new: str) -> None:
+    """Rename an account, and every reference to it."""
+
+    def renamed(value: Any, key: str) -> Any:
+        if isinstance(value, dict):
+            return {name: renamed(item, name) for name, item in value.items()}
+        if isinstance(value, list):
+            return [renamed(item, key) for item in value]
+        return new if value == old and key in ("account", "accounts", "allowed_accounts") else value
+
+    settings["accounts"][new] = settings["accounts"].pop(old)
+    for name in settings.keys() & {"accounts", "authorization", "leafnodes"}:
+        settings[name] = renamed(settings[name], name)
+
+
+def _let_traces_pass(user: Settings) -> None:
+    """A server drops an allowed message from a leafnode that may not publish to its trace's subject."""
+    permissions = user.get("permissions")
+    if not isinstance(permissions, dict):
+        return
+    for operation in ("publish", "subscribe"):
+        rule = permissions.get(operation)
+        block, key = (rule, "allow") if isinstance(rule, dict) else (permissions, operation)
+        if allowed := block.get(key):
+            block[key] = [*(allowed if isinstance(allowed, list) else [allowed]), TRACES]
+
+
+def _refuse_other_machines(settings: Settings) -> None:
+    for path, url in _dialled(settings, keys.TOP):
+        if _host(url) not in _LOOPBACK:
+            raise LabError(
+                f"{path} leads to {_host(url) or 'another machine'}, and a lab stays on this one.",
+                "Leave it out; %natslab up --servers 3, super and leaf join servers of the lab.",
+            )
+
+
+def _dialled(value: Any, block: keys.Block, *path: str) -> Iterator[tuple[str, str]]:
+    """Yield the key and the value of each address that a server would connect to."""
+    if isinstance(value, dict):
+        if block.spellings or path == ("ocsp",):  # in other maps the keys are names
+            for name, item in value.items():
+                yield from _dialled(item, block.child(name), *path, name)
+    elif isinstance(value, list):
+        for item in value:
+            yield from _dialled(item, block, *path)
+    elif path[-1] in ("routes", "url", "urls"):
+        yield ".".join(path), str(value)
+
+
+def _host(url: str) -> str:
+    try:
+        return urlsplit(url if "//" in url else f"//{url}").hostname or ""
+    except ValueError:
+        return ""

@@ -1,0 +1,94 @@
+"""What nats-server itself reports about a configuration: with `-t`, and in its log."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import tempfile
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from natslab import secrecy
+from natslab.servers.config import syntax
+from natslab.servers.config.syntax import Settings
+
+#: `-t` prints warnings and errors alike, and fails for both. A server starts in spite of these.
+_WARNING = re.compile(r"invalid use of field|will reset to|proxy configuration will|has no values")
+#: A log has warnings about much else, such as the elections after a restart.
+_LOGGED_WARNING = re.compile(
+    "Maximum payloads over|default_js_domain|Default Domain|Block profiling|TLS certificate chain|OCSP"
+    "|Authorization callout|Preloaded account|allowed origin|Error decrypting|(?i:feature flag)"
+)
+#: Keys that make `-t` read keys and certificates, or create folders.
+_TOUCH_FILES = ("tls", "resolver", "resolver_tls", "operator", "ocsp_cache")
+
+
+@dataclass
+class Verdict:
+    """The errors and warnings of `nats-server -t`, each beginning with `line N: ` where it names one."""
+
+    errors: list[str] = field(default_factory=list)
+    warnings: list[str] = field(default_factory=list)
+
+
+def check_file(program: Path, path: Path) -> Verdict:
+    """Run `nats-server -t` on a file. Blocks for about 10 ms."""
+    done = subprocess.run([program, "-t", "-c", path], capture_output=True, text=True, errors="replace")
+    verdict = Verdict()
+    if done.returncode:
+        output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", done.stderr)
+        for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
+            (verdict.warnings if is_warning(line) else verdict.errors).append(secrecy.hidden(line))
+    return verdict
+
+
+def check_settings(program: Path, settings: Settings) -> Verdict:
+    """Check canonical settings that are meant for another machine, without touching the files they name."""
+    with tempfile.TemporaryDirectory() as folder:
+        path = Path(folder, "nats-server.conf")
+        text = syntax.dumps(_without_files(settings) or {"debug": False})  # an empty file gets a warning
+        path.write_text(text, encoding="utf-8")
+        verdict = check_file(program, path)
+    lines = text.split("\n")
+    return Verdict([_with_key(error, lines) for error in verdict.errors], verdict.warnings)
+
+
+def is_warning(line: str) -> bool:
+    """Whether a line that nats-server prints about a configuration is only a warning."""
+    return bool(_WARNING.search(line))
+
+
+def logged_warnings(lines: Iterable[str]) -> list[str]:
+    """Return those lines of a log that are about the configuration."""
+    return [line.strip() for line in lines if _LOGGED_WARNING.search(line)]
+
+
+def without_line(message: str) -> str:
+    """Remove the line number from a message about a file that the user has not written."""
+    return re.sub(r"^line \d+: ", "", message).rstrip(".")
+
+
+def as_notes(warnings: Iterable[str]) -> list[str]:
+    """Turn the server's warnings into sentences, sorted because it prints them in random order."""
+    hint = ' A bare number counts seconds, and 2m is two million: write "2m" in quotation marks.'
+    return [
+        f"nats-server warns: {warning}.{hint if 'converted to a duration' in warning else ''}"
+        for warning in sorted(set(map(without_line, warnings)))
+    ]
+
+
+def _with_key(error: str, lines: list[str]) -> str:
+    """Replace the line number in an error by that line's key. The value may be a password."""
+    number = re.match(r"line (\d+): ", error)
+    key = number and re.match(r"\s*(\w+):", lines[int(number[1]) - 1])
+    return without_line(error) + (f" (at {key[1]})" if key and key[1] not in error else "")
+
+
+def _without_files(value: Any) -> Any:
+    if isinstance(value, list):
+        return list(map(_without_files, value))
+    if isinstance(value, dict):
+        return {name: _without_files(item) for name, item in value.items() if name not in _TOUCH_FILES}
+    return value
