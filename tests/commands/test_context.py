@@ -52,6 +52,13 @@ def test_secrets_are_not_shown(folder: Path, lab: Lab, go: Bench) -> None:
     assert go("ctx validate --connect").rows[1][1].count("refused the login")
 
 
+@pytest.mark.parametrize(
+    "url", ["s3cret@host", "ann:s3cret@[::1]:1", "a:1,ann:s3cret@b", "nats://ann:s3cret/x@b"]
+)
+def test_a_url_is_shown_without_its_credentials(go: Bench, url: str) -> None:
+    assert "s3cret" not in repr(go(f"ctx add one --server '{url}'")) + repr(go("ctx ls --json"))
+
+
 def test_selected_for_terminals_and_not_for_cells(
     lab: Lab, go: Bench, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -169,6 +169,12 @@ def test_tiered_limits():
     assert "tiered_limits" not in holder("TEAM").nats["limits"]
 
 
+def test_only_a_jetstream_flag_without_effect_is_reported():
+    assert "--js-disk" in repr(go("auth account edit TEAM --js-disk 1M"))
+    go("auth account edit TEAM --jetstream")
+    assert "--js-disk" not in repr(go("auth account edit TEAM --js-disk 0 --js-memory 0"))
+
+
 def test_default_permissions_apply_only_to_users_without_any():
     resign("TEAM", default_permissions={"pub": {"allow": ["orders.new"]}})
     go("auth user credential joe.creds joe TEAM")

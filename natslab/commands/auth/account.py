@@ -102,8 +102,10 @@ def add(
 def edit(context: Context, account: str | None, operator: str | None, **said: Any) -> Shown:
     """Change the limits that the line names; the others stay. A server knows it once it is pushed."""
     changed = account_of(operator, account)
+    had_jetstream = _has_jetstream(changed)
     _set(changed, said, context.given)
-    _warn_of_unused(changed, context.given)
+    if not had_jetstream:
+        _warn_of_unused(changed, context.given)
     changed.save()
     return _shown(changed)
 

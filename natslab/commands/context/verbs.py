@@ -10,7 +10,7 @@ import click
 
 from natslab.commands.cli import locations
 from natslab.commands.cli import stored_context as stored
-from natslab.commands.cli.context import Context, masked
+from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import FORCE, JSON, flag, need_force, switch, together
 from natslab.commands.cli.info import Facts, Names
 from natslab.commands.cli.registry import NATS
@@ -282,7 +282,7 @@ def _without_secrets(facts: dict[str, Any]) -> dict[str, Any]:
     return {
         k: "****" if v and k in _SECRET
         else "embedded" if locations.scheme_of(v) == "data"
-        else masked(v) if v and k in ("url", "socks_proxy")
+        else without_credentials(v, "****@") if v and k in ("url", "socks_proxy")
         else v
         for k, v in facts.items()
     }  # fmt: skip

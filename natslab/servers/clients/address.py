@@ -93,9 +93,9 @@ def _address(match: re.Match[str], scheme: str, default_port: int) -> Address:
     )
 
 
-def without_credentials(urls: str) -> str:
-    """Return a list of URLs as it was written, less the credentials. It need not be valid."""
+def without_credentials(urls: str, mask: str = "") -> str:
+    """Return a list of URLs as it was written, with `mask` in place of credentials. It need not be valid."""
     parts = [url for url in urls.split(",") if url.strip()]
     if not all(_URL.fullmatch(url.strip()) for url in parts):
         parts = [urls]  # a comma may be part of a password
-    return ",".join(re.sub(r"^(\s*\w+://)?.*@", r"\1", url, flags=re.DOTALL) for url in parts)
+    return ",".join(re.sub(r"^(\s*\w+://)?.*@", rf"\g<1>{mask}", url, flags=re.DOTALL) for url in parts)
