@@ -9,6 +9,7 @@ import socket
 from pathlib import Path
 from urllib.parse import quote
 
+import nats.errors
 import pytest
 import trustme
 from cryptography.hazmat.primitives import serialization
@@ -16,13 +17,15 @@ from cryptography.hazmat.primitives import serialization
 import natslab
 from natslab import terminal
 from natslab.errors import ClientError
+from natslab.loop import run
 from natslab.servers.authority import keys
 from natslab.servers.authority.store import Operator
 from natslab.servers.clients.address import parse_addresses, without_credentials
+from natslab.servers.clients.connection import Plain
 from natslab.servers.config.trust import Trust
 from natslab.servers.process.ports import free_port
 from tests.commands.test_socks import proxy  # noqa: F401
-from tests.kit.foreign import until
+from tests.kit.foreign import quiet, until
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
 
@@ -282,3 +285,20 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
             error = refusal(f"{command} a:b@{server.address} {flags}")
             assert "connections exceeded" in error.what and "login" not in str(error), command
             assert ("account" in error.what) == (limited == "account")
+
+
+def test_a_refusal_is_read_even_if_a_write_fails_first(tmp_path):
+    async def attempt(address):
+        client = Plain()
+        with pytest.raises((OSError, nats.errors.Error)):
+            await client.connect(address, allow_reconnect=False, error_cb=quiet)
+        await client.close()
+        return client.refusal and client.refusal.reason
+
+    with (
+        Standalone(tmp_path, "max_connections: 1") as server,
+        socket.create_connection(("127.0.0.1", server.port)) as held,
+    ):
+        held.sendall(b"CONNECT {}\r\nPING\r\n")
+        assert b"PONG\r\n" in held.makefile("rb")
+        assert {run(attempt(server.address)) for _ in range(30)} == {"connection limit"}
