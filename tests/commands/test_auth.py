@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import socket
 import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,6 +15,7 @@ from natslab.servers.authority import claims, keys
 from natslab.servers.authority.store import Operator
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
+from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 
 
@@ -41,11 +41,9 @@ def server(home: Path) -> Iterator[str]:
     go(f"server generate srv --port {port}")
     program = subprocess.Popen([binary.find(), "-c", "srv/server.conf", "-l", "srv/log"], cwd=home)
     try:
-        for _ in range(500):
-            with socket.socket() as probe:
-                if probe.connect_ex(("127.0.0.1", port)) == 0:
-                    break
-            assert program.poll() is None, (home / "srv" / "log").read_text()
+        log = home / "srv" / "log"
+        until(lambda: program.poll() is not None or (log.exists() and "Server is ready" in log.read_text()))
+        assert program.poll() is None, log.read_text()
         yield f"--server nats://127.0.0.1:{port}"
     finally:
         program.kill()
