@@ -84,14 +84,14 @@ def inbox_denied(plan: Plan) -> Case:
 def unknown_user(plan: Plan) -> Case:
     """The requester logs in as a user that the server does not have."""
     plan.service.permissions = None
-    return Case(_fails(plan.service), [_permit(plan.service)], "reconnects")
+    return Case(_fails(plan.service), [_permit(plan.service)], "closed by the server")
 
 
 def connection_limit(plan: Plan) -> Case:
     """The responders take all connections that the account may have, and the requester is refused."""
     it = plan.service
     it.move_out(connections=len(it.responders))
-    return Case(_fails(it), [f"%natslab account add {it.account} --connections 20"], "reconnects")
+    return Case(_fails(it), [f"%natslab account add {it.account} --connections 20"], "closed by the server")
 
 
 def missing_import(plan: Plan) -> Case:
@@ -135,7 +135,7 @@ def disk_quota(plan: Plan) -> Case:
     it = plan.pipeline
     it.move_out(js_disk=plan.chance.randint(2, 4) * 1024)
     it.backlog *= 8
-    return Case(_stands(it), [f"%natslab account add {it.account} --js-disk 32MB"])
+    return Case(_stands(it), [f"%natslab account add {it.account} --js-disk 32MB"], "full")
 
 
 def repeated_message_id(plan: Plan) -> Case:

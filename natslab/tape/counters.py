@@ -55,6 +55,7 @@ class Stream(Group, kw_only=True, omit_defaults=True, gc=False):
     retention: str = ""  # "": its configuration is not known yet
     subjects: list[str] = []
     discard: str = "old"
+    sealed: bool = False
     max_msgs: int = 0
     max_bytes: int = 0
     max_age: int = 0  # nanoseconds

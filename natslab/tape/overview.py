@@ -46,6 +46,8 @@ class Finding(msgspec.Struct, omit_defaults=True):
     server: str = ""
     account: str = ""
     level: Literal["trouble", "note"] = "trouble"  # a note may well be meant so
+    path: str = ""  # of a stream or consumer: its name as in `natslab.tape.counters`
+    advice: str = ""  # what usually fixes it
 
 
 class Node(msgspec.Struct, omit_defaults=True):
@@ -78,6 +80,8 @@ class Overview(msgspec.Struct, omit_defaults=True):
     cost: Cost = msgspec.field(default_factory=Cost)
     all_servers: bool = False  # the system account tells of them
     complete: bool = True  # all that may be asked has answered
+    checked: list[str] = []  # the invariants that the findings cover
+    unchecked: list[str] = []  # what could not be checked with these logins or in this time, and why
 
     @property
     def troubles(self) -> list[Finding]:

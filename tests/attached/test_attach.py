@@ -19,7 +19,7 @@ def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
     with Foreign(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
         with shop.attach("app", "admin") as there:
             before = there.look().cost.requests
-            assert there.look().cost.requests - before == 5  # twice a minute
+            assert there.look().cost.requests - before == 6  # twice a minute
         sent = re.findall(r"cid:(\d+) .*<<- \[H?(PUB|SUB) (\S+)", shop.log())
         assert len({cid for cid, _, _ in sent}) == 2
         for cid in {cid for cid, _, _ in sent}:
@@ -27,7 +27,8 @@ def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
         heard = {re.sub(r"\w{22}", "ID", s) for _, op, s in sent if op == "SUB"}
         assert heard == {"_INBOX.natslab.ID.*", "$SYS.SERVER.*.LAMEDUCK"}
         pings = {f"$SYS.REQ.SERVER.PING.{report}" for report in ("VARZ", "CONNZ", "JSZ")}
-        assert {s for _, op, s in sent if op == "PUB"} == {"$SYS.REQ.USER.INFO", "$SRV.STATS", *pings}
+        others = {"$SYS.REQ.USER.INFO", "$SRV.STATS", "$JS.API.INFO"}
+        assert {s for _, op, s in sent if op == "PUB"} == others | pings
         until(lambda: "watching" not in repr(go(f"server report connections -s {shop.url('admin')}")))
 
 

@@ -5,7 +5,7 @@ import signal
 import pytest
 
 from natslab.loop import run
-from natslab.sources.diagnosis import clients, consumers, servers, streams
+from natslab.sources.diagnosis import backlog, clients, consumers, limits, servers
 from natslab.sources.diagnosis.reports import WINDOW, Entry
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
@@ -13,8 +13,8 @@ from tests.kit.foreign import Foreign, go, until
 
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):
-    for module, name in ((clients, "LATELY"), (consumers, "LATELY"), (streams, "RATE")):
-        monkeypatch.setattr(module, name, 0.001, raising=False)
+    for module, name in ((clients, "LATELY"), (consumers, "LATELY"), (backlog, "LATELY"), (limits, "RATE")):
+        monkeypatch.setattr(module, name, 0.001)
 
 
 def found(there):

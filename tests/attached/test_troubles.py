@@ -9,7 +9,7 @@ from nats.js.api import Placement
 from natslab import Lab
 from natslab.loop import run
 from natslab.servers.clients.workload import Workload
-from natslab.sources.diagnosis import servers, streams
+from natslab.sources.diagnosis import limits, replication, servers
 from natslab.sources.survey import connections
 from natslab.views import overview
 from tests.attached import troubles
@@ -22,9 +22,9 @@ LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins",
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):
     monkeypatch.setattr(connections, "APART", 0.1)
-    monkeypatch.setattr(streams, "RATE", 0.5)
-    monkeypatch.setattr(streams, "BURST", 0.0)
-    monkeypatch.setattr(streams, "SKEW", 0.3)
+    monkeypatch.setattr(limits, "RATE", 0.5)
+    monkeypatch.setattr(limits, "BURST", 0.0)
+    monkeypatch.setattr(replication, "SKEW", 0.3)
     monkeypatch.setattr(pictures, "keep", lambda *_: None)  # real figures differ from run to run
 
 
@@ -133,8 +133,8 @@ def test_a_mirror_behind_a_slow_line():
 
 
 def test_a_replica_behind_a_slow_line(monkeypatch):
-    monkeypatch.setattr(streams, "LAG", 20)
-    monkeypatch.setattr(streams, "CATCH_UP", 0.5)
+    monkeypatch.setattr(replication, "LAG", 20)
+    monkeypatch.setattr(replication, "CATCH_UP", 0.5)
 
     async def write():
         writer = await lab.client("writer")
@@ -168,7 +168,7 @@ def test_the_doctors_sentences_are_aligned_left_and_figures_are_not(shop):
 
 
 def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):
-    monkeypatch.setattr(streams, "CATCH_UP", 0.0)
+    monkeypatch.setattr(replication, "CATCH_UP", 0.0)
     there = shop.attach("app")
     go("stream add ORDERS --subjects orders --defaults -f")
     go("stream add GOOD --mirror ORDERS --defaults -f")
@@ -184,5 +184,5 @@ def test_a_meta_group_without_a_majority(tmp_path, monkeypatch):
             shop.kill(name)
         shop.start("e1")
         there = shop.attach()
-        assert until(lambda: found(there)) == {("no meta leader", "JetStream")}
+        until(lambda: found(there) == {("no meta leader", "JetStream"), ("route down", "e1")})
         pictures.check(overview, there.view("overview").state)

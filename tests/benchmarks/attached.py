@@ -22,7 +22,8 @@ import nats
 
 import natslab
 from natslab import loop
-from natslab.sources.survey.source import CONFIG, EVERY
+from natslab.sources.survey.collector import CONFIG
+from natslab.sources.survey.source import EVERY
 from natslab.tape.journal import line_of
 from natslab.views._contract import names
 from tests.benchmarks.measure import Row, at_most, child, middle

@@ -22,6 +22,7 @@ from natslab.commands.cli.results import Text, one_line
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
 from natslab.servers.clients.external import Guest
+from natslab.sources.survey import interference
 from natslab.sources.survey.observer import INBOX, LAME_DUCKS, Observer
 from natslab.sources.survey.source import EVERY, Survey
 from natslab.tape.tape import Tape
@@ -30,8 +31,9 @@ from natslab.text import available, listed
 READ_ONLY = f"""\
 # in the system account
 {{user: watcher, password: CHANGE_ME, permissions: {{
-  publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.SERVER.PING.VARZ",
-    "$SYS.REQ.SERVER.PING.JSZ", "$SYS.REQ.SERVER.PING.CONNZ"]}}
+  publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.JSZ",
+    "$SYS.REQ.SERVER.*.CONNZ", "$SYS.REQ.SERVER.*.ROUTEZ", "$SYS.REQ.SERVER.*.GATEWAYZ",
+    "$SYS.REQ.SERVER.*.LEAFZ", "$SYS.REQ.SERVER.*.ACCOUNTZ"]}}
   subscribe: {{allow: ["{INBOX}.>", "{LAME_DUCKS}"]}}}}}}
 # in your account
 {{user: viewer, password: CHANGE_ME, permissions: {{
@@ -39,6 +41,7 @@ READ_ONLY = f"""\
     "$JS.API.INFO", "$JS.API.STREAM.NAMES", "$JS.API.STREAM.LIST", "$JS.API.STREAM.INFO.*",
     "$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*", "$JS.API.CONSUMER.INFO.*.*"]}}
   subscribe: {{allow: ["{INBOX}.>"]}}}}}}"""
+READ_ONLY_HELP = f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}"
 
 _LOGIN = {LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
 _OF_LINES = [
@@ -70,7 +73,7 @@ WHERE = together(
     "attach",
     example="%natslab attach shop --system shop-sys",
     records="",
-    help=f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}",
+    help=READ_ONLY_HELP,
 )
 @WHERE
 @flag("--name", help="what the pictures call it")
@@ -115,6 +118,10 @@ def attach(
     if traces is not None:
         with contextlib.ExitStack() as undo:
             undo.push(there)
+            if there.survey.account is not None:
+                known = run(there.survey.fresh_round())
+                if why := interference.with_push_consumers(known, known.account, [traces]):
+                    raise CommandError(f"Traces cannot be sampled: {why}.", "Name the dest of msg_trace.")
             run(there.traces.listen(there.survey.account, traces))
             undo.pop_all()
     if labs.attached is not None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import html
 from collections.abc import Callable
 from typing import Any
 
@@ -18,17 +19,19 @@ from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
 from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.report import Part, Report
 from natslab.commands.cli.results import Rows, one_line
-from natslab.commands.lab.attach import WHERE, connect
+from natslab.commands.lab.attach import READ_ONLY_HELP, WHERE, connect
 from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.servers.clients.subject import check_subject
+from natslab.sources.diagnosis.coverage import TRENDS
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.survey import sample as sampling
 from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import EVERY, SECOND, Survey
 from natslab.tape.overview import Finding, Overview
-from natslab.text import command, listed
-from natslab.views.overview.words import COLUMNS, headline, row
+from natslab.text import BRACE, command, lasting, listed
+from natslab.views.overview.state import ROWS
+from natslab.views.overview.words import COLUMNS, coverage, headline, row
 
 WELL, UNKNOWN, TROUBLE = 0, 1, 2  # exit status
 _LONGEST = 600.0  # seconds of --wait
@@ -37,8 +40,9 @@ _LONGEST = 600.0  # seconds of --wait
 class Diagnosis(Report):
     """The verdict on a NATS, below the checks of this machine if they were made; `overview` has it all."""
 
-    def __init__(self, overview: Overview | None, checks: list[machine.Check]) -> None:
+    def __init__(self, overview: Overview | None, checks: list[machine.Check], watched: float = 0.0) -> None:
         self.overview = overview
+        self._watched = watched  # seconds
         self.findings = overview.findings if overview else []
         said = headline(overview) if overview else ""
         facts = [{"name": c.name, "ok": c.ok, "essential": c.essential, "detail": c.detail} for c in checks]
@@ -61,24 +65,56 @@ class Diagnosis(Report):
             self.notes += [*([said] if checks and not self.findings else []), *map(one_line, overview.gaps)]
             self.exits(TROUBLE if overview.troubles else WELL if overview.complete else UNKNOWN)
 
+    def text(self) -> str:
+        """The findings as a table, the next step for each, and the limits of a clean result."""
+        return "\n".join([super().text(), *self._footer()])
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        bundle = super()._repr_mimebundle_(include, exclude)
+        if "text/html" in bundle:
+            footer = "".join(f"<p>{html.escape(line)}</p>" for line in self._footer())
+            bundle["text/html"] += f'<div class="natslab-result">{footer}</div>'
+        return bundle
+
+    def _footer(self) -> list[str]:
+        if self.overview is None:
+            return []
+        advice = [f"{finding.name}: {finding.advice}" for finding in self.findings[:ROWS] if finding.advice]
+        if self.overview.troubles:
+            return [one_line(text, 400) for text in advice]
+        # Outputs are compared, so this must not depend on whether a second report has come yet.
+        unchecked = [phrase for phrase in self.overview.unchecked if phrase != TRENDS]
+        trends = "Growth and rates are judged over the time watched; --wait 1m watches longer."
+        return [
+            one_line(text, 1000) for text in (*advice, *coverage(self.overview.checked, unchecked), trends)
+        ]
+
     def terminal(self) -> str:
-        """Each finding with its figures, which a notebook has in the picture."""
-        return "\n\n".join([self.empty, *map(_paragraph, self.findings)]) if self.overview else repr(self)
+        """Each finding with its figures, which a notebook has in the picture; then what was checked."""
+        if self.overview is None:
+            return repr(self)
+        lines = [
+            f"Watched for {lasting(self._watched)}.",
+            *coverage(self.overview.checked, self.overview.unchecked),
+        ]
+        summary = "\n".join(one_line(line, 1000) for line in lines)
+        return "\n\n".join([self.empty, *map(_paragraph, self.findings), summary])
 
 
 def _paragraph(found: Finding) -> str:
-    line = found.line.replace("%natslab", "natslab", 1)
+    line = found.line.replace("%natslab", "natslab", 1).replace(BRACE, "{=")
     line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
     lines = (
         f"{found.level.upper()}  {found.name}, {found.kind}",
         found.sentence,
         found.evidence.text(),
+        found.advice,
         line,
     )
-    return "\n  ".join(one_line(text, 400) for text in lines)
+    return "\n  ".join(one_line(text, 400) for text in lines if text)
 
 
-@NATSLAB.verb("doctor", example="%natslab doctor", records="")
+@NATSLAB.verb("doctor", example="%natslab doctor", records="", help=READ_ONLY_HELP)
 @WHERE
 @flag("--wait", type=DURATION, help="watch so long first; 10s where the line names the NATS")
 @switch("--sample", help="take a sample of the traffic too, as %natslab sample")
@@ -101,12 +137,14 @@ def doctor(
             overview = _examined(there.survey, SECOND if wait is None else wait)
             for found in overview.findings:
                 found.line = _addressed(found.line, there, flags["system"])
-            return Diagnosis(overview, [])
+            return Diagnosis(overview, [], there.survey.round.watched)
     if sample:
         _sample(context, (), sampling.COUNT, sampling.SECONDS)
     checks = [] if labs.remote() else machine.examine()
     survey = labs.target().survey if labs.remote() or labs.lab else None
-    return Diagnosis(_examined(survey, wait or 0) if survey else None, checks)
+    if survey is None:
+        return Diagnosis(None, checks)
+    return Diagnosis(_examined(survey, wait or 0), checks, survey.round.watched)
 
 
 def _addressed(line: str, there: Attached, system: str | None) -> str:

@@ -6,10 +6,11 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
+from natslab.sources.diagnosis.error_counters import is_error
 from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox, unix
-from natslab.sources.diagnosis.suspicion import Suspicion
+from natslab.sources.diagnosis.suspicion import Suspicion, about_client
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, command, count_of, lasting
+from natslab.text import amount, command, lasting
 
 READINGS = 6  # of a queue member before it is judged
 
@@ -18,37 +19,8 @@ def _programs(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
     """Connections by account, name and address."""
     found = defaultdict(list)
     for entry in entries:
-        found[entry.get("account"), entry.get("name"), entry.get("ip")].append(entry)
+        found[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
     return found.values()
-
-
-def _about(now: Round, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
-    name, account = entry.get("name"), entry.get("account")
-    kind = ("client" if name else "clients without a name") + (
-        f" in {now.name_of(account)}" if account != now.account else ""
-    )
-    line = f"%nats {'server' if now.varz else 'account'} report connections"
-    line += " --state closed" if entry.get("stop") else ""
-    return Finding(
-        rule, name or entry.get("ip") or "?", kind, sentence, line, evidence, entry.server, account
-    )
-
-
-def _slow(entry: Entry) -> bool:
-    return str(entry.get("reason")).startswith("Slow Consumer")
-
-
-def cut_off(now: Round) -> Iterator[Suspicion]:
-    """Slow consumers, by name. A slow callback is invisible here: its library drops the messages."""
-    for cuts in _programs(filter(_slow, now.closed.values())):
-        moments = [now.at - unix(entry.get("stop")) for entry in cuts]
-        evidence = Evidence(
-            count_of(len(cuts), "time"), "closed as a slow consumer", moments=moments[:40], span=600
-        )
-        sentence = "Reads too slowly: the server cut it off, and messages are lost."
-        found = _about(now, cuts[-1], "slow consumer", sentence, evidence)
-        found.level = "trouble" if len(cuts) >= 3 else "note"
-        yield Suspicion(found)
 
 
 def flapping(now: Round) -> Iterator[Suspicion]:
@@ -58,10 +30,11 @@ def flapping(now: Round) -> Iterator[Suspicion]:
         for entry in now.closed.values()
         if now.at - unix(entry.get("stop")) < 60
         and unix(entry.get("stop")) - unix(entry.get("start")) < 30
-        and entry.get("lang")  # a load balancer's probe never logs in
+        # A load balancer's probe never logs in.
+        and (entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode)
         and entry.get("name") not in ("you", "natslab")  # each line of a command line is a connection
         and not str(entry.get("name")).startswith("NATS CLI")
-        and not _slow(entry)
+        and not is_error(entry)  # reported with its reason
     )
     for lives in _programs(recent):
         ends: list[float] = []
@@ -73,7 +46,11 @@ def flapping(now: Round) -> Iterator[Suspicion]:
             evidence = Evidence(amount(len(lives)), "connections in a minute", moments=moments, span=60)
             reason = statistics.mode(str(entry.get("reason")) for entry in lives)
             sentence = f"Connects again and again, and ends with: {reason}."
-            yield Suspicion(_about(now, lives[-1], "reconnects", sentence, evidence))
+            finding = about_client(now, lives[-1], "reconnects", sentence, evidence)
+            finding.advice = (
+                "Keep one connection for the life of the process, and check that it does not crash."
+            )
+            yield Suspicion(finding)
 
 
 def unanswered(now: Round) -> Iterator[Suspicion]:
@@ -105,7 +82,8 @@ def unanswered(now: Round) -> Iterator[Suspicion]:
         sent = sum(entry.get("in_msgs") for entry in same)
         bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
         evidence = Evidence(amount(sent), "messages sent, no answer ever", bars=bars)
-        found = _about(now, same[0], "never answered", "Asks, and has never got an answer.", evidence)
+        found = about_client(now, same[0], "never answered", "Asks, and has never got an answer.", evidence)
+        found.advice = "Compare its subject with the responder's, and check imports and permissions."
         asking = now.sample.inboxes if now.sample else set()
         if not any(sub["subject"] in asking for entry in same for sub in entry.subscriptions):
             found.level, found.sentence = "note", "Sends, and has got no answer since it connected."
@@ -132,7 +110,9 @@ def slow_member(now: Round) -> Iterator[Suspicion]:
                 f"about {lasting(took)}", "for an answer", "requests that wait, on average", bars
             )
             sentence = f"Answers {subject} far slower than the rest of its queue group."
-            yield Suspicion(_about(now, entry, "slow member", sentence, evidence))
+            finding = about_client(now, entry, "slow member", sentence, evidence)
+            finding.advice = "Restart or drain that instance: the server keeps giving it an equal share."
+            yield Suspicion(finding)
 
 
 def _owed(readings: Sequence[tuple[float, int, int]]) -> tuple[float, float] | None:
@@ -164,6 +144,7 @@ def failing(now: Round) -> Iterator[Suspicion]:
             found = Finding(
                 "service errors", name, "service", "Answers with errors.", line, evidence, "", now.account
             )
+            found.advice = "Start with the last error in its statistics."
             if all(e.span >= LATELY and not e.delta("num_errors") for e in instances if e.get("num_errors")):
                 found.level, found.sentence = "note", "Has answered with errors, but not lately."
             yield Suspicion(found)

@@ -1,54 +1,72 @@
-"""Rules about consumers. `num_redelivered` is a snapshot, so redeliveries are counted by sequence numbers."""
+"""Invariant: every consumer turns deliveries into acks.
+
+A consumer reports no count of redeliveries or acks. `delivered.consumer_seq` counts all deliveries, and
+`num_redelivered` is a snapshot of the redelivered messages that were not acked yet.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
+from natslab.sources.diagnosis.suspicion import Suspicion, about, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
+from natslab.subjects import matches
 from natslab.tape.overview import Bar, Evidence
 from natslab.text import amount, count_of, interval, lasting
 
 PAUSE = 0.5  # seconds between two attempts from which on a nak is taken to have a delay
 ATTEMPTS = 100  # after which a retry with a delay is a loop too
+STUCK = 300.0  # seconds for which an ack floor may stand still; the alerting rules use it too
+
+_ACK_THRESHOLDS = ("outstanding-ack-critical", "unprocessed-critical", "last-ack-critical")
 
 
 def acks(now: Round) -> Iterator[Suspicion]:
-    """At most one cause for each; a nak loop comes first, for in the end it fills max_ack_pending too."""
+    """Yield at most one cause for each consumer that acks. A nak loop comes first: it stalls one too."""
     for key, entry in now.consumers.items():
         if entry.config.get("ack_policy") not in ("explicit", "all") or entry.get("paused"):
             continue
-        wait = max(entry.get("config.ack_wait") / 1e9, 0.001)
-        patience, theirs = 0.0, ["redelivery-critical"]
-        if evidence := _nak_loop(entry, wait):
-            rule, sentence = "nak loop", "Naks the same messages for ever, and they come back at once."
-        elif evidence := _stalled(entry, wait):
-            rule, sentence = "never acks", "Acks nothing. It gets no new message until it does."
-            theirs = ["outstanding-ack-critical", "unprocessed-critical", "last-ack-critical"]
-        elif evidence := _repeated(entry, wait):
-            rule, sentence = (
-                "redelivers",
-                f"Does its work twice: it naks, or {interval(wait)} of ack_wait is too short.",
-            )
-            habit = entry.get("delivered.consumer_seq") >= 1.5 * entry.get("delivered.stream_seq")
-            patience = 0.0 if habit else BURST
-        else:
+        if not entry.get("delivered.consumer_seq"):
             continue
-        if not overruled(entry, *theirs):
-            yield Suspicion(about(now, key, entry, rule, sentence, evidence), patience)
+        causes = (
+            check(now, key, entry) for check in (_nak_loop, _no_acks, _gives_up, _repeats, _floor_stuck)
+        )
+        if suspicion := most_urgent(causes):
+            theirs = _ACK_THRESHOLDS if suspicion.finding.rule == "never acks" else ("redelivery-critical",)
+            if not overruled(entry, *theirs):
+                yield suspicion
 
 
-def _nak_loop(entry: Entry, wait: float) -> Evidence | None:
+def ack_wait(entry: Entry, *, with_backoff: bool = False) -> float:
+    """Return the seconds that a consumer waits for an ack; `with_backoff`, the longest of its waits."""
+    waits = [entry.get("config.ack_wait"), *((with_backoff and entry.get("config.backoff")) or [])]
+    return float(max(max(waits) / 1e9, 0.001))
+
+
+def given_up(entry: Entry) -> int:
+    """Return how many messages at least reached max_deliver: they stay in `num_redelivered`."""
+    if entry.get("config.max_deliver") <= 0:
+        return 0
+    return max(0, int(entry.get("num_redelivered") - entry.get("num_ack_pending")))
+
+
+def _above_floor(entry: Entry, sequence: str) -> int:
+    return int(entry.get(f"delivered.{sequence}") - entry.get(f"ack_floor.{sequence}"))
+
+
+def _nak_loop(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     """Redelivered faster than expiry can explain, while the ack floor stands still."""
-    out = entry.get("num_ack_pending")
-    if not out or not entry.get("num_redelivered") or entry.config.get("max_deliver", -1) > 0:
+    out, wait = entry.get("num_ack_pending"), ack_wait(entry)
+    if not out or not entry.get("num_redelivered") or 0 < entry.config.get("max_deliver", -1) <= ATTEMPTS:
         return None
-    above = entry.get("delivered.stream_seq") - entry.get("ack_floor.stream_seq")
-    ever = entry.get("delivered.consumer_seq") - entry.get("ack_floor.consumer_seq") - above
+    above = _above_floor(entry, "stream_seq")
+    if entry.filters and not entry.get("ack_floor.last_active"):
+        above = out  # none was acked, and the stream's sequence also counts what the filter skipped
+    ever = _above_floor(entry, "consumer_seq") - above
     if entry.span >= 1 and not entry.delta("ack_floor.stream_seq"):
         span, least = entry.span, 5
-        again = entry.delta("delivered.consumer_seq") - entry.delta("delivered.stream_seq")
+        again = entry.delta("delivered.consumer_seq") - _first_deliveries(now, key, entry, recent=True)
     else:  # since the floor, which cannot be older than the consumer
         span, least, again = entry.age("created"), 10 * above, ever
     if again < min(out, 20) * span / PAUSE and ever < ATTEMPTS * out:
@@ -56,68 +74,161 @@ def _nak_loop(entry: Entry, wait: float) -> Evidence | None:
     if again < max(least, 1.5 * out * (span / wait + 1)) or entry.age("delivered.last_active") > wait:
         return None
     bars = [Bar([(out, "flight"), (again, "retry")])]
-    return Evidence(
+    evidence = Evidence(
         amount(again), f"redeliveries in {lasting(span, hours=True)}", f"of {count_of(out, 'message')}", bars
     )
+    sentence = "Naks the same messages for ever, and they come back at once."
+    advice = "Terminate messages that cannot succeed, nak with a delay, and set max_deliver."
+    return Suspicion(about(now, key, entry, "nak loop", sentence, evidence, advice))
 
 
-def _stalled(entry: Entry, wait: float) -> Evidence | None:
-    """Full, and no ack for two waits. Before it is full it looks like slow work."""
-    out, most, behind = (
-        entry.get("num_ack_pending"),
-        entry.get("config.max_ack_pending"),
-        entry.get("num_pending"),
-    )
-    wait = max([wait, *(ns / 1e9 for ns in entry.config.get("backoff") or [])])
+def _no_acks(now: Round, key: Key, entry: Entry) -> Suspicion | None:
+    """No ack for two waits, while it is at max_ack_pending or keeps getting the same messages."""
+    out, most = entry.get("num_ack_pending"), entry.get("config.max_ack_pending")
+    behind, wait = entry.get("num_pending"), ack_wait(entry, with_backoff=True)
     quiet = entry.age("ack_floor.last_active", "created")
+    if not out or quiet <= 2 * wait:
+        return None
+    advice = "Make the worker ack each message, or send in-progress acks while it works."
     # One that has just woken up is full too, and its last ack is of yesterday.
     overdue = entry.get("num_redelivered") or entry.age("delivered.last_active") > 2 * wait
-    if not (out >= most > 0 and behind and quiet > 2 * wait and overdue):
+    if out >= most > 0 and behind and overdue:
+        evidence = Evidence(
+            f"{amount(out)} of {amount(most)}",
+            f"out, no ack for {lasting(quiet, hours=True)}",
+            f"{amount(behind)} more behind them",
+            [Bar([(out, "flight"), (behind, "stored")])],
+        )
+        sentence = "Acks nothing. It gets no new message until it does."
+        return Suspicion(about(now, key, entry, "never acks", sentence, evidence, advice))
+    repeated, deliveries = entry.get("num_redelivered"), _above_floor(entry, "consumer_seq")
+    if not repeated or given_up(entry) or deliveries < out + 2 * repeated:
         return None
-    return Evidence(
-        f"{amount(out)} of {amount(most)}",
-        f"out, no ack for {lasting(quiet, hours=True)}",
-        f"{amount(behind)} more behind them",
-        [Bar([(out, "flight"), (behind, "stored")])],
+    if entry.age("delivered.last_active") > 2 * wait:
+        return None  # nobody reads it: see `backlog.unread`
+    evidence = Evidence(
+        amount(deliveries),
+        f"deliveries of {count_of(out, 'message')}",
+        f"no ack for {lasting(quiet, hours=True)}",
+        [Bar([(out, "flight"), (deliveries - out, "retry")])],
     )
+    sentence = "Acks nothing, and gets the same messages again and again."
+    # A new leader has forgotten the time of the last ack.
+    forgotten = entry.get("ack_floor.stream_seq") and not entry.get("ack_floor.last_active")
+    hold = min(2 * wait, LATELY) if forgotten else 0.0
+    return Suspicion(about(now, key, entry, "never acks", sentence, evidence, advice), hold)
 
 
-def _repeated(entry: Entry, wait: float) -> Evidence | None:
+def _gives_up(now: Round, key: Key, entry: Entry) -> Suspicion | None:
+    """Messages reach max_deliver. A few are what it is for; most of them mean that no work gets done."""
+    attempts, total = entry.config.get("max_deliver", -1), given_up(entry)
+    if attempts <= 0:
+        return None
+    recent = entry.before is not None and entry.span >= LATELY
+    dropped = total - given_up(entry.before) if recent and entry.before else total
+    deliveries = entry.delta("delivered.consumer_seq") if recent else entry.get("delivered.consumer_seq")
+    if attempts == 1 and recent and entry.age("ack_floor.last_active", "created") >= entry.span:
+        dropped = deliveries - entry.delta("num_ack_pending")  # num_redelivered stays 0
+    if max(total, dropped) <= 0:
+        return None
+    succeeded = max(0, deliveries - dropped * attempts)
+    never_acked = total >= 3 and total * attempts >= entry.get("delivered.consumer_seq")
+    serious = (dropped >= 3 and dropped >= 0.25 * succeeded) or never_acked
+    evidence = Evidence(
+        count_of(max(total, dropped), "message"),
+        f"reached max_deliver {attempts}",
+        f"{amount(dropped)} in the last {lasting(entry.span)}" if recent and dropped > 0 else "",
+        [Bar([(max(0, dropped), "dead"), (succeeded, "done")])],
+    )
+    sentence = "Fails on messages until max_deliver, and they are not delivered again."
+    advice = "Find out why the worker fails. Subscribe to the MAX_DELIVERIES advisory to keep such messages."
+    finding = about(now, key, entry, "gives up", sentence, evidence, advice)
+    if not serious:
+        finding.level, finding.sentence = "note", "Some messages reached max_deliver without an ack."
+    return Suspicion(finding)
+
+
+def _repeats(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     """It gets on, but with many deliveries too many; at first sight, judged by its whole life."""
-    read = entry.get
+    wait, recent = ack_wait(entry), False
     if entry.span >= min(2 * wait, LATELY):
-        new = entry.delta("delivered.stream_seq")
-        extra = entry.delta("delivered.consumer_seq") - new
+        new = _first_deliveries(now, key, entry, recent=True)
         # Where it goes on, but too slowly to judge by, its whole life still counts.
-        read = entry.get if 0.2 * new < extra < 5 else entry.delta
-    deliveries, messages = read("delivered.consumer_seq"), read("delivered.stream_seq")
-    again = deliveries - messages
+        recent = not 0.2 * new < entry.delta("delivered.consumer_seq") - new < 5
+    read = entry.delta if recent else entry.get
+    deliveries, messages = read("delivered.consumer_seq"), _first_deliveries(now, key, entry, recent=recent)
     working = read("ack_floor.stream_seq") > 0 and entry.age("ack_floor.last_active") < max(10, 2 * wait)
+    again = deliveries - messages
     if not working or messages <= 0 or again < max(5, 0.2 * messages):
         return None
     bars = [Bar([(messages, "done"), (again, "retry")])]
-    return Evidence(amount(deliveries), f"deliveries for {count_of(messages, 'message')}", bars=bars)
+    evidence = Evidence(amount(deliveries), f"deliveries for {count_of(messages, 'message')}", bars=bars)
+    sentence = f"Does its work twice: it naks, or {interval(wait)} of ack_wait is too short."
+    advice = "Raise ack_wait above the longest job, fetch fewer messages at once, or fix what it naks."
+    # One burst, as after a redeploy, leaves the window again; a habit shows over its whole life too.
+    ever = _first_deliveries(now, key, entry, recent=False)
+    if recent and entry.filters and entry.delta("delivered.stream_seq") > 0:
+        ever = min(ever, entry.get("delivered.stream_seq") * messages / entry.delta("delivered.stream_seq"))
+    hold = 0.0 if entry.get("delivered.consumer_seq") >= 1.5 * ever else BURST
+    return Suspicion(about(now, key, entry, "redelivers", sentence, evidence, advice), hold)
 
 
-def unread(now: Round) -> Iterator[Suspicion]:
-    """Consumers that nobody reads while messages come. A nightly job looks the same: one note for all."""
-    idle = [
-        (entry.get("num_pending"), key)
-        for key, entry in now.consumers.items()
-        if entry.span >= LATELY
-        # What an ordered consumer or a watcher leaves behind when it reconnects goes by itself.
-        and (entry.get("config.durable_name") or not entry.get("config.inactive_threshold"))
-        and entry.delta("num_pending") > 0
-        and not entry.delta("delivered.consumer_seq")
-        and not any(map(entry.get, ("num_waiting", "push_bound", "num_ack_pending", "paused")))
-        and not overruled(entry, "unprocessed-critical", "last-delivery-critical")
-    ]
-    if idle:
-        idle.sort(reverse=True)
-        bars = [Bar([(pending, "stored")], key.consumer) for pending, key in idle[:2]]
-        evidence = Evidence(amount(sum(pending for pending, _ in idle)), "messages wait", bars=bars)
-        key = idle[0][1]
-        found = about(now, key, now.consumers[key], "unread", "Nobody reads, while messages come.", evidence)
-        found.level = "note"
-        found.kind += f", and {amount(len(idle) - 1)} more" if len(idle) > 1 else ""
-        yield Suspicion(found)
+def _first_deliveries(now: Round, key: Key, entry: Entry, *, recent: bool) -> int:
+    """An upper bound of the messages delivered for the first time, since the last report or ever.
+
+    The stream sequence also counts what a filter skips, so with a filter the subjects are counted instead.
+    """
+    bound = int(entry.delta("delivered.stream_seq") if recent else entry.get("delivered.stream_seq"))
+    if not entry.filters:
+        return bound
+    counts = now.subject_counts.get(key._replace(consumer=""))
+    if counts and not recent:
+        removed = counts.get("state.last_seq") - counts.get("state.messages")
+        bound = min(bound, _matching(counts, entry) + removed - entry.get("num_pending"))
+    elif counts and counts.before and entry.before and abs(counts.span - entry.span) < 0.1 * entry.span:
+        stored, earlier = _matching(counts, entry), _matching(counts.before, entry)
+        removed = counts.delta("state.last_seq") - counts.delta("state.messages")
+        if counts.get("config.retention") == "limits" and counts.get("config.max_msgs_per_subject") <= 0:
+            # The oldest messages went, whatever their subject: allow for more than the filter's share.
+            removed *= min(1.0, 1.5 * earlier / max(1, counts.before.get("state.messages")))
+        bound = min(bound, round(stored - earlier + removed) - entry.delta("num_pending"))
+    if (
+        recent
+        and entry.before
+        and entry.get("ack_floor.stream_seq") >= entry.before.get("delivered.stream_seq")
+    ):
+        # All that was pending has been acked since, so what is redelivered now was delivered twice since.
+        bound = min(
+            bound, entry.delta("delivered.consumer_seq") - entry.get("num_redelivered") + given_up(entry)
+        )
+    return max(0, bound)
+
+
+def _matching(counts: Entry, consumer: Entry) -> int:
+    subjects: dict[str, int] = counts.get("state.subjects") or {}
+    return sum(n for subject, n in subjects.items() if any(matches(f, subject) for f in consumer.filters))
+
+
+def _floor_stuck(now: Round, key: Key, entry: Entry) -> Suspicion | None:
+    """Its oldest message is never acked, whatever happens to the later ones."""
+    out, repeated = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
+    if not out or not entry.before or entry.delta("ack_floor.stream_seq"):
+        return None
+    wait, floor = ack_wait(entry, with_backoff=True), entry.get("ack_floor.stream_seq")
+    extra = _above_floor(entry, "consumer_seq") - _above_floor(entry, "stream_seq")
+    if entry.filters:
+        extra = max(
+            extra, entry.get("delivered.consumer_seq") - _first_deliveries(now, key, entry, recent=False)
+        )
+    evidence = Evidence(f"sequence {amount(floor)}", "is its ack floor", f"{count_of(out, 'ack')} pending")
+    sentence = "Its oldest message is not acked, so the ack floor stands still."
+    advice = "Read the first message above the ack floor. Ack or terminate it, and set max_deliver."
+    finding = about(now, key, entry, "ack floor stuck", sentence, evidence, advice)
+    if repeated > 0 and extra >= 5 * repeated and entry.span >= min(2 * wait, LATELY):
+        evidence.more = f"{amount(extra)} redeliveries of {count_of(repeated, 'message')}"
+        finding.sentence = "Gets the same message again and again, so the ack floor stands still."
+        # A backoff or max_deliver shows that retries are intended, and a delayed nak looks the same.
+        planned = entry.get("config.backoff") or entry.get("config.max_deliver") > 0
+        return Suspicion(finding, note_for=0.0 if entry.span >= 2 * wait and not planned else STUCK)
+    finding.level = "note"
+    return Suspicion(finding, STUCK)

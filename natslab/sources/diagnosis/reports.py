@@ -6,7 +6,8 @@ import re
 from collections import deque
 from dataclasses import dataclass, field
 from datetime import datetime
-from typing import Any, NamedTuple
+from functools import cached_property
+from typing import Any, Literal, NamedTuple
 
 WINDOW = 10.0  # seconds over which differences are taken at least, once so many have passed
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
@@ -15,6 +16,7 @@ LATELY = 9.0  # seconds over which differences say more than a whole life does
 Json = dict[str, Any]
 
 _NUID = re.compile(r"[0-9A-Za-z]{22}")
+_CAPITALS = re.compile(r"[A-Z](?![a-z]{2})|(?<=[0-9])[a-z]")
 
 
 class Key(NamedTuple):
@@ -81,6 +83,54 @@ class Entry:
         """Of a connection: subject, qgroup, sid, msgs."""
         return self.info.get("subscriptions_list_detail") or []
 
+    @property
+    def client_name(self) -> str:
+        """Of a connection: its name or MQTT client ID, or ""."""
+        return str(self.info.get("name") or self.info.get("mqtt_client") or "")
+
+    @property
+    def is_leafnode(self) -> bool:
+        """Of a connection: whether a leafnode is at its other end."""
+        return self.info.get("kind") == "Leafnode"
+
+    @property
+    def filters(self) -> list[str]:
+        """Of a consumer: its filter subjects; empty if it takes the whole stream."""
+        config = self.config
+        filters: list[str] = config.get("filter_subjects") or [config.get("filter_subject")]
+        return [] if ">" in filters else [subject for subject in filters if subject]
+
+    @property
+    def is_filtered_and_read(self) -> bool:
+        """Of a consumer: whether it has a filter, expects acks, and has delivered in the last minute."""
+        return bool(
+            self.get("delivered.last_active")
+            and self.filters
+            and self.config.get("ack_policy") != "none"
+            and self.age("delivered.last_active") < BURST
+        )
+
+    @property
+    def origins(self) -> list[Json]:
+        """Of a stream: the state of its mirror, or of each source."""
+        return [*filter(None, [self.info.get("mirror")]), *(self.info.get("sources") or [])]
+
+    @property
+    def members(self) -> list[str]:
+        """Of a stream or consumer: the servers that hold it."""
+        return [self.server, *(peer["name"] for peer in self.get("cluster.replicas") or [])]
+
+
+class ServerLink(NamedTuple):
+    """A route, an outbound gateway or a leafnode connection, as `server` reports it."""
+
+    server: str
+    kind: Literal["route", "gateway", "leafnode"]
+    peer: str  # the other server's name; "" where it is not known
+    cluster: str = ""  # of a gateway: the other cluster
+    account: str = ""  # of a leafnode connection
+    dials: bool = False  # of a leafnode connection: `server` is the leaf
+
 
 @dataclass
 class Sample:
@@ -105,10 +155,22 @@ class Round:
     silent: dict[str, Json] = field(default_factory=dict)  # who answered once, and not now; `time`: when
     lame_ducks: dict[str, float] = field(default_factory=dict)  # server id -> seconds since it said so
     varz: dict[str, Json] = field(default_factory=dict)
+    server_stats: dict[str, Entry] = field(default_factory=dict)  # VARZ again, with its history
+    links: list[ServerLink] = field(default_factory=list)
+    link_reports: set[tuple[str, str]] = field(default_factory=set)  # server and kind of which all are known
+    leafnodes: dict[tuple[str, int], Entry] = field(default_factory=dict)  # their connections, as below
+    #: Usage and limits by account, domain and tier, in the shape of $JS.API.INFO. The tier "" is the whole.
+    accounts: dict[tuple[str, str, str], Entry] = field(default_factory=dict)
+    claims: dict[str, Json] = field(default_factory=dict)  # of the JWTs of accounts
+    account_stats: dict[str, Entry] = field(default_factory=dict)  # STATZ of the login's account, by server
     meta: list[Entry] = field(default_factory=list)  # each server's word on its meta group
     #: Only a leader tells the truth: a follower says that nothing is pending and no replica is current.
     streams: dict[Key, Entry] = field(default_factory=dict)
     consumers: dict[Key, Entry] = field(default_factory=dict)
+    followers: dict[Key, list[Entry]] = field(default_factory=dict)  # the state of each stream's replicas
+    leaderless: dict[Key, Entry] = field(default_factory=dict)  # consumers whose follower knows no leader
+    subject_counts: dict[Key, Entry] = field(default_factory=dict)  # STREAM.INFO with all subjects
+    partial: set[tuple[str, str]] = field(default_factory=set)  # accounts and domains with unseen streams
     missing: dict[Key, str] = field(default_factory=dict)  # streams without a leader's word -> last leader
     connections: dict[tuple[str, int], Entry] = field(default_factory=dict)  # by server and cid
     listed: dict[str, float] = field(default_factory=dict)  # servers that told of these -> when
@@ -116,18 +178,48 @@ class Round:
     #: Of members of queue groups, some seconds apart: time, messages to it, messages from it.
     members: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)
     services: dict[str, Entry] = field(default_factory=dict)  # answers to $SRV.STATS, by id
+    services_asked: bool = False
+    consumers_hidden: bool = False  # the logins may not list all of them
+    closed_listed: bool = False
     answered: dict[str, float] = field(default_factory=dict)  # inboxes that had a message -> when last seen
     sample: Sample | None = None
     account: str = ""  # in which lines run; "" with only the system account
     domain: str = ""  # the JetStream domain that lines mean
     seen: set[str] = field(default_factory=set)  # streams, consumers, connections: of what there are reports
     gaps: list[str] = field(default_factory=list)
+    unchecked: list[str] = field(default_factory=list)  # what these logins cannot see, and why
+    watched: float = 0.0  # seconds since the first round
     complete: bool = True
     names: dict[str, str] = field(default_factory=dict)  # of accounts that go by a public key
 
     def name_of(self, account: str) -> str:
         """What a person calls that account."""
         return self.names.get(account) or account
+
+    # The rest is for rules, which run once the round is complete.
+
+    def consumers_of(self, key: Key) -> list[tuple[Key, Entry]]:
+        """Return the consumers of a stream, or of a consumer's stream."""
+        return self._consumers_by_stream.get(key[:3], [])
+
+    def has_stream(self, key: Key) -> bool:
+        """Return whether that stream exists, or may exist without having been reported."""
+        return key in self.streams or key in self.missing or key[:2] in self.partial or bool(self.silent)
+
+    def is_copied(self, key: Key) -> bool:
+        """Return whether a known stream mirrors or sources this one, by a consumer that is not listed."""
+        return key.stream in self._origins
+
+    @cached_property
+    def _consumers_by_stream(self) -> dict[tuple[str, ...], list[tuple[Key, Entry]]]:
+        streams: dict[tuple[str, ...], list[tuple[Key, Entry]]] = {}
+        for key, entry in self.consumers.items():
+            streams.setdefault(key[:3], []).append((key, entry))
+        return streams
+
+    @cached_property
+    def _origins(self) -> set[str]:
+        return {origin["name"] for entry in self.streams.values() for origin in entry.origins}
 
 
 def unix(stamp: object) -> float:
@@ -138,6 +230,20 @@ def unix(stamp: object) -> float:
         return 0.0
 
 
+def origin_key(copy: Key, origin: Json) -> Key | None:
+    """Return the key of the stream that a mirror or source copies; None if it lies in another account."""
+    api = (origin.get("external") or {}).get("api") or f"$JS.{copy.domain}.API"
+    domain = re.fullmatch(r"\$JS\.([^.]*)\.API", api)
+    return Key(copy.account, domain[1], origin["name"]) if domain else None
+
+
 def is_inbox(subject: str) -> bool:
-    """Whether answers come there: under the usual prefixes, or under a token that a client library drew."""
-    return subject.startswith("_") or any(_NUID.fullmatch(token) for token in subject.split(".")[1:])
+    """Return whether replies come there: under the usual prefixes, or under a library's random token."""
+    return subject.startswith("_") or any(map(_is_nuid, subject.split(".")[1:]))
+
+
+def _is_nuid(token: str) -> bool:
+    """A NUID has 22 random letters and digits. A name has more vowels, and its capitals begin words."""
+    if not _NUID.fullmatch(token) or token.upper() == token or token.lower() == token:
+        return False
+    return len(_CAPITALS.findall(token)) > 3 or sum(letter in "aeiou" for letter in token.lower()) < 5

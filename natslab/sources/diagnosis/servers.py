@@ -71,6 +71,7 @@ def down(now: Round) -> Iterator[Suspicion]:
             evidence.more = "streams: {} away, {} short, {} whole".format(*(amount(n) for n, _ in parts))
         line = "%nats server list" if now.varz else "%js stream report"
         found = Finding("server down", name, "server", sentence, line, evidence, name)
+        found.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
         if not own and now.lame_ducks.get(now.silent.get(name, {}).get("id", ""), LAME_DUCK) < LAME_DUCK:
             found.level, found.sentence = "note", "Was told to leave, and hands over its clients (lame duck)."
         yield Suspicion(found, 0.0 if one.seconds > RESTART else RESTART)
@@ -82,6 +83,7 @@ def down(now: Round) -> Iterator[Suspicion]:
         found = Finding(
             "stream missing", _some([key.stream for key in left]), "stream", sentence, line, evidence
         )
+        found.advice = "Bring back a majority of its servers, or restore it from a backup."
         yield Suspicion(found, ELECTION)
 
 
@@ -100,6 +102,7 @@ def leaderless(now: Round) -> Iterator[Suspicion]:
             found = Finding(
                 "no meta leader", "JetStream", kind, sentence, "%nats server report jetstream", evidence
             )
+            found.advice = "Bring back a majority of the JetStream servers, and check their routes."
             yield Suspicion(found, ELECTION if len(group) > size // 2 else RESTART)
 
 

@@ -54,7 +54,9 @@ def unheard(now: Round) -> Iterator[Suspicion]:
             evidence.names.append(_filled(meant, first))
         name = family if len(subjects) > 1 else first
         line = command("%nats trace", first)
-        yield Suspicion(Finding(rule, name, "subject", sentence, line, evidence, account=sample.account))
+        finding = Finding(rule, name, "subject", sentence, line, evidence, account=sample.account)
+        finding.advice = "Correct the subject on one side, or start the subscriber."
+        yield Suspicion(finding)
 
 
 def _distance(subject: str, pattern: str) -> int:

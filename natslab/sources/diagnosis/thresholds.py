@@ -46,6 +46,7 @@ def crossed(now: Round) -> Iterator[Suspicion]:
                     amount(round(value)), words, f"the threshold is {amount(round(limit))}", bars
                 )
                 found = about(now, key, entry, "threshold", f"Is past your own threshold {name}.", evidence)
+                found.advice = f"The threshold is in its metadata: {PREFIX}{name}"
                 found.level = "note" if name.endswith("warn") else "trouble"
                 yield Suspicion(found)
                 break
@@ -72,7 +73,7 @@ def _consumer(entry: Entry) -> _Measures:
 
 def _stream(entry: Entry, given: dict[str, float]) -> _Measures:
     peers, sources = entry.get("cluster.replicas") or [], entry.get("sources") or []
-    origins = [*sources, *filter(None, [entry.get("mirror")])]
+    origins = entry.origins
     unseen = [o.get("active", 0) / 1e9 if o.get("active", 0) >= 0 else entry.age("created") for o in origins]
     rising = given.get("subjects-warn", 0) < given.get("subjects-critical", 0)
     subjects = (entry.get("state.num_subjects"), ">=" if rising else "<=", "subjects")

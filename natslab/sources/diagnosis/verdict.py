@@ -4,28 +4,52 @@ from __future__ import annotations
 
 import time
 
-from natslab.sources.diagnosis import clients, consumers, servers, streams, subjects, thresholds
-from natslab.sources.diagnosis.reports import Round
+from natslab.sources.diagnosis import (
+    backlog,
+    clients,
+    consumers,
+    error_counters,
+    limits,
+    links,
+    replication,
+    servers,
+    subjects,
+    thresholds,
+)
+from natslab.sources.diagnosis.reports import BURST, Round
 from natslab.tape.overview import Finding
 from natslab.text import natural
 
-#: What stands still, what one more fault would stop, what is lost or late, single clients.
+#: By urgency: what stands still, what is lost, what one more fault would stop, what is late, single clients.
 RULES = (
     servers.leaderless,
     servers.down,
+    replication.unresponsive_peers,
+    replication.leaderless_consumers,
+    links.routes,
+    links.gateways,
+    links.leafnodes,
     thresholds.crossed,
     consumers.acks,
-    streams.full,
-    streams.lagging,
-    streams.behind,
+    limits.headroom,
+    limits.expiry,
+    replication.lost_data,
+    backlog.consumers,
+    backlog.uncovered,
+    replication.replicas,
+    replication.origins,
     subjects.unheard,
     clients.unanswered,
     clients.failing,
-    clients.cut_off,
+    error_counters.api_errors,
+    error_counters.closed_connections,
+    error_counters.unnamed_slow_consumers,
+    error_counters.server_counters,
+    links.stalled,
     clients.slow_member,
     clients.flapping,
-    consumers.unread,
-    streams.unbounded,
+    backlog.unread,
+    backlog.unbounded,
 )
 
 
@@ -42,13 +66,18 @@ class Verdict:
         before, self._since, self.pending = self._since, {}, 0.0
         at, sure = time.monotonic(), []
         for rule in RULES:
-            for found, patience in sorted(
-                rule(now), key=lambda one: (natural(one.finding.name), one.finding.kind)
-            ):
-                key = (found.rule, found.account, found.kind, found.name)
+            suspicions = sorted(rule(now), key=lambda s: (natural(s.finding.name), s.finding.kind))
+            for finding, patience, note_for in suspicions:
+                key = (finding.rule, finding.account, finding.kind, finding.name)
                 self._since[key] = before.get(key, at)
-                left = self._since[key] + patience - at
-                self.pending = max(self.pending, left)
-                if left <= 0:
-                    sure.append(found)
-        return sorted(sure, key=lambda found: found.level == "note")
+                held = at - self._since[key]
+                if patience <= BURST:  # `doctor` waits for these, and no longer
+                    self.pending = max(self.pending, patience - held)
+                if held < note_for:
+                    finding.level = "note"
+                if held >= patience:
+                    sure.append(finding)
+        # A note adds nothing about a stream or consumer that is in trouble anyway.
+        troubled = {(f.account, f.kind, f.name) for f in sure if f.level == "trouble"}
+        sure = [f for f in sure if f.level == "trouble" or (f.account, f.kind, f.name) not in troubled]
+        return sorted(sure, key=lambda finding: finding.level == "note")

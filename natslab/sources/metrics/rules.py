@@ -7,6 +7,9 @@ from dataclasses import dataclass, replace
 
 import yaml
 
+from natslab.sources.diagnosis.backlog import BACKLOG
+from natslab.sources.diagnosis.consumers import STUCK
+from natslab.sources.diagnosis.limits import NEARLY_FULL
 from natslab.sources.metrics.promql import Aggregate, Binary, Expression, scaled
 
 MINUTE = 60
@@ -99,13 +102,13 @@ RULES = (
         "acks-stalled",
         Binary(_consumer("num_ack_pending"), "and", Binary(_FLOOR, "==", replace(_FLOOR, offset=MINUTE))),
         0,
-        5 * MINUTE,
+        STUCK,
         "The oldest message that a consumer handed out is not acknowledged. Look: nats consumer info",
     ),
     Rule(
         "unprocessed",
         _consumer("num_pending"),
-        5000,
+        BACKLOG,
         2 * MINUTE,
         "Many messages wait for a consumer. Look: nats consumer report",
     ),
@@ -134,7 +137,7 @@ RULES = (
     Rule(
         "storage",
         Binary(_server("jetstream_filestore_used_bytes"), "/", _server("jetstream_filestore_size_bytes")),
-        80,
+        100 * NEARLY_FULL,
         2 * MINUTE,
         "A server is near max_file_store, where it refuses messages. Look: nats server report jetstream",
         unit="%",
@@ -142,7 +145,7 @@ RULES = (
     Rule(
         "connections",
         Binary(_CLIENTS, "/", replace(_CLIENTS, metric="gnatsd_varz_max_connections")),
-        80,
+        100 * NEARLY_FULL,
         2 * MINUTE,
         "A server is near max_connections, where it refuses clients. Look: nats server report connections",
         unit="%",

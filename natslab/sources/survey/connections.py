@@ -9,7 +9,8 @@ from collections.abc import Iterator
 import msgspec
 
 from natslab.sources.diagnosis.reports import Entry, Json, Round, is_inbox, unix
-from natslab.sources.survey.observer import GAP, Observer, server_of
+from natslab.sources.survey.observer import Observer, server_of
+from natslab.sources.survey.paging import Pager
 from natslab.text import amount, listed
 
 REMEMBERED = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
@@ -38,7 +39,10 @@ async def servers(system: Observer, now: Round, last: Round) -> None:
     subject = "$SYS.REQ.SERVER.PING.VARZ"
     known = {name for name, said in system.servers.items() if said != last.silent.get(name)}
     for answer in await system.gather(subject, expect=known):
-        now.varz[answered(now, answer)] = answer.get("data") or {}
+        name = answered(now, answer)
+        varz = now.varz[name] = answer.get("data") or {}
+        now.server_stats[name] = Entry(name, unix(varz.get("now")), varz)
+        now.server_stats[name].follows(last.server_stats.get(name))
     now.lame_ducks = {server: time.monotonic() - at for server, at in system.lame_ducks.items()}
     for name, said in tuple(system.servers.items()):
         if now.servers and name not in now.servers:
@@ -57,13 +61,13 @@ def answered(now: Round, answer: Json) -> str:
     return name
 
 
-async def connz(observer: Observer, now: Round, body: Json) -> list[Json]:
+async def connz(observer: Observer, pager: Pager, now: Round, body: Json) -> list[Json]:
     """CONNZ of all servers: of all accounts for the system account, else of the login's own."""
     subject = f"$SYS.REQ.{'SERVER' if observer.system else 'ACCOUNT'}.PING.CONNZ"
     if not observer.may(subject):
         now.gaps.append(f"No connections: this login may not ask {subject}.")
-    known = list(now.varz) if observer.system else []
-    answers = await observer.gather(subject, {"auth": True, **body}, expect=known, gap=0 if known else GAP)
+        return []
+    answers = await pager.request("CONNZ", {"auth": True, **body})
     return [answer for answer in answers if answered(now, answer) and answer.get("data")]
 
 
@@ -83,9 +87,9 @@ def _theirs(entry: Entry) -> bool:
     return entry.get("kind") == "Client" and not str(entry.get("name")).startswith("natslab ")
 
 
-async def connections(observer: Observer, now: Round, last: Round) -> None:
+async def connections(observer: Observer, pager: Pager, now: Round, last: Round) -> None:
     """The open ones with their subscriptions."""
-    answers = await connz(observer, now, {"subscriptions_detail": True, "limit": MOST})
+    answers = await connz(observer, pager, now, {"subscriptions_detail": True, "limit": MOST})
     now.listed = {server_of(a): unix(a["data"].get("now")) for a in answers}
     if answers:
         now.seen.add("connections")
@@ -98,6 +102,10 @@ async def connections(observer: Observer, now: Round, last: Round) -> None:
     now.names |= {entry.get("account"): entry.get("name_tag") for entry in every if entry.get("name_tag")}
     # A client keeps its inbox when it reconnects, but the server counts from 0.
     now.answered = {inbox: at for inbox, at in last.answered.items() if now.at - at < REMEMBERED}
+    for entry in (entry for entry in every if entry.is_leafnode):
+        entry.info.pop("subscriptions_list_detail", None)  # all that is subscribed behind it
+        entry.follows(last.leafnodes.get((entry.server, entry.get("cid"))))
+        now.leafnodes[entry.server, entry.get("cid")] = entry
     for entry in filter(_theirs, every):
         for sub in entry.subscriptions:
             inbox = sub["subject"]
@@ -119,16 +127,23 @@ def servers_named(observer: Observer) -> int:
     )
 
 
-async def closed(observer: Observer, now: Round, last: Round) -> None:
+async def closed(observer: Observer, pager: Pager, now: Round, last: Round) -> None:
     """Those that ended. They add up over the rounds: one flapping client soon fills the newest hundred."""
+    if not observer.system and observer.account == "$G":
+        # The server stores them without an account name, and then filters them out.
+        now.unchecked.append("closed connections, which the account $G cannot list")
+        return
     body = {"state": 1, "sort": "stop", "limit": 100 if last.seen else 1000}
-    found = filter(_theirs, entries(observer, await connz(observer, now, body)))
+    answers = await connz(observer, pager, now, body)
+    now.closed_listed = bool(answers)
+    found = (entry for entry in entries(observer, answers) if entry.is_leafnode or _theirs(entry))
     every = last.closed | {(e.server, e.get("cid"), e.get("start")): e for e in found}
     now.closed = {key: e for key, e in every.items() if now.at - unix(e.get("stop")) < REMEMBERED}
 
 
 async def services(account: Observer, now: Round, last: Round) -> None:
     """The statistics of the account's services (ADR-32)."""
+    now.services_asked = account.may("$SRV.STATS")
     for answer in await account.gather("$SRV.STATS", timeout=0.5):
         try:
             stats = msgspec.convert(answer, _Stats)

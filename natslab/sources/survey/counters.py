@@ -10,13 +10,13 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from natslab.sources.diagnosis.reports import Entry, Json, Key, Round, unix
+from natslab.sources.diagnosis.replication import CONTACT
+from natslab.sources.diagnosis.reports import Entry, Json, Key, Round, origin_key, unix
 from natslab.sources.diagnosis.servers import absent
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Group, Origin, Scrape, Stream, parent
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-CONTACT = 30e9  # nanoseconds after which an origin counts as silent: it sends heartbeats
 SUBJECTS = 4  # of one stream, that are told
 
 G = TypeVar("G", bound=Group)
@@ -134,9 +134,7 @@ def _figures(said: Json, *names: str) -> dict[str, Any]:
 
 def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
     state, config, mirror = entry.get("state") or {}, entry.config, entry.get("mirror")
-    origins = [
-        _origin(key, one, bool(mirror)) for one in ([mirror] if mirror else entry.get("sources") or [])
-    ]
+    origins = [_origin(key, origin, bool(mirror)) for origin in entry.origins]
     subjects = config.get("subjects") or []
     return Stream(
         **_group(_name(*key), entry, away),
@@ -149,17 +147,17 @@ def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
         retention=config.get("retention", ""),
         subjects=subjects if len(subjects) <= SUBJECTS else [*subjects[:SUBJECTS], "…"],
         discard=config.get("discard", "old"),
+        sealed=bool(config.get("sealed")),
     )
 
 
 def _origin(key: Key, said: Json, mirror: bool) -> Origin:
-    api = (said.get("external") or {}).get("api") or f"$JS.{key.domain}.API"
-    domain = re.fullmatch(r"\$JS\.([^.]*)\.API", api)
+    upstream = origin_key(key, said)
     filters = [said.get("filter_subject"), *(one.get("src") for one in said.get("subject_transforms") or [])]
-    heard = 0 <= said.get("active", 0) < CONTACT
+    heard = 0 <= said.get("active", 0) / 1e9 <= CONTACT
     return Origin(
         stream=said["name"],
-        name=_name(key.account, domain[1], said["name"]) if domain else "",
+        name=_name(*upstream) if upstream else "",
         mirror=mirror,
         filters=[one for one in filters if one],
         lag=said.get("lag", 0),

@@ -129,6 +129,12 @@ class Observer:
         recent = [one for one in tuple(self._spent) if time.monotonic() - one[0] < 60]
         return sum(one[1] for one in recent), sum(one[2] for one in recent)
 
+    async def roll_call(self, report: str) -> list[Json]:
+        """Return the identity of each server that answers requests for `report`, without the report."""
+        scope = "SERVER" if self.system else "ACCOUNT"
+        replies = await self.gather(f"$SYS.REQ.{scope}.PING.{report}", ROLL_CALL)
+        return [reply["server"] for reply in replies if server_of(reply)]
+
     async def pager(
         self, report: str, varz: Mapping[str, Json] | None = None, timeout: float = PATIENCE
     ) -> Pager:
@@ -141,8 +147,7 @@ class Observer:
         if varz:
             servers = [self.servers[name] for name in varz if name in self.servers]
         else:
-            replies = await self.gather(f"$SYS.REQ.{scope}.PING.{report}", ROLL_CALL)
-            servers = [reply["server"] for reply in replies if server_of(reply)]
+            servers = await self.roll_call(report)
 
         async def send(subject: str, body: Mapping[str, Any], expect: Collection[str]) -> list[Json]:
             # A roll call may have missed a slow member of a cluster.

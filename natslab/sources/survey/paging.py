@@ -182,9 +182,12 @@ class Pager:
         """Send one request to one server. Raises _NoReply unless it answers with data."""
         direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
         filters = {key: server[field] for key, field in _FILTERS.items() if server.get(field)}
-        if self._scope == "SERVER" and self._may(direct):
+        selective = self._selects_no_leaf(filters, but=server["id"])
+        # Every server receives a filtered request, which adds up over the pages of many leafnodes.
+        prefer_direct = server["id"] in self._behind_leafnode or not selective
+        if prefer_direct and self._scope == "SERVER" and self._may(direct):
             replies = await self._send(direct, options, [server["name"]])
-        elif self._selects_no_leaf(filters, but=server["id"]):
+        elif selective:
             body = options | filters | {"exact_match": True}
             replies = await self._send(self._ping(report), body, [server["name"]])
         else:

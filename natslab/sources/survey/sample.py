@@ -16,7 +16,7 @@ from nats.aio.msg import Msg
 
 from natslab.errors import ClientError, CommandError
 from natslab.sources.diagnosis.reports import Round, Sample, is_inbox
-from natslab.sources.survey import connections
+from natslab.sources.survey import connections, interference
 from natslab.sources.survey.observer import Observer
 from natslab.tape.subject import matches, overlaps
 
@@ -36,16 +36,18 @@ async def take(
     """Listen to `patterns`, or to the prefixes in use, until either limit. Raises NatslabError."""
     if not (0 < count <= MOST and 0 < seconds <= LONGEST):
         raise CommandError(f"A sample has at most {MOST:,} messages and {LONGEST:g} s.", "Ask for less.")
-    heard = await _interest(account, system)
+    heard = await _interest(account, system, known)
     heard |= {
         subject
         for key, stream in known.streams.items()
         if key.account == account.account
         for subject in stream.config.get("subjects") or []
     }
-    chosen = _checked(account, patterns) if patterns else _prefixes(account, heard)
+    chosen = _checked(account, patterns) if patterns else _prefixes(account, heard, known)
+    if why := interference.with_push_consumers(known, account.account, chosen):
+        raise CommandError(f"A sample cannot be taken here: {why}.", "Name subjects that leave that one out.")
     counts, requests = await _listen(account, chosen, count, seconds)
-    heard |= await _interest(account, system)
+    heard |= await _interest(account, system, known)
     wild = [one for one in heard if "*" in one or ">" in one]
     unheard = [
         subject
@@ -73,11 +75,12 @@ def _checked(account: Observer, patterns: Sequence[str]) -> list[str]:
     return list(patterns)
 
 
-def _prefixes(account: Observer, heard: set[str]) -> list[str]:
-    """The commonest first tokens, but none under which answers travel."""
+def _prefixes(account: Observer, heard: set[str], known: Round) -> list[str]:
+    """The commonest first tokens, but none under which answers travel or push consumers deliver."""
     firsts = Counter(subject.partition(".")[0] for subject in sorted(heard) if subject[0] not in "*>$")
     inboxes = {subject.partition(".")[0] for subject in heard if is_inbox(subject)}
     found = [f"{first}.>" for first, _ in firsts.most_common() if first not in inboxes]
+    found = [prefix for prefix in found if not interference.push_consumers(known, account.account, [prefix])]
     if not found:
         raise CommandError(
             "No subscription or stream tells where to listen.", "Say it: %natslab sample 'orders.>'"
@@ -86,11 +89,14 @@ def _prefixes(account: Observer, heard: set[str]) -> list[str]:
     return _checked(account, sorted(allowed[:PREFIXES]) or found)
 
 
-async def _interest(account: Observer, system: Observer | None) -> set[str]:
+async def _interest(account: Observer, system: Observer | None, known: Round) -> set[str]:
     """What clients and leafnodes of the account subscribe to. Raises ClientError unless all is known."""
     asked = system or account
     body = {"acc": account.account, "subscriptions_detail": True, "limit": MOST}
-    answers = await connections.connz(asked, Round(), body)
+    pager = await asked.pager("CONNZ", known.varz if system else None)
+    answers = await connections.connz(asked, pager, Round(), body)
+    if pager.omitted:
+        raise ClientError(f"A sample could accuse wrongly. {pager.omitted[0]}")
     if len(answers) < (1 if system else connections.servers_named(account)):
         raise ClientError(
             "Not every server tells this login who subscribes, so a sample could accuse wrongly.",

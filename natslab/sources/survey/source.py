@@ -16,10 +16,12 @@ from natslab.errors import ClientError, ServerError
 from natslab.listeners import Listeners
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
+from natslab.sources.diagnosis import coverage
 from natslab.sources.diagnosis.reports import Round, Sample
 from natslab.sources.diagnosis.servers import absent
 from natslab.sources.diagnosis.verdict import Verdict
-from natslab.sources.survey import connections, jetstream, sample
+from natslab.sources.survey import sample
+from natslab.sources.survey.collector import Collector
 from natslab.sources.survey.observer import PATIENCE, Observer
 from natslab.tape.event import Snap
 from natslab.tape.overview import Cost, Node, Overview
@@ -30,8 +32,6 @@ EVERY = 30.0  # seconds between two rounds
 LAB = 2.0  # the same in a lab
 SECOND = 10.0  # until the second one: the first differences
 FIRST = 0.7  # seconds after which what is there of the first round is told
-CONFIG = 300.0  # seconds for which the configuration of a large NATS is trusted
-LARGE = 500  # consumers
 
 
 class Survey:
@@ -65,12 +65,12 @@ class Survey:
         self._tape = tape
         self._home = account.account if account else home
         self._domain = domain or str(self.observers[-1].info.get("domain", ""))
-        self._prefix = prefix
+        self._collector = Collector(system, account, prefix)
         self.verdict = Verdict()
         self._one = asyncio.Lock()
         self._coming = Round()
         self._told = asyncio.Event()
-        self._configured = self._polled = float("-inf")
+        self._polled = float("-inf")
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
@@ -79,9 +79,8 @@ class Survey:
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._told.wait(), FIRST)
         if not self._told.is_set():
-            self._tell(
-                dataclasses.replace(self._coming, complete=False, gaps=["More reports are on their way."])
-            )
+            gaps = ["More reports are on their way."]
+            self._tell(dataclasses.replace(self._coming, complete=False, gaps=gaps))
 
     async def stop(self) -> None:
         """End."""
@@ -113,46 +112,18 @@ class Survey:
         async with self._one:
             if time.monotonic() - self._polled >= older:
                 now = self._coming = Round(account=self._home, domain=self._domain)
-                await self._collect(now, self.round, whole)
+                await self._collector.collect(now, self.round, whole)
                 self._polled = time.monotonic()
                 if now.seen:  # else the history stays for when the connection is back
                     self.round = now
+                self._tell(now)  # first: a view steps to the end of a round, and shows its findings
                 self.polled.tell(now)
-                self._tell(now)
             return self.overview
 
-    async def _collect(self, now: Round, last: Round, whole: bool) -> None:
-        system, account = self.system, self.account
-        for observer in self.observers:
-            await observer.refresh()
-        if system:
-            await connections.servers(system, now, last)
-        asked = system if system and system.may("$SYS.REQ.SERVER.PING.CONNZ") else self.observers[-1]
-        work = [connections.connections(asked, now, last), connections.closed(asked, now, last)]
-        # A leafnode's domain may have a system account of its own.
-        reached = any(said.get("domain", "") == self._domain for said in now.servers.values())
-        if by_jsz := system and system.may(jetstream.JSZ) and (reached or not account):
-            assert system is not None
-            config = whole or len(last.consumers) < LARGE or time.monotonic() - self._configured > CONFIG
-            self._configured = time.monotonic() if config else self._configured
-            work.append(jetstream.from_jsz(system, now, last, config=config))
-        elif account:
-            work.append(jetstream.from_api(account, self._prefix, now, last, whole=whole))
-        else:
-            now.gaps.append(f"No streams: this login may not ask {jetstream.JSZ}.")
-        if account:
-            work.append(connections.services(account, now, last))
-        await asyncio.gather(*work)
-        if by_jsz and account and now.complete and absent(now):
-            await jetstream.missing(account, self._prefix, now)
-        if last.sample and now.at - last.sample.at < connections.REMEMBERED:
-            now.sample = last.sample
-        if any(one.client.is_closed for one in self.observers):
-            now.complete, now.gaps = False, ["The server has ended this login. Attach again."]
-        elif not all(one.client.is_connected for one in self.observers):
-            now.complete, now.gaps = False, ["The connection is lost; natslab keeps trying."]
-        elif not now.seen:
-            now.complete, now.gaps = False, now.gaps or ["No server answers."]
+    async def fresh_round(self) -> Round:
+        """Poll now, and return that round even if no server answered."""
+        await self.poll()
+        return self._coming
 
     async def sample(self, account: Observer, patterns: Sequence[str], count: int, seconds: float) -> Sample:
         """Take a sample as that login; what it finds is in the overview for ten minutes."""
@@ -180,6 +151,8 @@ class Survey:
             gaps=[*sorted(set(now.gaps)), *_old(now)],
             all_servers=bool(now.varz),
             complete=now.complete,
+            checked=coverage.checked(now),
+            unchecked=coverage.unchecked(now) if now.seen else [],
         )
         if self._tape.foreign:
             made.logins, made.cost = (

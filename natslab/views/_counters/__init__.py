@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from natslab.drawing.scene import Scene
+from natslab.drawing.text import fitting, plain, short_name
 from natslab.views._contract import Table, blank, load
 from natslab.views._counters import consumers, mirrors, picture, raft, state, streams
 from natslab.views._counters.sheet import Sheet
@@ -74,4 +75,7 @@ class CounterView:
                 sheet.sentence = "There is no report to draw from."
         elif not known.scrape.complete:
             sheet.sentence = "Reports are missing: this is what was said last."
+        elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
+            name = short_name(first.name, 24)
+            sheet.sentence = fitting(f"{name}: {plain(first.finding)}", f"{name}: {first.more}.")
         return sheet

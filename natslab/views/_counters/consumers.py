@@ -39,7 +39,7 @@ def acks(state: State) -> Sheet:
     waits, many = f"{count_of(pending, 'ack')} pending, {amount(due)} unprocessed", len(found) > 1
     order = many and "those in trouble first, then by backlog"
     sheet.total = phrase(count_of(len(found), "consumer"), waits, order)
-    first = min(found, key=_urgency)
+    first = min(found, key=lambda consumer: _urgency(state, consumer))
     name = short_name(own(first.name))
     said = f"{f'{amount(len(found))} consumers have' if many else f'{name} has'} {waits}."
     if unled := sum(not one.leader for one in found):
@@ -53,7 +53,7 @@ def acks(state: State) -> Sheet:
 
 def add(state: State, found: list[Consumer], sheet: Sheet) -> None:
     """Rows for these consumers, the most urgent first."""
-    sheet.rank(found, _urgency, lambda one: _position(state, one))
+    sheet.rank(found, lambda consumer: _urgency(state, consumer), lambda one: _position(state, one))
 
 
 def _unseen(state: State) -> str:
@@ -68,8 +68,10 @@ def _blocked(one: Consumer) -> bool:
     return 0 < one.max_ack_pending <= one.num_ack_pending and one.num_pending > 0 and not one.paused
 
 
-def _urgency(one: Consumer) -> tuple[bool, bool, int, str]:
-    return bool(one.leader), not _blocked(one), -one.num_pending - one.num_ack_pending, one.name
+def _urgency(state: State, consumer: Consumer) -> tuple[bool, bool, bool, int, str]:
+    backlog = consumer.num_pending + consumer.num_ack_pending
+    healthy = consumer.name not in state.troubles
+    return bool(consumer.leader), not _blocked(consumer), healthy, -backlog, consumer.name
 
 
 def _row(state: State, one: Consumer) -> Row:

@@ -43,7 +43,10 @@ def mirrors(state: State) -> Sheet:
     ]
     if not links:
         return unreported("mirror or source", state.of)
-    first, count = min(links, key=_urgency), sum(link.origin.mirror for link in links)
+    first, count = (
+        min(links, key=lambda link: _urgency(state, link)),
+        sum(link.origin.mirror for link in links),
+    )
     copy, origin = short_name(own(first.copy.name)), short_name(first.origin.stream)
     if not first.copy.leader:
         said = f"No leader answers for {copy}: how far it is now is not known."
@@ -58,12 +61,13 @@ def mirrors(state: State) -> Sheet:
     )
     sheet.total = phrase(count_of(count, "mirror"), count_of(len(links) - count, "source"))
     sheet.legend = {KEPT: "kept by the copy", LACKING: "not copied yet"}
-    sheet.rank(links, _urgency, lambda link: _row(state, link))
+    sheet.rank(links, lambda link: _urgency(state, link), lambda link: _row(state, link))
     return sheet
 
 
-def _urgency(link: Link) -> tuple[bool, bool, int, str]:
-    return bool(link.copy.leader), not link.origin.error, -link.behind, link.copy.name
+def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
+    healthy = link.copy.name not in state.troubles
+    return bool(link.copy.leader), not link.origin.error, healthy, -link.behind, link.copy.name
 
 
 def _row(state: State, link: Link) -> Row:

@@ -40,9 +40,12 @@ class Row:
     gauge: float | None = None  # how much is used of the limit that `more` names
     alarm: bool = False
     faded: bool = False
+    finding: str = ""  # the doctor's sentence, where the row's own figures raise no alarm
 
     def dated(self, state: State, one: Group) -> Row:
-        """The same, saying so if its figures are not of the newest round."""
+        """The same, marked if the doctor reports it, or if its figures are not of the newest round."""
+        if not self.alarm and (finding := state.troubles.get(one.name)):
+            self.alarm, self.more, self.finding = True, finding.rule, finding.sentence
         if one.stale:
             self.right, self.timed = "", f"as of {state.since(one.stale)} ago"
             self.kind = phrase("old report", self.kind)

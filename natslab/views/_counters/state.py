@@ -10,6 +10,7 @@ import msgspec
 
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Scrape, Stream, own, parent
 from natslab.tape.event import Event, Snap
+from natslab.tape.overview import Finding, Overview
 from natslab.text import lasting
 from natslab.views._contract import ViewState, fold_common
 
@@ -24,6 +25,7 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}
     scrape: Scrape = msgspec.field(default_factory=Scrape)
+    troubles: dict[str, Finding] = {}  # the doctor's most urgent finding, by stream or consumer
     rounds: list[int] = []  # the events that ended them
     with_consumers: bool = False
     # A round counts when it is whole: a position is read against its stream's end. None: gone.
@@ -69,6 +71,9 @@ def fold(state: State, event: Event) -> None:
         state.next_streams[data["name"]] = None if "gone" in data else msgspec.convert(data, Stream)
     elif event.what == CONSUMER and state.with_consumers and named(parent(data["name"]), state.of):
         state.next_consumers[data["name"]] = None if "gone" in data else msgspec.convert(data, Consumer)
+    elif event.what == "overview":
+        troubles = msgspec.convert(data, Overview).troubles
+        state.troubles = {finding.path: finding for finding in reversed(troubles) if finding.path}
     elif event.what == SCRAPE:
         state.scrape, state.rounds = msgspec.convert(data, Scrape), [*state.rounds[-ROUNDS:], event.n]
         _commit(state.next_streams, state.streams)

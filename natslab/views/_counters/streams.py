@@ -53,7 +53,7 @@ def objects(state: State) -> Sheet:
 
 def _subjects(one: Stream) -> str:
     fed = " ".join(one.subjects) or ", ".join(f"copies {origin.stream}" for origin in one.origins[:3])
-    return phrase(one.retention != "limits" and one.retention, fed)
+    return phrase(one.sealed and "sealed", one.retention != "limits" and one.retention, fed)
 
 
 def _keys(one: Stream) -> str:
@@ -74,7 +74,13 @@ def _sheet(state: State, kind: Kind) -> Sheet:
     largest = max(one.bytes for one in found)
     sheet.rank(
         found,
-        lambda one: (bool(one.leader), not _refuses(one), -one.bytes, one.name),
+        lambda one: (
+            bool(one.leader),
+            not _refuses(one),
+            one.name not in state.troubles,
+            -one.bytes,
+            one.name,
+        ),
         lambda one: _row(state, one, kind, largest),
     )
     kept = f"{count_of(sum(one.messages for one in found), kind.item)}, {size(sum(s.bytes for s in found))}"
@@ -88,7 +94,7 @@ def _sheet(state: State, kind: Kind) -> Sheet:
         sheet.total = phrase(count_of(len(found), kind.noun), kept, "those in trouble first, then by size")
     if unled := sum(not one.leader for one in found):
         sheet.sentence = f"No leader answers for {name}{' and others' if unled > 1 else ''}."
-    elif first.alarm:
+    elif first.alarm and not first.finding:
         full = f"{name} is full, and refuses more."
         sheet.sentence = fitting(f"{said} {full if found[1:] else 'It is full, and refuses more.'}", full)
     else:
@@ -102,6 +108,8 @@ def _title(one: Stream, kind: Kind) -> str:
 
 def _refuses(one: Stream) -> bool:
     mean = one.bytes / max(1, one.messages)
+    if one.sealed:  # an archive
+        return False
     return one.discard == "new" and (0 < one.max_msgs <= one.messages or 0 < one.max_bytes < one.bytes + mean)
 
 

@@ -8,6 +8,7 @@ import msgspec
 
 from natslab.tape.alerts import ALERTS, Evaluation, Reading
 from natslab.tape.event import Event, Link, Mark, Server, Snap
+from natslab.tape.overview import Overview
 from natslab.views._contract import ViewState, fold_common
 
 POINTS, EPISODES, FAULTS = 160, 12, 12  # that are kept
@@ -56,6 +57,7 @@ class State(ViewState, kw_only=True):
     rows: dict[str, Row] = {}
     faults: list[Fault] = []
     thresholds: dict[str, float] = {}
+    troubles: list[str] = []  # the names in the doctor's findings about an attached NATS
     speed: float = 1
     first: float = 0
     last: float = 0
@@ -91,6 +93,8 @@ def fold(state: State, event: Event) -> None:
                 _judge(row, state.thresholds[reading.name], event.t)
             _point(row, event.t)
             _episode(state, row, event.t)
+    elif isinstance(event, Snap) and event.what == "overview" and state.foreign:
+        state.troubles = [finding.name for finding in msgspec.convert(event.data, Overview).troubles]
     elif not state.rows:
         return
     elif isinstance(event, Server) and event.state != "starting":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from natslab.drawing.text import short_name
 from natslab.tape.alerts import Reading
 from natslab.text import amount, listed
 from natslab.views._contract import Table, unheard
@@ -31,6 +32,9 @@ def describe(state: State) -> tuple[str, str]:
     note = f"Fired and cleared: {listed(cleared)}." if cleared else ""
     if state.firing:
         return f"{listed(state.firing)} {'is' if len(state.firing) == 1 else 'are'} firing.", note
+    if state.troubles:  # the rules see only exported metrics, and wait for minutes
+        sentence = f"No alert is firing, but the doctor reports {short_name(state.troubles[0], 24)}."
+        return sentence, note or "See: %natslab view overview"
     return "All is clear again." if cleared else "No alert has fired.", note
 
 

@@ -52,6 +52,9 @@ def _finding(scene: Scene, n: int, found: Finding, top: float) -> float:
     for i, runs in enumerate(wrapped([(plain(found.sentence), "t13 ink2")], room, 2)):
         y += 18
         pen.label(f"sentence{i}", 56, y, runs)
+    for i, runs in enumerate(wrapped([(plain(found.advice), "t12 ink3")], room, 3) if found.advice else ()):
+        y += 17
+        pen.label(f"advice{i}", 56, y, runs)
     chip = _chip(n, found.line, y + 9, room)
     y += 44
     if wide:
@@ -119,6 +122,15 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
             "Lines that change something need -f.",
         )
         cards["What watching costs"] = [[(line, "t12 ink2")] for line in lines]
+    lists = {"Checked": overview.checked, "Not checked": overview.unchecked}
+    checks = {
+        title: [[(plain(text), "t12 ink2")] for text in texts] for title, texts in lists.items() if texts
+    }
+    return _card_row(scene, "card", cards, _card_row(scene, "checks", checks, top))
+
+
+def _card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float) -> float:
+    """Draw cards side by side, or one below the other in a narrow scene; return the bottom."""
     beside = scene.width == WIDTH and len(cards) == 2
     width = 420 if beside else scene.width - 48
     texts = {
@@ -128,7 +140,7 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
     for i, (title, rows) in enumerate(texts.items()):
         x, y = (24 + 432 * i, top) if beside else (24, bottom)
         height = 38 + 19 * (max(map(len, texts.values())) if beside else len(rows))
-        pen = Pen(f"card/{i}")
+        pen = Pen(f"{key}/{i}")
         pen.rect("ground", x, y, width, height, "fill panel", 10)
         pen.label("title", x + 16, y + 24, title, "t12 w6")
         for j, runs in enumerate(rows):

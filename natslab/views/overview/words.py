@@ -28,6 +28,12 @@ def headline(overview: Overview) -> str:
     return fitting(servers + things, things)
 
 
+def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
+    """Return a sentence on what was checked and one on what was not, leaving out an empty one."""
+    parts = (("Checked", checked), ("Not checked", unchecked))
+    return [f"{title}: {'; '.join(phrases)}." for title, phrases in parts if phrases]
+
+
 def describe(state: State) -> tuple[str, str]:
     """The sentence and the note."""
     if state.overview is None or not state.overview.servers:

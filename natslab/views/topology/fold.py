@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+import msgspec
+
 from natslab.tape.event import Conn, Event, Hop, Leader, Link, Quorum, Server, Snap, Store
+from natslab.tape.overview import Overview
 from natslab.text import natural
 from natslab.views._contract import fold_common
 from natslab.views.topology.state import (
@@ -189,9 +192,14 @@ def _snap(state: State, event: Snap) -> None:
             str(s.get("name", "")): _int(s, "last_seq") for s in streams if isinstance(s, dict)
         }
     elif event.what == "varz":
+        state.has_varz = True
         if event.place in state.nodes:
             state.nodes[event.place].says = str((data.get("cluster") or {}).get("name", ""))
             state.nodes[event.place].leafnodes = _int(data, "leafnodes")
+    elif event.what == "overview" and state.foreign:
+        troubles = msgspec.convert(data, Overview).troubles
+        rules = ("route down", "gateway down", "leafnode down")
+        state.broken_links = sorted({finding.server for finding in troubles if finding.rule in rules})
     elif event.what == "accountz":
         _account(state, data)
 

@@ -151,6 +151,8 @@ class State(ViewState, kw_only=True):
     accounts: dict[str, Account] = {}
     reports: dict[str, dict[str, list[str]]] = {}  # server -> routez gatewayz leafz -> other servers
     kept: dict[str, dict[str, int]] = {}  # server -> stream -> its last sequence
+    has_varz: bool = False
+    broken_links: list[str] = []  # servers of an attached NATS on which the doctor finds a link down
     steps: list[Step] = []
     depths: dict[str, int] = {}  # "id server" -> steps until a message came there; of the newest messages
 

@@ -133,7 +133,9 @@ def _all(all_: Seen) -> Iterator[str]:
     routes = [w for w in all_.wires if w.type == "route"]
     there = sum(w.there for w in routes)
     size = len(clusters[0].nodes) if len(clusters) == 1 else 0
-    if there < size * (size - 1) // 2:
+    # Only the system account's VARZ shows the routes of an attached NATS.
+    routes_known = not all_.state.foreign or all_.state.has_varz
+    if routes_known and there < size * (size - 1) // 2:
         yield f"{there} of {size * (size - 1) // 2} routes"
     if shut:
         yield f"{count_of(len(shut), 'wire')} {word_of(shut)}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name, shorten, text_width
@@ -44,8 +45,12 @@ def words_of(all_: Seen) -> tuple[str, str]:
     return shorten(sentence, ROOM, "t16"), shorten(note, ROOM, "t13")
 
 
+_LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode link"}
+
+
 def _reported(all_: Seen) -> Said:
-    """An attached NATS. Not all of its links are known, so nothing follows from one that is missing."""
+    """An attached NATS. Only the doctor knows which links are configured, and so which are missing."""
+    state = all_.state
     if not all_.nodes:
         return "No server has reported.", "What this login may see: %natslab view overview"
     clusters = [group.name for group in all_.groups if group.cluster]
@@ -59,10 +64,15 @@ def _reported(all_: Seen) -> Said:
     if down := [node.name for node in all_.nodes if not node.live]:
         said = f"{named(down)} {'do' if down[1:] else 'does'} not answer. {said}"
     note = "Links between servers are not known."
-    if all_.wires:
-        note = "Routes follow from each server's count of peers; other links are not known."
-    if hubs := [node.name for node in all_.nodes if node.leafnodes]:
+    if state.has_varz:
+        kinds = Counter(wire.type for wire in all_.wires)
+        links = [count_of(kinds[kind], noun) for kind, noun in _LINK_NOUNS.items() if kinds[kind]]
+        note = f"The servers report {listed(links)}." if links else "The servers report no link."
+    drawn = {name for wire in all_.wires if wire.type == "leafnode" for name in (wire.a, wire.b)}
+    if hubs := [node.name for node in all_.nodes if node.leafnodes and node.name not in drawn]:
         note += f" Leafnode connections: at {named(hubs)}."
+    if state.broken_links:
+        said = f"A link of {named(state.broken_links)} is down. {said}"
     return shorten(said, ROOM, "t16"), shorten(note, ROOM, "t13")
 
 

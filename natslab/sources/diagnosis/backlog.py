@@ -1,0 +1,371 @@
+"""Invariant: every stored message can reach a reader in time."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from rapidfuzz.distance import OSA
+
+from natslab.sources.diagnosis.consumers import ack_wait, given_up
+from natslab.sources.diagnosis.replication import SKEW
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
+from natslab.sources.diagnosis.suspicion import Suspicion, about, most_urgent
+from natslab.sources.diagnosis.thresholds import overruled
+from natslab.subjects import covers, matches, overlaps
+from natslab.tape.overview import Bar, Evidence, Finding
+from natslab.text import amount, count_of, lasting, listed, size
+
+BACKLOG = 5000  # messages that may wait for a consumer; the alerting rules use it too
+_BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")
+
+
+def consumers(now: Round) -> Iterator[Suspicion]:
+    """Yield the first reason why each consumer does not get its messages in time."""
+    for key, entry in now.consumers.items():
+        stream = now.streams.get(key._replace(consumer=""))
+        if stream is None or not entry.config or not stream.config or _is_left_over(entry):
+            continue
+        if _is_stale(entry, stream):
+            continue
+        checks = (_dead_filter, _past_the_end, _overtaken, _wrong_group, _not_delivering, _falling_behind)
+        if suspicion := most_urgent(check(now, key, entry, stream) for check in checks):
+            yield suspicion
+
+
+def _is_stale(consumer: Entry, stream: Entry) -> bool:
+    """Whether the consumer was listed in an earlier round, and cannot be compared with its stream."""
+    return stream.before is not None and consumer.at < stream.at - min(SKEW, stream.span / 2)
+
+
+def _is_left_over(entry: Entry) -> bool:
+    """An ordered consumer or a watcher leaves one behind when it reconnects, and it goes by itself."""
+    temporary = entry.get("config.inactive_threshold") and not entry.get("config.durable_name")
+    return bool(temporary) and not _has_reader(entry) and not entry.delta("delivered.consumer_seq")
+
+
+def _has_reader(entry: Entry) -> bool:
+    return bool(entry.get("num_waiting") or entry.get("push_bound"))
+
+
+def stored_patterns(stream: Entry) -> list[str]:
+    """Return patterns for all subjects that a stream can store; [">"] where its configuration cannot tell."""
+    if any(map(stream.config.get, ("mirror", "sources", "subject_transform", "allow_msg_schedules"))):
+        return [">"]
+    return stream.config.get("subjects") or [">"]
+
+
+def _dead_filter(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """A filter that matches nothing has no backlog, so its consumer looks up to date."""
+    if not entry.filters:
+        return None
+    subjects, advice = stored_patterns(stream), "Correct the consumer's filter, or the stream's subjects."
+    dead = [f for f in entry.filters if not any(overlaps(f, subject) for subject in subjects)]
+    if dead:
+        evidence = Evidence(dead[0], "is its filter", f"{key.stream} takes {', '.join(subjects)}"[:200])
+        sentence = f"Its filter {dead[0]} can match no subject of the stream."
+        finding = about(now, key, entry, "filter matches nothing", sentence, evidence, advice)
+        # It may still be reading what the stream stored under its former subjects.
+        finding.level = "note" if len(dead) < len(entry.filters) or entry.get("num_pending") else "trouble"
+        return Suspicion(finding)
+    if _has_had_messages(entry) or not stream.get("state.messages"):
+        return None
+    counts = now.subject_counts.get(key._replace(consumer=""))
+    stored = list(counts.get("state.subjects") or {}) if counts else []
+    near = [s for s in stored for f in entry.filters if not matches(f, s) and _nearly_matches(f, s)]
+    # A consumer for a rare event is normal, but not as the only kind on a stream that fills.
+    arriving = entry.get("config.deliver_policy") == "all" or stream.delta("state.last_seq") > 0
+    all_idle = not any(_has_had_messages(other) for _, other in now.consumers_of(key))
+    if not (near or (arriving and all_idle and _has_reader(entry) and stream.get("state.messages") >= 10)):
+        return None
+    example = next(iter(near or stored), "")
+    evidence = Evidence(
+        f"0 of {amount(stream.get('state.messages'))}", "messages match", example and f"stored: {example}"
+    )
+    sentence = f"Its filter {entry.filters[0]} has matched none of the stream's messages."
+    finding = about(now, key, entry, "filter matches nothing", sentence, evidence, advice)
+    finding.level = "note"
+    return Suspicion(finding)
+
+
+def _has_had_messages(entry: Entry) -> bool:
+    return bool(entry.get("delivered.consumer_seq") or entry.get("num_pending"))
+
+
+def _nearly_matches(pattern: str, subject: str) -> bool:
+    """Whether they differ by case, by one letter of a word, or by `*` where `>` was meant."""
+    if matches(pattern.lower(), subject.lower()) or matches(pattern.removesuffix(".*") + ".>", subject):
+        return True
+    wanted, actual = pattern.split("."), subject.split(".")
+    pairs = [pair for pair in zip(wanted, actual, strict=False) if pair[0] not in ("*", ">", pair[1])]
+    return len(pairs) == 1 and pairs[0][0].isalpha() and len(pairs[0][0]) > 3 and OSA.distance(*pairs[0]) == 1
+
+
+def _past_the_end(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Positioned beyond the stream's last message: it skips new ones until the stream gets there."""
+    # The two are not read at the same instant: use the consumer's earlier report, or a stream at rest.
+    position, end = (entry.before or entry).get("delivered.stream_seq"), stream.get("state.last_seq")
+    if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < SKEW):
+        return None
+    bars = [Bar([(position, "done")], key.consumer), Bar([(end, "stored")], key.stream)]
+    evidence = Evidence(f"sequence {amount(position)}", f"while the stream ends at {amount(end)}", bars=bars)
+    sentence = "Is positioned beyond the end of its stream, and skips new messages until it gets there."
+    advice = "Recreate the consumer at a sequence that the stream has."
+    finding = about(now, key, entry, "past the end", sentence, evidence, advice)
+    if entry.get("config.opt_start_seq") > end and not stream.delta("state.last_seq"):
+        finding.level = "note"
+    return Suspicion(finding)
+
+
+def _evicting_limit(stream: Entry) -> str:
+    """The limit that is removing the stream's oldest messages, or ""."""
+    config, count = stream.config, stream.get("state.messages")
+    if config.get("max_msgs_per_subject", 0) > 0 or config.get("allow_rollup_hdrs"):
+        return ""  # newer values replace older ones on purpose
+    if config.get("discard") != "new":
+        if 0 < config.get("max_msgs", 0) <= count / 0.9:
+            return "max_msgs"
+        if 0 < config.get("max_bytes", 0) <= stream.get("state.bytes") * (1 / 0.9 + 1 / max(1, count)):
+            return "max_bytes"
+    return "max_age" if config.get("max_age", 0) > 0 else ""
+
+
+def _overtaken(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """The stream's limits remove messages before this consumer has had them."""
+    first, position = stream.get("state.first_seq"), entry.get("delivered.stream_seq")
+    if first <= 1 or position > first + 0.2 * stream.get("state.messages"):
+        return None
+    if not (limit := _evicting_limit(stream)) or entry.get("config.deliver_policy") == "last_per_subject":
+        return None
+    measured = entry.before is not None and entry.span >= LATELY and stream.delta("state.first_seq") > 0
+    if not entry.filters:
+        # The two are not read at the same instant, which matters on a short, busy stream.
+        at_rest = entry.age("delivered.last_active", "created") > 2 and not _has_reader(entry)
+        earlier = stream if at_rest else stream.before
+        lost = earlier.get("state.first_seq") - 1 - position if earlier else 0
+        if measured:  # each new message was delivered, is pending, or is lost
+            arrived = stream.delta("state.last_seq")
+            unaccounted = arrived - entry.delta("delivered.consumer_seq") - entry.delta("num_pending")
+            lost = max(lost, unaccounted if unaccounted >= max(3, 0.05 * arrived) else 0)
+        if lost <= 0:
+            return None
+        evidence = Evidence(f"at least {amount(lost)}", "messages removed unread", limit)
+        evidence.bars = [Bar([(lost, "dead"), (entry.get("num_pending"), "stored")])]
+    elif measured and entry.before and min(entry.get("num_pending"), entry.before.get("num_pending")) >= 5:
+        if position > first + 0.02 * stream.get("state.messages"):
+            return None
+        evidence = Evidence(amount(entry.get("num_pending")), "messages wait at the stream's old end", limit)
+    else:
+        return None
+    sentence = f"Loses messages: {limit} removes them from {key.stream} before they are delivered."
+    advice = f"Start or speed up its workers, or raise {limit}. Delete the consumer if nobody needs it."
+    return Suspicion(about(now, key, entry, "messages evicted", sentence, evidence, advice))
+
+
+def _wrong_group(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """A push consumer only delivers to an exact subscription in its own deliver group."""
+    subject = entry.get("config.deliver_subject")
+    if not subject or entry.get("push_bound") or not entry.get("num_pending"):
+        return None
+    group = entry.config.get("deliver_group", "")
+    for connection in now.connections.values():
+        for sub in connection.subscriptions if connection.get("account") == key.account else ():
+            theirs = sub.get("qgroup", "")
+            if sub["subject"] == subject and theirs != group:
+                evidence = Evidence(amount(entry.get("num_pending")), "messages wait", f"on {subject}")
+                sentence = (
+                    f"Delivers to {_group(group)}, but {connection.get('name') or 'its client'} "
+                    f"subscribes in {_group(theirs)}."
+                )
+                advice = "Use the consumer's deliver_group as the subscription's queue group."
+                return Suspicion(about(now, key, entry, "not delivering", sentence, evidence, advice))
+    return None
+
+
+def _group(name: str) -> str:
+    return f"the queue group {name}" if name else "no queue group"
+
+
+def _not_delivering(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Messages wait, a client waits for them, and nothing is delivered."""
+    if not (entry.before and entry.span >= LATELY) or entry.delta("delivered.consumer_seq"):
+        return None
+    if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
+        return None
+    evidence = Evidence(
+        amount(entry.get("num_pending")), "messages wait", f"no delivery for {lasting(entry.span)}"
+    )
+    if entry.get("paused"):
+        sentence = f"Is paused until {entry.get('config.pause_until')}, while a client waits for messages."
+        finding = about(now, key, entry, "paused", sentence, evidence, "Resume it if the pause is over.")
+        finding.level = "note"
+        return Suspicion(finding)
+    paced = entry.get("config.replay_policy") == "original" or entry.get("config.rate_limit_bps")
+    at_limit = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
+    if paced or at_limit or entry.get("config.priority_groups") or overruled(entry, *_BACKLOG_THRESHOLDS):
+        return None
+    sentence = "Delivers nothing, although messages and a client are waiting."
+    advice = (
+        "Check that the client answers flow control, and restart it. Then step down the consumer's leader."
+    )
+    return Suspicion(about(now, key, entry, "not delivering", sentence, evidence, advice))
+
+
+def _falling_behind(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """It is read, but its backlog grows or is large. A batch import looks the same at first."""
+    pending, delivered = entry.get("num_pending"), entry.delta("delivered.consumer_seq")
+    if pending < 50 or overruled(entry, *_BACKLOG_THRESHOLDS):
+        return None
+    growth = entry.delta("num_pending") if entry.span >= LATELY else 0
+    if delivered > 0 and growth > max(10, 0.25 * delivered):
+        rates = (
+            f"{(growth + delivered) / entry.span:.0f}/s arrive, {delivered / entry.span:.0f}/s are delivered"
+        )
+        evidence = Evidence(amount(pending), "messages wait", rates)
+        evidence.bars = [Bar([(pending - growth, "stored"), (growth, "used")])]
+        limited = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
+        advice = (
+            "Add workers or make them faster." + " Raise max_ack_pending, which it has reached." * limited
+        )
+        sentence = "Falls behind: messages arrive faster than it takes them."
+        return Suspicion(about(now, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST)
+    return None
+
+
+def unread(now: Round) -> Iterator[Suspicion]:
+    """Yield one note for all consumers with work that nobody takes. A nightly job looks the same."""
+    idle, large = [], []
+    for key, entry in now.consumers.items():
+        waiting = entry.get("num_pending") + entry.get("num_ack_pending")
+        if not waiting or _is_left_over(entry) or overruled(entry, *_BACKLOG_THRESHOLDS):
+            continue
+        if _is_unread(entry):
+            idle.append((waiting, key))
+        elif entry.get("num_pending") > BACKLOG:
+            large.append((waiting, key))
+    advice = "Start its worker, or delete the consumer if nobody needs it."
+    if idle:
+        yield _one_note(now, idle, "unread", "Nobody reads, while messages come.", advice)
+    if large:
+        yield _one_note(now, large, "backlog", "Has a large backlog.", "Check that it shrinks in time.")
+
+
+def _is_unread(entry: Entry) -> bool:
+    if (
+        entry.span < LATELY
+        or entry.delta("delivered.consumer_seq")
+        or _has_reader(entry)
+        or entry.get("paused")
+    ):
+        return False
+    if entry.get("num_ack_pending"):  # a worker may be busy with them, until they are overdue
+        return entry.age("delivered.last_active", "created") > 2 * ack_wait(entry, with_backoff=True)
+    return entry.delta("num_pending") > 0
+
+
+def _one_note(
+    now: Round, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
+) -> Suspicion:
+    backlogs.sort(reverse=True)
+    bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
+    others = listed(key.consumer for _, key in backlogs[1:6])
+    total = sum(pending for pending, _ in backlogs)
+    evidence = Evidence(amount(total), "messages wait", others and f"also {others}", bars)
+    key = backlogs[0][1]
+    return _summary(about(now, key, now.consumers[key], rule, sentence, evidence, advice), len(backlogs))
+
+
+def _summary(finding: Finding, count: int) -> Suspicion:
+    finding.level = "note"
+    finding.kind += f", and {amount(count - 1)} more" if count > 1 else ""
+    return Suspicion(finding)
+
+
+def uncovered(now: Round) -> Iterator[Suspicion]:
+    """Yield work queues and interest streams with subjects for which there is no consumer."""
+    for key, entry in now.streams.items():
+        retention = entry.config.get("retention")
+        readers = [reader for _, reader in now.consumers_of(key)]
+        if retention not in ("workqueue", "interest") or entry.get("config.sealed"):
+            continue
+        if len(readers) < entry.get("state.consumer_count") or not all(reader.config for reader in readers):
+            continue  # not all of its consumers are known
+        if any(_is_stale(reader, entry) for reader in readers):
+            continue
+        filters = [f for reader in readers for f in reader.filters or [">"]]
+        gaps = [s for s in stored_patterns(entry) if not any(covers(f, s) for f in filters)]
+        if not gaps or now.is_copied(key):
+            continue
+        check = _stranded if retention == "workqueue" else _dropped
+        if finding := check(now, key, entry, readers):
+            counts = now.subject_counts.get(key)
+            stored = [s for s in (counts and counts.get("state.subjects")) or {} if not _read(s, filters)]
+            taken = f"consumers take only {', '.join(filters)}" if filters else "it has no consumer"
+            finding.evidence.more = (f"on {', '.join(stored[:3])}" if stored else taken)[:200]
+            finding.advice = "Add a consumer for those subjects, or correct the publisher's subject."
+            yield Suspicion(finding)
+
+
+def _read(subject: str, filters: list[str]) -> bool:
+    return any(matches(pattern, subject) for pattern in filters)
+
+
+def _unclaimed(stream: Entry, readers: list[Entry]) -> int:
+    claimed = sum(r.get("num_pending") + r.get("num_ack_pending") + given_up(r) for r in readers)
+    return int(stream.get("state.messages") - claimed)
+
+
+def _stranded(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+    """Messages of a work queue that no consumer counts as its own."""
+    count = _unclaimed(entry, readers)
+    # Stream and consumers are not read at the same instant, so an old message has to be among them.
+    if count <= 0 or (
+        entry.age("state.first_ts") < LATELY and not _evicting_limit(entry).startswith("max_m")
+    ):
+        return None
+    growing = False
+    if entry.before and entry.span >= LATELY:
+        earlier = _unclaimed(entry.before, [reader.before for reader in readers if reader.before])
+        growing = count > earlier + 2
+    evicting = entry.delta("state.first_seq") > 0 and bool(_evicting_limit(entry)) and entry.span >= LATELY
+    bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
+    evidence = Evidence(count_of(count, "message"), "without a consumer", bars=bars)
+    sentence = "Holds jobs that no consumer will get."
+    finding = about(now, key, entry, "no consumer", sentence, evidence)
+    # A queue without any consumer may be waiting for a batch job that creates its own.
+    if not (evicting or (growing and readers)):
+        finding.level = "note"
+    return finding
+
+
+def _dropped(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+    """An interest stream acknowledges a message that no consumer wants, and drops it."""
+    arrived = entry.delta("state.last_seq") if entry.span >= LATELY else 0
+    wanted = sum(reader.delta("delivered.consumer_seq") + reader.delta("num_pending") for reader in readers)
+    if arrived - wanted < max(3, 0.2 * arrived) or not all(reader.before for reader in readers):
+        return None
+    bars = [Bar([(arrived - wanted, "dead"), (wanted, "done")])]
+    evidence = Evidence(f"{amount(arrived - wanted)} of {amount(arrived)}", "new messages dropped", bars=bars)
+    sentence = "Has interest retention, and drops messages for which there is no consumer."
+    finding = about(now, key, entry, "no consumer", sentence, evidence)
+    finding.level = "note" if readers else "trouble"  # dropping what nobody wants is what it is for
+    return finding
+
+
+def unbounded(now: Round) -> Iterator[Suspicion]:
+    """Yield one note for all streams that grow without a limit. One for each subject does not bound them."""
+    growing = [
+        (entry.get("state.bytes"), key)
+        for key, entry in now.streams.items()
+        if entry.config.get("retention") == "limits"
+        and all(entry.config.get(limit, 0) <= 0 for limit in ("max_bytes", "max_msgs", "max_age"))
+        and entry.delta("state.messages") > 0
+    ]
+    if growing:
+        kept, key = max(growing)
+        entry = now.streams[key]
+        grown = max(0, entry.delta("state.bytes"))
+        more = f"{size(grown)} more in {lasting(entry.span)}"
+        evidence = Evidence(size(kept), "kept", more, [Bar([(kept - grown, "stored"), (grown, "used")])])
+        sentence = "Grows, and has no limit of size, count or age."
+        advice = "Set max_age or max_bytes, unless it has to keep everything."
+        yield _summary(about(now, key, entry, "no limits", sentence, evidence, advice), len(growing))

@@ -1,0 +1,167 @@
+"""Invariant: error counters do not grow. Covers API errors, closed connections and the servers' counters."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from natslab.sources.diagnosis.reports import LATELY, Entry, Round, unix
+from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
+from natslab.tape.overview import Bar, Evidence
+from natslab.text import amount, count_of, lasting
+
+RECENT = 120.0  # seconds within which closed connections count as an ongoing problem
+
+
+class Reason(NamedTuple):
+    """Advice on a reason for closing, and how many recent closes make it a trouble (0: none do)."""
+
+    advice: str
+    trouble_from: int = 3
+
+
+_ORDINARY = (
+    "Client Closed", "Server Shutdown", "Read Error", "Write Error", "Kicked", "Internal Client",
+    "Duplicate Route", "Route Removed", "Unknown State",
+)  # fmt: skip
+#: Every other reason is an error too, also one that a newer server adds.
+_REASONS = {
+    "Authentication Failure": Reason("Check the client's credentials; the server's log names the user."),
+    "Maximum Connections Exceeded": Reason("Raise max_connections, or find the client that leaks them.", 1),
+    "Maximum Account Connections Exceeded": Reason("Raise the account's max_connections.", 1),
+    "Maximum Message Payload Exceeded": Reason("Send smaller messages, or raise max_payload everywhere.", 2),
+    "Maximum Control Line Exceeded": Reason("Raise max_control_line, or shorten subjects and JWTs.", 2),
+    "Maximum Subscriptions Exceeded": Reason("Raise max_subscriptions, or unsubscribe.", 2),
+    "Stale Connection": Reason("It did not answer pings: look for a blocked event loop, or an idle timeout."),
+    "Duplicate Client ID": Reason("Give each MQTT client an ID of its own."),
+    "Credentials Revoked": Reason("Issue new credentials, or stop the client."),
+    # Short-lived credentials are closed on purpose, and a load balancer's TCP probe never logs in.
+    "Authentication Expired": Reason("Check that the client renews its credentials.", 0),
+    "Authentication Timeout": Reason("Unless it is a TCP probe, raise the authorization timeout.", 0),
+    "TLS Handshake Failure": Reason("Unless it is a TCP probe, check its TLS settings and certificate.", 0),
+}
+_OTHER = Reason("The server's log has the details of each.")
+
+
+def is_error(connection: Entry) -> bool:
+    """Return whether the server closed that connection because of an error."""
+    return connection.get("reason") not in _ORDINARY
+
+
+def closed_connections(now: Round) -> Iterator[Suspicion]:
+    """Yield one finding for each client, MQTT client or leafnode, and each reason for which it was closed."""
+    groups = defaultdict(list)
+    for entry in filter(is_error, now.closed.values()):
+        reason = str(entry.get("reason")).partition(" (")[0]
+        groups[reason, entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
+    by_reason = defaultdict(list)
+    for (reason, *_), closes in groups.items():
+        by_reason[reason].append(closes)
+    for reason, clients in by_reason.items():
+        # Many clients that are each closed once are one problem.
+        many = len(clients) > 3
+        for closes in [[entry for group in clients for entry in group]] if many else clients:
+            suspicion = _closed(now, reason, closes)
+            suspicion.finding.kind += f", and {amount(len(clients) - 1)} more" if many else ""
+            yield suspicion
+
+
+def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
+    moments = [now.at - unix(entry.get("stop")) for entry in closes]
+    times = count_of(len(closes), "time")
+    evidence = Evidence(times, f"closed: {reason}", moments=moments[:40], span=600)
+    if reason == "Slow Consumer":
+        evidence.words = "closed as a slow consumer"
+        rule, sentence = "slow consumer", "Reads too slowly: the server cut it off, and messages are lost."
+        advice = "Read faster, share the load in a queue group, or use a JetStream consumer."
+        serious = len(closes) >= 3
+    else:
+        rule, sentence = "closed by the server", f"The server closes its connections: {reason}."
+        advice, threshold = _REASONS.get(reason, _OTHER)
+        # What speaks no NATS at all, such as a scanner or an HTTP probe, harms nobody.
+        known = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
+        recent = sum(seconds < RECENT for seconds in moments)
+        serious = 0 < threshold <= recent and (known or reason.startswith(("Maximum", "Authentication")))
+    finding = about_client(now, closes[-1], rule, sentence, evidence)
+    finding.advice, finding.level = advice, "trouble" if serious else "note"
+    return Suspicion(finding)
+
+
+def api_errors(now: Round) -> Iterator[Suspicion]:
+    """Yield accounts whose JetStream API requests fail. Asking for a thing before creating it fails too."""
+    for (account, _, tier), entry in now.accounts.items():
+        failed, asked = entry.delta("api.errors"), entry.delta("api.total")
+        if tier or entry.span < LATELY or failed < max(5, 0.2 * asked):
+            continue
+        bars = [Bar([(failed, "dead"), (max(0, asked - failed), "done")])]
+        evidence = Evidence(
+            f"{amount(failed)} of {amount(asked)}", "API requests failed", f"in {lasting(entry.span)}", bars
+        )
+        finding = about_account(now, account, "API errors", "Its JetStream API requests fail.", evidence)
+        finding.advice = "The advisories name each request and its error: nats events --js-advisory"
+        finding.level = "trouble" if failed > 0.6 * asked else "note"
+        yield Suspicion(finding)
+
+
+class Counter(NamedTuple):
+    """A counter in VARZ that stands still in a healthy system."""
+
+    path: str
+    words: str
+    sentence: str
+    advice: str
+    serious: bool = True
+
+
+_NETWORK = "Check the network between the servers, and the other server's load."
+_COUNTERS = (
+    *(
+        Counter(f"{stats}.{field}", f"{kind} {words}", f"{sentence} {kind}.", _NETWORK)
+        for stats, words, sentence in (
+            ("slow_consumer_stats", "were slow consumers", "Cannot send fast enough over its"),
+            ("stale_connection_stats", "went stale", "Gets no answer to pings on its"),
+        )
+        for field, kind in (("routes", "routes"), ("gateways", "gateways"), ("leafs", "leafnodes"))
+    ),
+    Counter(
+        "pinned_account_fails",
+        "logins refused",
+        "Refuses accounts that are not pinned.",
+        "Add the account to resolver_pinned_accounts.",
+    ),
+    Counter(
+        "stalled_clients",
+        "stalls",
+        "Slows publishers down, because a subscriber does not keep up.",
+        "Look for the connection with the most pending bytes.",
+        serious=False,
+    ),
+)
+
+
+def server_counters(now: Round) -> Iterator[Suspicion]:
+    """Yield the first growing error counter of each server."""
+    for name, entry in now.server_stats.items():
+        if counter := next((counter for counter in _COUNTERS if entry.delta(counter.path) > 0), None):
+            grown = amount(entry.delta(counter.path))
+            evidence = Evidence(grown, counter.words, f"in {lasting(entry.span)}")
+            finding = about_server(name, "server errors", counter.sentence, evidence)
+            finding.advice, finding.level = counter.advice, "trouble" if counter.serious else "note"
+            yield Suspicion(finding)
+
+
+def unnamed_slow_consumers(now: Round) -> Iterator[Suspicion]:
+    """Yield slow consumers that are only counted, where closed connections cannot be listed."""
+    for entry in now.account_stats.values():
+        if total := entry.get("slow_consumers"):
+            grown = entry.delta("slow_consumers")
+            evidence = Evidence(
+                amount(total), f"slow consumers on {entry.server}", f"{amount(grown)} just now"
+            )
+            sentence = "Has had clients that read too slowly, and lost messages."
+            finding = about_account(now, now.account, "slow consumer", sentence, evidence)
+            finding.line = "%nats account report statistics"
+            finding.advice = "The server's log names them, as does a login of the system account."
+            finding.level = "trouble" if grown > 0 else "note"
+            yield Suspicion(finding)

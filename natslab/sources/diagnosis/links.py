@@ -1,0 +1,131 @@
+"""Invariant: every configured link between servers is alive and advancing.
+
+Covers routes, gateways and leafnode remotes. `replication` has the links between streams.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis import servers
+from natslab.sources.diagnosis.reports import LATELY, Json, Round
+from natslab.sources.diagnosis.suspicion import Suspicion, about_client, about_server
+from natslab.tape.overview import Bar, Evidence, Finding
+from natslab.text import listed, natural, size
+
+_LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
+
+
+def routes(now: Round) -> Iterator[Suspicion]:
+    """Yield one finding for each cluster in which a server has fewer peers than it should have."""
+    away = servers.absent(now)
+    clusters: dict[str, list[str]] = {}
+    for name in sorted(now.varz, key=natural):
+        if (now.varz[name].get("cluster") or {}).get("cluster_port"):
+            clusters.setdefault(now.servers[name].get("cluster", ""), []).append(name)
+    for cluster, members in clusters.items():
+        # A server that is down has a finding of its own, which explains its missing routes.
+        down = sum(absence.cluster == cluster for absence in away.values())
+        counts = {
+            name: (now.varz[name].get("remotes", 0), max(len(members) - 1, _peers(now.varz[name]) - down))
+            for name in members
+        }
+        short = [name for name, (connected, expected) in counts.items() if connected < expected]
+        if not short:
+            continue
+        name = min(short, key=lambda name: counts[name][0])
+        connected, expected = counts[name]
+        urls = now.varz[name]["cluster"].get("urls") or []
+        evidence = _evidence(connected, expected, "peers are connected", f"routes: {', '.join(urls)}")
+        subject = "Lacks" if len(short) == 1 else f"{listed(short[:3])} lack"
+        sentence = f"{subject} a route in cluster {cluster}: some clients and streams are out of reach."
+        finding = about_server(name, "route down", sentence, evidence, "%nats server report routes")
+        finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
+        yield Suspicion(finding, servers.RESTART)
+
+
+def _peers(varz: Json) -> int:
+    """The least number of other servers that a server's route URLs name. One of them may be its own."""
+    cluster = varz["cluster"]
+    addresses = set()
+    for url in cluster.get("urls") or []:
+        host, _, port = url.rpartition(":")
+        addresses.add(("localhost" if host in _LOOPBACK else host, port))
+    return len(addresses) - any(port == str(cluster["cluster_port"]) for _, port in addresses)
+
+
+def gateways(now: Round) -> Iterator[Suspicion]:
+    """Yield each configured gateway to which a server has no outbound connection."""
+    answering = {server.get("cluster") for server in now.servers.values()}
+    down = {absence.cluster for absence in servers.absent(now).values()} - answering
+    lacking: dict[tuple[str, str], list[str]] = {}
+    urls: dict[str, list[str]] = {}
+    for name, varz in now.varz.items():
+        gateway = varz.get("gateway") or {}
+        # Without GATEWAYZ: the servers of a cluster can only have answered over its gateway.
+        reached = answering
+        if (name, "gateway") in now.link_reports:
+            reached = {link.cluster for link in now.links if link.server == name and link.kind == "gateway"}
+        for remote in gateway.get("gateways") or []:
+            if remote["name"] not in (*reached, gateway.get("name")):
+                lacking.setdefault((gateway["name"], remote["name"]), []).append(name)
+                urls[remote["name"]] = remote.get("urls") or []
+    for (cluster, remote), names in lacking.items():
+        members = sum(server.get("cluster") == cluster for server in now.servers.values())
+        more = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
+        evidence = _evidence(members - len(names), members, f"servers of {cluster} reach it", more)
+        sentence = f"No gateway connection from {listed(sorted(names, key=natural)[:3])}: "
+        sentence += "its servers have stopped answering." if remote in down else "messages do not get there."
+        line = "%nats server report gateways"
+        finding = Finding("gateway down", remote, f"gateway of {cluster}", sentence, line, evidence, names[0])
+        finding.advice = (
+            "Check the gateway's name, URLs, TLS and credentials; the server's log has the error."
+        )
+        yield Suspicion(finding, servers.RESTART)
+
+
+def leafnodes(now: Round) -> Iterator[Suspicion]:
+    """Yield each server with a leafnode remote that is not connected."""
+    for name, varz in now.varz.items():
+        remotes = (varz.get("leaf") or {}).get("remotes") or []
+        connected, suspects = varz.get("leafnodes", 0), remotes
+        if (name, "leafnode") in now.link_reports:  # VARZ also counts the leafnodes that dial this server
+            dialled = Counter(link.account for link in now.links if link.server == name and link.dials)
+            wanted = Counter(remote.get("local_account") or "$G" for remote in remotes)
+            connected = dialled.total()
+            suspects = [r for r in remotes if (r.get("local_account") or "$G") in wanted - dialled]
+        if connected >= len(remotes):
+            continue
+        urls = sorted({url for remote in suspects for url in remote.get("urls") or []})
+        accounts = sorted({now.name_of(remote.get("local_account") or "$G") for remote in suspects})
+        evidence = _evidence(connected, len(remotes), "remotes are connected", f"hub: {', '.join(urls)}")
+        sentence = f"A leafnode remote of {' or '.join(accounts[:3])} is not connected to its hub."
+        finding = about_server(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")
+        finding.advice = "Check the remote's URL, TLS and credentials; this server's log has the hub's error."
+        yield Suspicion(finding, servers.RESTART)
+
+
+def stalled(now: Round) -> Iterator[Suspicion]:
+    """Yield connections of leafnodes and clients on which data has been waiting for a whole interval."""
+    for entry in (*now.leafnodes.values(), *now.connections.values()):
+        pending = entry.get("pending_bytes")
+        if not (pending and entry.before and entry.span >= LATELY and entry.before.get("pending_bytes")):
+            continue
+        limit = now.varz.get(entry.server, {}).get("max_pending", 0)
+        # out_bytes counts what was queued, so the difference is what the peer has read.
+        read = entry.delta("out_bytes") - entry.delta("pending_bytes")
+        if read > entry.before.get("pending_bytes") or pending < 65536:
+            continue
+        evidence = Evidence(
+            size(pending), "wait in the server", f"max_pending is {size(limit)}" * bool(limit)
+        )
+        sentence = "Does not keep up with what it is sent. The server will close it as a slow consumer."
+        finding = about_client(now, entry, "not reading", sentence, evidence)
+        finding.advice = "Check its process and the network path, or let it subscribe to less."
+        yield Suspicion(finding)
+
+
+def _evidence(connected: int, expected: int, words: str, more: str) -> Evidence:
+    bars = [Bar([(connected, "done"), (expected - connected, "missing")])]
+    return Evidence(f"{connected} of {expected}", words, more[:200], bars)

@@ -1,0 +1,206 @@
+"""Invariant: every copy of a stream is alive and advancing. Covers mirrors, sources and replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis.reports import LATELY, Entry, Json, Key, Round, origin_key, unix
+from natslab.sources.diagnosis.servers import ELECTION, RESTART, absent
+from natslab.sources.diagnosis.suspicion import Suspicion, about, about_server
+from natslab.sources.diagnosis.thresholds import overruled
+from natslab.tape.overview import Bar, Evidence
+from natslab.text import amount, count_of, lasting
+
+SKEW = 5.0  # seconds by which the clocks of two servers may differ
+LAG = 1000  # entries of the RAFT log; one may hold many messages
+CATCH_UP = 25.0  # seconds that a copy gets after a restart
+CONTACT = 30.0  # seconds after which an origin counts as silent: it sends a heartbeat every second
+
+
+def origins(now: Round) -> Iterator[Suspicion]:
+    """Yield the first problem of each stream that mirrors or sources another."""
+    for key, entry in now.streams.items():
+        copied = entry.origins
+        if not copied or overruled(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
+            continue
+        problems = (check(now, key, entry, origin) for check in (_lost, _stuck, _behind) for origin in copied)
+        if suspicion := next(filter(None, problems), None):
+            yield suspicion
+
+
+def _lost(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    name, active = origin["name"], origin.get("active", 0) / 1e9
+    hold = CATCH_UP
+    if origin.get("error"):
+        evidence = Evidence(name, "cannot be read", origin["error"].get("description", ""))
+    elif active < 0:
+        evidence = Evidence(name, "has never answered", (origin.get("external") or {}).get("api", ""))
+    elif active > CONTACT:
+        evidence, hold = Evidence(name, f"has been silent for {lasting(active, hours=True)}"), 0.0
+    elif now.complete and not origin.get("external") and not now.has_stream(key._replace(stream=name)):
+        evidence = Evidence(name, "does not exist")
+    else:
+        return None
+    finding = about(now, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
+    finding.advice = "Check the origin's name and domain, and the leafnode or import that leads to it."
+    return Suspicion(finding, hold)
+
+
+def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """In contact with its origin, often with a lag of 0, and yet copying nothing."""
+    name, copied = origin["name"], entry.get("state.last_seq")
+    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+    # The two may be reported by different servers, so compare the origin with the earlier report.
+    if (
+        upstream
+        and entry.get("mirror")
+        and upstream.get("state.last_seq") < (entry.before or entry).get("state.last_seq")
+    ):
+        end = upstream.get("state.last_seq")
+        bars = [Bar([(copied, "stored")], key.stream), Bar([(end, "stored")], name)]
+        evidence = Evidence(f"sequence {amount(copied)}", f"while {name} is at {amount(end)}", bars=bars)
+        sentence = f"Is ahead of {name}, which was recreated or restored. It misses the new messages."
+        finding = about(now, key, entry, "mirror ahead", sentence, evidence)
+        finding.advice = "Save what the mirror holds, then delete and recreate it."
+        return Suspicion(finding, 0.0 if entry.before else RESTART)
+    if entry.span < LATELY or entry.delta("state.last_seq") or entry.before is None:
+        return None
+    missed = origin.get("lag", 0) if _lag(entry.before, origin) else 0
+    if upstream and _takes_everything(entry, origin):
+        # The newest messages may still be on their way.
+        arrived = upstream.delta("state.last_seq")
+        if upstream.age("state.last_ts") > SKEW or (arrived >= 5 and _was_busy(upstream)):
+            missed = max(missed, arrived)
+    if missed <= 0:
+        return None
+    evidence = Evidence(count_of(missed, "message"), f"of {name} not copied", f"for {lasting(entry.span)}")
+    finding = about(now, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
+    finding.advice = "Check this stream's limits, and whether the origin was recreated since it was added."
+    return Suspicion(finding)
+
+
+def _was_busy(stream: Entry) -> bool:
+    """Whether it was already storing messages at the earlier report, and not only in a last burst."""
+    return bool(
+        stream.before and stream.before.get("state.last_seq") and stream.before.age("state.last_ts") < SKEW
+    )
+
+
+def _lag(entry: Entry, origin: Json) -> int:
+    return max(
+        (int(other.get("lag", 0)) for other in entry.origins if other["name"] == origin["name"]), default=0
+    )
+
+
+def _takes_everything(entry: Entry, origin: Json) -> bool:
+    configured = [*filter(None, [entry.get("config.mirror")]), *(entry.get("config.sources") or [])]
+    narrowed = ("filter_subject", "subject_transforms", "opt_start_seq", "opt_start_time")
+    same = [config for config in configured if config["name"] == origin["name"]]
+    return bool(same) and not any(config.get(field) for config in same for field in narrowed)
+
+
+def _behind(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """A mirror's `lag` is 0 behind a slow link; but what arrived after a report was written before it."""
+    if entry.before is None or entry.delta("state.last_seq") <= 0:
+        return None
+    name, written = origin["name"], unix(entry.get("state.last_ts"))
+    # A new mirror begins with old messages.
+    if entry.get("mirror") and unix(entry.get("created")) < written < entry.before.at - SKEW:
+        age = entry.at - written
+        evidence = Evidence(
+            lasting(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age
+        )
+        sentence = f"Is behind {name}: who reads the mirror reads the past."
+    elif entry.span >= LATELY and origin.get("lag", 0) > _lag(entry.before, origin) >= LAG:
+        evidence = Evidence(amount(origin["lag"]), f"messages of {name} not copied", "and growing")
+        sentence = f"Falls further behind {name}."
+    else:
+        return None
+    finding = about(now, key, entry, "mirror behind", sentence, evidence)
+    finding.advice = "Check the bandwidth to the origin, and this server's disk."
+    return Suspicion(finding)
+
+
+def replicas(now: Round) -> Iterator[Suspicion]:
+    """Yield streams with a replica that is missing, lags, or holds other messages than the leader."""
+    away = absent(now)
+    for key, entry in now.streams.items():
+        peers = entry.get("cluster.replicas") or []
+        late = [p for p in peers if not p.get("current") and p.get("lag", 0) >= LAG and p["name"] not in away]
+        wanted = entry.get("config.num_replicas")
+        if late and not overruled(entry, "peer-lag-critical"):
+            name, lag = late[0]["name"], late[0]["lag"]
+            whole = max(lag, entry.get("state.last_seq"))
+            bars = [
+                Bar([(whole, "done")], entry.server),
+                Bar([(whole - lag, "done"), (lag, "missing")], name),
+            ]
+            rule, evidence = "replica lags", Evidence(amount(lag), "operations are missing", bars=bars)
+            sentence = f"{name} lags. If another server stops, writing may wait for it."
+            advice = f"Check the disk, the network and the log of {name}."
+        elif len(peers) + 1 < wanted and not overruled(entry, "peer-expect"):
+            bars = [Bar([(len(peers) + 1, "done"), (wanted - len(peers) - 1, "missing")])]
+            evidence = Evidence(f"{len(peers) + 1} of {wanted}", "replicas are assigned", bars=bars)
+            rule, sentence = "replica missing", "Has fewer replicas than its configuration asks for."
+            advice = "Add a server that matches its placement, or lower its number of replicas."
+        elif follower := _diverged(now, key, entry):
+            ours, theirs = entry.get("state.messages"), follower.get("state.messages")
+            bars = [Bar([(ours, "stored")], entry.server), Bar([(theirs, "stored")], follower.server)]
+            evidence = Evidence(amount(theirs), f"messages there, {amount(ours)} on the leader", bars=bars)
+            rule, sentence = (
+                "replica differs",
+                f"{follower.server} counts as current, but holds other messages.",
+            )
+            advice = "Find the complete replica, make it the leader, and replace the other (peer-remove)."
+        else:
+            continue
+        finding = about(now, key, entry, rule, sentence, evidence)
+        finding.advice = advice
+        yield Suspicion(finding, CATCH_UP)
+
+
+def _diverged(now: Round, key: Key, leader: Entry) -> Entry | None:
+    """A current follower whose state differs. Only a stream at rest can be compared."""
+    fields = ("state.messages", "state.last_seq")
+    if not leader.before or any(map(leader.delta, fields)):
+        return None
+    current = {peer["name"] for peer in leader.get("cluster.replicas") or [] if peer.get("current")}
+    followers = (follower for follower in now.followers.get(key, ()) if follower.server in current)
+    return next((f for f in followers if any(f.get(field) != leader.get(field) for field in fields)), None)
+
+
+def unresponsive_peers(now: Round) -> Iterator[Suspicion]:
+    """Yield servers that answer monitoring requests, but no longer take part in JetStream."""
+    quiet: dict[str, float] = {}
+    for entry in (*now.meta, *now.streams.values()):
+        if entry.get("cluster.leader") == entry.server:
+            for peer in entry.get("cluster.replicas") or []:
+                seconds = peer.get("active", 0) / 1e9
+                if peer["name"] in now.varz and not peer.get("current") and ELECTION < seconds < 1e9:
+                    quiet[peer["name"]] = max(seconds, quiet.get(peer["name"], 0))
+    for name, seconds in quiet.items():
+        evidence = Evidence(lasting(seconds, hours=True), "since a leader heard from it")
+        sentence = "Runs, but its JetStream replicas are silent."
+        finding = about_server(name, "replica offline", sentence, evidence, "%nats server report jetstream")
+        finding.advice = "Read its log: a server turns JetStream off when its disk is full or fails."
+        yield Suspicion(finding, RESTART)
+
+
+def leaderless_consumers(now: Round) -> Iterator[Suspicion]:
+    """Yield consumers that only followers report, although their stream has a leader."""
+    for key, entry in now.leaderless.items():
+        if key not in now.consumers and key._replace(consumer="") in now.streams and now.complete:
+            evidence = Evidence(count_of(len(entry.members), "replica"), "without a leader")
+            finding = about(now, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
+            finding.advice = "Bring back a majority of its servers, or recreate the consumer."
+            yield Suspicion(finding, ELECTION)
+
+
+def lost_data(now: Round) -> Iterator[Suspicion]:
+    """Yield streams in whose files the server found damaged messages."""
+    for key, entry in now.streams.items():
+        if lost := entry.get("state.lost.msgs"):
+            evidence = Evidence(count_of(len(lost), "message"), "lost", f"from sequence {min(lost)}")
+            finding = about(now, key, entry, "data lost", "Has lost messages to damaged files.", evidence)
+            finding.advice = "Check the disk, and publish those messages again or restore a backup."
+            yield Suspicion(finding)

@@ -1,0 +1,123 @@
+"""Collecting the usage and limits of accounts. No single report has all of them.
+
+JSZ has the storage quotas of every account, $JS.API.INFO all JetStream limits of the login's own, and
+ACCOUNTZ the limits in an account's JWT. Limits of connections in a configuration file are in no report.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from collections import Counter
+
+from natslab.sources.diagnosis.reports import Entry, Json, Round, unix
+from natslab.sources.survey.observer import Observer, server_of
+from natslab.sources.survey.paging import Pager
+
+MAX_CLAIMS = 50  # accounts whose JWT is read, those with the most connections first
+_STATZ = "$SYS.REQ.ACCOUNT.PING.STATZ"
+#: Limits in a JWT, and their names in $JS.API.INFO.
+_CLAIMS = {
+    "conn": "max_connections",
+    "subs": "max_subscriptions",
+    "streams": "max_streams",
+    "consumer": "max_consumers",
+    "disk_storage": "max_storage",
+    "mem_storage": "max_memory",
+}
+
+
+def add_from_jsz(now: Round, server: str, domain: str, at: float, detail: Json) -> None:
+    """Record an account of a JSZ report. Each server reports the account's totals, so one is kept."""
+    key = (detail["id"], domain, "")
+    if key not in now.accounts or server < now.accounts[key].server:
+        # Here, and only here, "reserved" is the account's limit.
+        limits = {"max_storage": detail.get("reserved_storage"), "max_memory": detail.get("reserved_memory")}
+        info = {name: detail.get(name) for name in ("storage", "memory", "api")}
+        # The counters of one server cannot be compared with those of another, or of its next start.
+        start = (server, now.varz.get(server, {}).get("start"))
+        now.accounts[key] = Entry(server, at, info | {"limits": limits, "start": start})
+
+
+async def add_own(account: Observer, prefix: str, now: Round) -> None:
+    """Record the limits of the login's own account, with their tiers."""
+    info = await account.ask(f"{prefix}.INFO", timeout=1.0) or {}
+    if "limits" not in info:
+        return
+    key = (account.account, now.domain)
+    if from_jsz := now.accounts.get((*key, "")):
+        from_jsz.info |= {name: value for name, value in info.items() if name != "api"}
+    else:
+        start = account.info.get("server_id")
+        now.accounts[*key, ""] = Entry("", time.time(), info | {"start": start})
+    for tier, usage in (info.get("tiers") or {}).items():
+        _add_tier(now, key, tier, usage)
+
+
+def _add_tier(now: Round, key: tuple[str, str], tier: str, usage: Json) -> None:
+    """A tier's quota is for one replica, and its usage counts all of them."""
+    copies = int(tier[1:]) if tier[1:].isdecimal() else 1
+    limits = usage.get("limits") or {}
+    limits |= {name: limits.get(name, 0) * copies for name in ("max_storage", "max_memory")}
+    reserved = {name: usage.get(name, 0) * copies for name in ("reserved_storage", "reserved_memory")}
+    now.accounts[*key, tier] = Entry("", time.time(), usage | reserved | {"limits": limits, "tier": tier})
+
+
+async def read_claims(system: Observer, pager: Pager, now: Round) -> None:
+    """In operator mode, read the JWT of each account from one server that has loaded it."""
+    if not any(varz.get("trusted_operators_jwt") for varz in now.varz.values()):
+        return
+    if not system.may("$SYS.REQ.SERVER.PING.ACCOUNTZ"):
+        now.unchecked.append("limits and expiry in account JWTs, which need ACCOUNTZ")
+        return
+    servers = {account: entry.server for (account, *_), entry in now.accounts.items() if entry.server}
+    servers |= {entry.get("account"): entry.server for entry in now.connections.values()}
+    clients = Counter(entry.get("account") for entry in now.connections.values())
+    busiest = sorted(servers, key=lambda account: -clients[account])
+
+    async def read(account: str) -> None:
+        for reply in await pager.request("ACCOUNTZ", {"account": account, "server_name": servers[account]}):
+            if claims := ((reply.get("data") or {}).get("account_detail") or {}).get("decoded_jwt"):
+                now.claims[account] = {"exp": claims.get("exp"), **claims["nats"].get("limits", {})}
+
+    await asyncio.gather(*map(read, busiest[:MAX_CLAIMS]))
+    if len(busiest) > MAX_CLAIMS:
+        now.unchecked.append(f"the JWTs of all but the {MAX_CLAIMS} busiest accounts")
+
+
+def apply_claims(now: Round) -> None:
+    """Add the limits in `now.claims` to the accounts, with the usage that the other reports show."""
+    for account, claims in now.claims.items():
+        key = (account, now.domain)
+        entry = now.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
+        streams = [stream for name, stream in now.streams.items() if name[:2] == key]
+        entry.info["limits"] = _limits(claims) | {k: v for k, v in entry.info["limits"].items() if v}
+        entry.info.setdefault("streams", len(streams))
+        entry.info["expires"] = claims["exp"]
+        entry.info["connections"] = sum(c.get("account") == account for c in now.connections.values())
+        for tier, limits in (claims.get("tiered_limits") or {}).items():
+            if (*key, tier) not in now.accounts:
+                own = [stream for stream in streams if tier == f"R{stream.get('config.num_replicas')}"]
+                usage = {"streams": len(own), "storage": _used(own, "file"), "memory": _used(own, "memory")}
+                _add_tier(now, key, tier, usage | {"limits": _limits(limits)})
+
+
+def _limits(claims: Json) -> Json:
+    return {name: claims[claim] for claim, name in _CLAIMS.items() if claim in claims}
+
+
+def _used(streams: list[Entry], storage: str) -> int:
+    own = (stream for stream in streams if stream.get("config.storage") == storage)
+    return sum(stream.get("state.bytes") * stream.get("config.num_replicas") for stream in own)
+
+
+async def read_statistics(account: Observer, now: Round, last: Round) -> None:
+    """Read the slow consumer count of the login's own account from each server."""
+    for reply in await account.gather(_STATZ, timeout=1.0):
+        for stats in (reply.get("data") or {}).get("account_statz") or []:
+            server = server_of(reply)
+            entry = Entry(
+                server, unix(reply["data"].get("now")), stats | {"start": reply["server"].get("id")}
+            )
+            entry.follows(last.account_stats.get(server))
+            now.account_stats[server] = entry

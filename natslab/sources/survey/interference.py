@@ -1,0 +1,57 @@
+"""Whether listening or reading would take messages away from their consumers.
+
+A push consumer delivers as soon as anybody subscribes to its deliver subject. Those messages then count as
+delivered, and without an ack policy as consumed: an interest stream or work queue removes them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from natslab.sources.diagnosis.reports import Key, Round
+from natslab.subjects import matches, overlaps
+
+
+def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -> list[Key]:
+    """Return the push consumers that could deliver to a subscription of `account` on one of `subjects`.
+
+    `account` is None where it is not known. Another account's consumer can be reached through an import,
+    which a wildcard subscription does not set off.
+    """
+    return [
+        key
+        for key, entry in known.consumers.items()
+        if (target := entry.get("config.deliver_subject"))
+        and any(
+            matches(subject, target) if account in (None, key.account) else subject == target
+            for subject in subjects
+        )
+    ]
+
+
+def with_push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -> str:
+    """Return why a subscription to `subjects` may take a push consumer's messages; "" if it cannot."""
+    if keys := push_consumers(known, account, subjects):
+        target = known.consumers[keys[0]].get("config.deliver_subject")
+        consumer = f"{keys[0].stream} > {keys[0].consumer}"
+        return f"a subscriber of {target} takes messages of the push consumer {consumer}"
+    if known.consumers_hidden or not known.complete:
+        return "not all consumers can be seen, so the subscription might take a push consumer's messages"
+    return ""
+
+
+def with_retention(known: Round, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
+    """Return why a temporary consumer may change a stream, named or found by `subjects`; "" if it cannot."""
+    found = False
+    for key, entry in known.streams.items():
+        stored = entry.config.get("subjects") or []
+        meant = key.stream == stream if stream else any(overlaps(a, b) for a in subjects for b in stored)
+        if meant and account in (None, key.account):
+            found = True
+            if (retention := entry.config.get("retention")) != "limits":
+                return (
+                    f"a consumer changes what the {retention} stream {key.stream} keeps (--direct uses none)"
+                )
+    if found or (known.complete and not known.consumers_hidden):
+        return ""
+    return "the stream's retention cannot be seen, so a consumer might change what it keeps"

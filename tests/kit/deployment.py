@@ -1,0 +1,126 @@
+"""External servers from configuration text, for topologies that `Foreign` does not have."""
+
+import asyncio
+import contextlib
+import socket
+import subprocess
+from pathlib import Path
+
+import nats
+
+import natslab
+from natslab.loop import run
+from natslab.servers.clients.workload import Workload
+from natslab.servers.process import binary
+from natslab.servers.process.ports import free_port
+from tests.kit.foreign import PASSWORD, VIEWER, WATCHER, go, quiet, until
+
+
+class Deployment:
+    """Plain nats-servers on loopback, with the users app and viewer (SHOP), admin and watcher (SYS)."""
+
+    def __init__(self, folder: Path):
+        self.folder = folder
+        self.processes = {}
+        self.clients = []
+        self._ports = {}
+        self._workload = Workload(0.02)
+        self.repeat = self._workload.repeat  # call it on natslab's loop
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        go("natslab detach")
+        run(self._close())
+        for name in self.processes:
+            self.kill(name)
+
+    async def _close(self):
+        await self._workload.stop()
+        await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
+
+    def address(self, name, listener="client"):
+        """HOST:PORT of one of a server's listeners, which need not be running yet."""
+        if (name, listener) not in self._ports:
+            self._ports[name, listener] = free_port()
+        return f"127.0.0.1:{self._ports[name, listener]}"
+
+    def start(self, name="e1", conf="", *, jetstream="", shop="jetstream: true", accounts=True, program=None):
+        """Start a server. `jetstream` and `shop` go into those blocks; `jetstream=None` turns it off."""
+        store = (
+            f'jetstream {{store_dir: "{self.folder / name}"\n{jetstream}}}' if jetstream is not None else ""
+        )
+        tenants = f"""system_account: SYS
+            accounts {{
+              SYS {{users: [{{user: admin, password: {PASSWORD}}}\n{WATCHER}]}}
+              SHOP {{{shop if store else ""}\n users: [{{user: app, password: {PASSWORD}}}\n{VIEWER}]}}
+              {accounts if isinstance(accounts, str) else ""}
+            }}"""
+        (self.folder / f"{name}.log").write_text("")
+        (self.folder / f"{name}.conf").write_text(f"""
+            server_name: {name}
+            listen: "{self.address(name)}"
+            log_file: "{self.folder / name}.log"
+            {store}
+            {tenants if accounts else ""}
+            {conf}""")
+        process = subprocess.Popen([program or binary.find(), "-c", self.folder / f"{name}.conf"])
+        self.processes[name] = process
+        until(lambda: "Server is ready" in self.log(name) or process.poll() is not None, pause=0.01)
+        assert process.poll() is None, self.log(name)
+
+    def hub(self, name):
+        """The configuration with which that server accepts leafnodes."""
+        return f'leafnodes {{listen: "{self.address(name, "leaf")}"}}\n'
+
+    def leaf(self, hub, users=(("app", "SHOP"), ("admin", "SYS")), password=PASSWORD):
+        """The configuration of a leafnode of `hub`, with one remote for each user and account."""
+        remotes = (
+            f'{{url: "nats://{u}:{password}@{self.address(hub, "leaf")}", account: {a}}}' for u, a in users
+        )
+        return f"leafnodes {{remotes: [{', '.join(remotes)}]}}\n"
+
+    def gateway(self, name, *others):
+        """The configuration of a cluster of one server, with gateways to others of the kind."""
+        remotes = (
+            f'{{name: {o.upper()}, url: "nats://gw:{PASSWORD}@{self.address(o, "gateway")}"}}' for o in others
+        )
+        return f"""gateway {{name: {name.upper()}, listen: "{self.address(name, "gateway")}"
+            authorization {{user: gw, password: {PASSWORD}}}, gateways: [{", ".join(remotes)}]}}\n"""
+
+    def cluster(self, name, *others, cluster="EAST"):
+        """The configuration of a cluster member with routes to `others`."""
+        routes = (f'"nats://route:{PASSWORD}@{self.address(other, "route")}"' for other in others)
+        return f"""cluster {{name: {cluster}, listen: "{self.address(name, "route")}"
+            authorization {{user: route, password: {PASSWORD}}}, routes: [{", ".join(routes)}]}}\n"""
+
+    def kill(self, name):
+        self.processes[name].kill()
+        self.processes[name].wait()
+
+    def log(self, name="e1"):
+        return (self.folder / f"{name}.log").read_text(errors="replace")
+
+    def url(self, user="app", name="e1"):
+        return f"nats://{f'{user}:{PASSWORD}@' if user else ''}{self.address(name)}"
+
+    def attach(self, user="viewer", system="watcher", on="e1", **more):
+        return natslab.attach(
+            self.url(user, on), system=system and self.url(system, on), **{"name": "shop", **more}
+        )
+
+    async def connect(self, name="client", on="e1", user="app", **options):
+        """A client, on natslab's loop."""
+        self.clients.append(await nats.connect(self.url(user, on), name=name, error_cb=quiet, **options))
+        return self.clients[-1]
+
+    async def jetstream(self, on="e1", **options):
+        return (await self.connect(on=on)).jetstream(**options)
+
+    @contextlib.contextmanager
+    def socket(self, name="e1", listener="client"):
+        """A raw connection to one of these servers."""
+        host, _, port = self.address(name, listener).partition(":")
+        with socket.create_connection((host, int(port)), timeout=10) as connection:
+            yield connection
