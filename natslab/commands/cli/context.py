@@ -118,6 +118,11 @@ class Context:
         return max(self.timeout, _ELECTION)
 
     @property
+    def has_attached_login(self) -> bool:
+        """Whether the command logs in with the credentials that the attached NATS was given."""
+        return self._same_login
+
+    @property
     def trace_on(self) -> bool:
         """Whether API requests and replies are to be shown (--trace)."""
         return bool(self.common.get("trace"))

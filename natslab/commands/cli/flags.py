@@ -185,6 +185,13 @@ FORCE = switch("--force", "-f", help="do it without being asked")
 JSON = switch("--json", "-j", help="show the facts as JSON")
 
 
+#: With one of these flags `sub` reads a stream instead of subscribing.
+STREAM_FLAGS = (
+    "start_sequence", "all", "new", "last", "since", "last_per_subject",
+    "durable", "terminate_at_end", "stream", "direct",
+)  # fmt: skip
+
+
 def need_force(force: bool, what: str, how: str) -> None:
     """What the CLI would ask is a flag here, because a cell has no prompt. Raises CommandError."""
     if not force:

@@ -2,13 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+from typing import TYPE_CHECKING
 
 from natslab import labs
 from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import need_force
+from natslab.commands.cli.flags import STREAM_FLAGS, need_force
 from natslab.commands.cli.registry import Verb
+from natslab.errors import ClientError
+from natslab.loop import run
 from natslab.tape.subject import overlaps
+
+# The survey is imported where it is used: most commands run without an attached NATS, and start faster.
+if TYPE_CHECKING:
+    from natslab.attached import Attached
+    from natslab.sources.diagnosis.reports import Round
 
 #: A verb that is a run on the tape changes something, so a new one is guarded by itself. These do so only
 #: with one of their flags.
@@ -44,33 +53,100 @@ def _overhears(context: Context) -> bool:
     )
 
 
+def _listens(context: Context) -> bool:
+    return context.path in ("nats subscribe", "nats events") and not context.values.get("direct")
+
+
+async def _takes_messages(context: Context, attached: Attached) -> str:
+    """Return why this subscription or temporary consumer could take messages from a stream, or ""."""
+    from natslab.sources.survey import interference
+
+    known, account = await _reports(context, attached)
+    values = context.values
+    subjects = values.get("subjects") or ()
+    if values.get("stream") or (context.path == "nats subscribe" and any(map(values.get, STREAM_FLAGS))):
+        return interference.with_retention(known, account, values.get("stream"), subjects)
+    return interference.with_push_consumers(known, account, subjects) if subjects else ""
+
+
+async def _reports(context: Context, attached: Attached) -> tuple[Round, str | None]:
+    """Return fresh reports that cover the command's account, and that account if it is known."""
+    from natslab.sources.diagnosis.reports import Round
+    from natslab.sources.survey import jetstream
+    from natslab.sources.survey.observer import Observer
+
+    survey = attached.survey
+    sees_all = survey.system is not None and survey.system.may(jetstream.JSZ)
+    same_domain = context.common.get("js_domain") == attached.flags.get("js_domain")
+    if context.has_attached_login and (sees_all or not context.common.get("js_domain") or same_domain):
+        return await survey.fresh_round(), survey.observers[-1].account
+    if sees_all:
+        return await survey.fresh_round(), None
+    client = await context.open("natslab guard")
+    try:
+        observer, known = Observer(client), Round()
+        await observer.start(system=False)
+        await jetstream.from_api(observer, context.api(client).prefix, known, Round(), whole=True)
+        return known, None
+    except ClientError:  # it may not ask who it is
+        return Round(complete=not client._server_info.get("jetstream")), None
+    finally:
+        await client.close()
+
+
 def _addresses(urls: str) -> set[str]:
     """HOST:PORT of each."""
     hosts = (re.sub(r"^.*(@|://)", "", url).strip(" /").lower() for url in urls.split(",") if url)
     return {host if re.search(r":\d+$", host) else f"{host}:4222" for host in hosts}
 
 
-def _reached(context: Context) -> str:
-    """The name of the attached NATS if the line goes there, be it by --server or --context."""
-    if context.attached is not None:
-        return context.attached.name
-    if (there := labs.attached) is None:
-        return ""
-    advertised = there.survey.observers[-1].info.get("connect_urls") or []
-    known = _addresses(",".join([there.flags["server_url"], *advertised]))
-    return there.name if known & _addresses(context.common.get("server_url") or "") else ""
+async def _reaches(context: Context, attached: Attached) -> bool:
+    """Return whether --server or --context leads to a server of the attached NATS, by whatever address."""
+    from natslab.sources.diagnosis.servers import absent
+
+    observers = attached.survey.observers
+    advertised = observers[-1].info.get("connect_urls") or []
+    known = _addresses(",".join([attached.flags["server_url"], *advertised]))
+    if known & _addresses(context.common["server_url"]):
+        return True
+    if not context.elsewhere:  # a URL of the lab
+        return False
+    client = await context.open("natslab guard")
+    info = client._server_info
+    await client.close()
+    # Ids change with each start, so ask who is there now.
+    rolls = await asyncio.gather(*(observer.roll_call("CONNZ") for observer in observers))
+    servers = [server for roll in rolls for server in roll]
+    if info["server_id"] in {*(s["id"] for s in servers), *(o.info.get("server_id") for o in observers)}:
+        return True
+    # A server that is cut off, or a leafnode with a system account of its own, answers no roll call.
+    reports, name, cluster = attached.survey.round, info.get("server_name"), info.get("cluster")
+    if name in {link.peer for link in reports.links} - reports.servers.keys():
+        return True
+    if any(observer.system and roll for observer, roll in zip(observers, rolls, strict=True)):
+        return name in absent(reports) and (cluster or "") == absent(reports)[name].cluster
+    clusters = {observer.info.get("cluster") for observer in observers} | {s.get("cluster") for s in servers}
+    names = {name for observer in observers for name in (*observer.servers, observer.info.get("server_name"))}
+    return cluster in clusters - {None} or (not servers and name in names)
 
 
 def guard(verb: Verb, context: Context) -> None:
-    """Raise CommandError for such a line without -f."""
-    if not (name := _reached(context)):
+    """Raise CommandError for a command without -f that could change the attached NATS."""
+    attached = context.attached or labs.attached
+    if attached is None or context.values.get("force") or context.common.get("force"):
         return
     if changes(verb, context):
         why = "this line would change something there"
     elif _overhears(context):
         why = "listening to all answers or advisories makes its servers send more"
+    elif _listens(context):
+        why = ""
     else:
         return
-    flag = "-f" if any("-f" in param.opts for param in verb.params) else "--force"
-    forced = bool(context.values.get("force") or context.common.get("force"))
-    need_force(forced, f"{name} is not ours, and {why}.", f"add {flag} to the line.")
+    if context.attached is None and not (
+        context.common.get("server_url") and run(_reaches(context, attached))
+    ):
+        return
+    if why := why or run(_takes_messages(context, attached)):
+        flag = "-f" if any("-f" in param.opts for param in verb.params) else "--force"
+        need_force(False, f"{attached.name} is not ours, and {why}.", f"add {flag} to the line.")

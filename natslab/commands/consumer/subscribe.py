@@ -8,7 +8,7 @@ import click
 
 from natslab.commands.cli.consumer_lookup import info, maybe, missing, pick
 from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, flag, seconds, switch
+from natslab.commands.cli.flags import COUNT, DURATION, STREAM_FLAGS, flag, seconds, switch
 from natslab.commands.cli.names import check_name
 from natslab.commands.cli.protocol_lines import ask
 from natslab.commands.cli.registry import impossible
@@ -38,7 +38,6 @@ _STARTS = {
     "since": "by_start_time",
     "last_per_subject": "last_per_subject",
 }
-_OTHERS = ("durable", "terminate_at_end", "stream", "direct")
 _NOT_WITH = {
     "inbox": "--inbox listens to a new subject, and no stream has it.",
     "match_replies": "--match-replies goes with requests, and a stream holds none.",
@@ -65,7 +64,7 @@ def wire(line: Context) -> list[str]:
 
 def asked(flags: dict[str, Any]) -> bool:
     """Whether the flags of `sub` ask for a stream."""
-    return any(flags[name] for name in (*_STARTS, *_OTHERS))
+    return any(flags[name] for name in STREAM_FLAGS)
 
 
 async def reader_for(

@@ -1,0 +1,297 @@
+"""Observing an attached NATS never changes it."""
+
+import asyncio
+import contextlib
+import json
+import re
+import secrets
+
+import nats.micro
+import pytest
+
+import natslab.commands.run  # noqa: F401  (fills the tree of commands)
+from natslab.commands.cli.registry import NATS
+from natslab.errors import ClientError, CommandError, NatslabError
+from natslab.loop import run
+from natslab.servers.clients.workload import ignore
+from natslab.views._contract import names as view_names
+from tests.kit.foreign import PASSWORD, Foreign, go, until
+
+SMALL_PAYLOAD = "max_payload: 64KB\n"
+
+#: Each read-only command that asks a server, with arguments that make its reply as large as possible.
+READ_ONLY = """
+events --js-metric; server list; server ping; server info hub; server graph hub; server account info SHOP
+server check connection; server check server --name hub; server check stream --stream ORDERS
+server check consumer --stream ORDERS --consumer billing; server check jetstream
+server check kv --bucket CONFIG; server check message --stream ORDERS --subject orders
+server check meta --expect 2 --lag-critical 100 --seen-critical 1m
+server report health; server report connections; server report accounts; server report cpu; server report mem
+server report jetstream; server report downgrade 1; server report routes; server report gateways
+server report leafnodes; server request accounts --account SHOP; server request connections --subscriptions
+server request gateways --accounts; server request ipqueue; server request jetstream-health
+server request jetstream --all; server request leafnodes --subscriptions; server request profile goroutine
+server request raft; server request routes --subscriptions; server request subscriptions --detail
+server request variables; server watch jetstream; server watch servers; server watch accounts
+server watch api requests; account info; account backup all -f; account tls; account report connections
+account report statistics; stream ls; stream info ORDERS; stream state ORDERS; stream subjects ORDERS
+stream backup ORDERS stream; stream view ORDERS; stream get ORDERS 1; stream report; stream find --empty
+stream gaps ORDERS; stream graph ORDERS; consumer ls ORDERS; consumer info ORDERS billing
+consumer state ORDERS billing; consumer report ORDERS; consumer find ORDERS --push
+consumer graph ORDERS billing
+kv get CONFIG colour; kv history CONFIG colour; kv info CONFIG; kv watch CONFIG
+kv ls CONFIG; object get FILES a.txt --output a.txt; object info FILES; object ls FILES; object watch FILES
+counter get hits.home --stream HITS; counter view hits.home --stream HITS; counter list --stream HITS
+top edge
+audit gather --output audit.zip; service list; service info stock; service stats stock; service ping stock
+subscribe news; subscribe --stream KV_CONFIG; subscribe --stream ORDERS --direct; rtt; trace orders
+stream ls --js-domain edge; stream report --js-domain edge; consumer report MANY --js-domain edge
+"""
+#: These ask no server, or need -f.
+LOCAL = r"auth|context|errors|schema|cheat|audit [ac]|server (mappings|generate|passwd|check (cred|req))"
+
+
+async def crowd(deployment, server, clients=60, subscriptions=60):
+    """Subscriptions that do not compress, and fill a reply of 64 KB several times."""
+    for n in range(clients):
+        device = await deployment.connect(f"device{n}", server)
+        for _ in range(subscriptions):
+            await device.subscribe(f"device.{secrets.token_hex(16)}")
+        await device.flush()
+
+
+async def many_consumers(deployment, server, count):
+    js = await deployment.jetstream(server)
+    await js.add_stream(name="MANY", storage="memory")
+    for n in range(count):
+        await js.add_consumer("MANY", durable_name=f"c{n}", description=secrets.token_hex(200))
+
+
+def hub_and_leaf(deployment, hub_conf=""):
+    deployment.start("hub", SMALL_PAYLOAD + deployment.hub("hub") + hub_conf, jetstream="domain: hub")
+    deployment.start("edge", deployment.leaf("hub"), jetstream="domain: edge")
+    until(lambda: deployment.log("hub").count("Leafnode connection created") == 2)
+
+
+def assert_no_link_closed(deployment):
+    for name in deployment.processes:
+        assert not re.findall(
+            r".*(?:Maximum Message Payload|(?:Leafnode|Gateway) connection closed).*", deployment.log(name)
+        )
+
+
+async def snapshot(deployment):
+    """Streams, consumers and connections, from each server over a connection of its own."""
+    state = {}
+    for name in deployment.processes:
+        admin = await deployment.connect("natslab snapshot", name, "admin")
+        subject = f"$SYS.REQ.SERVER.{admin._server_info['server_id']}"
+
+        async def report(kind, admin=admin, subject=subject, **options):
+            return json.loads(
+                (await admin.request(f"{subject}.{kind}", json.dumps(options).encode(), 10)).data
+            )["data"]
+
+        for account in (await report("JSZ", consumer=True, config=True)).get("account_details") or []:
+            for stream in account.get("stream_detail") or []:
+                state[name, stream["name"]] = stream["config"], stream["state"]
+                for consumer in stream.get("consumer_detail") or []:
+                    counters = {
+                        key: consumer[key] for key in ("config", "delivered", "ack_floor", "num_pending")
+                    }
+                    state[name, stream["name"], consumer["name"]] = counters
+        connections = (await report("CONNZ"))["connections"]
+        state[name] = {
+            c["cid"]
+            for c in connections
+            if c["kind"] != "Client" or (c.get("lang") and not c["name"].startswith("natslab"))
+        }
+        gateways = (await report("GATEWAYZ")).get("outbound_gateways") or {}
+        state[name, "links"] = [gateway["connection"]["cid"] for gateway in gateways.values()]
+        await admin.close()
+    return state
+
+
+def test_every_read_only_command_and_view_leaves_a_busy_deployment_as_it_was(
+    deployment, tmp_path, monkeypatch
+):
+    monkeypatch.chdir(tmp_path)
+    commands = [command.strip() for command in re.split("[;\n]", READ_ONLY) if command.strip()]
+    read_only = {" ".join(path) for path, verb in NATS.walk() if not verb.records}
+    assert not [
+        p
+        for p in read_only
+        if not re.match(LOCAL, p) and not any(f"{c} ".startswith(f"{p} ") for c in commands)
+    ]
+
+    def member(name, other):
+        return deployment.gateway(name, other) + deployment.cluster(name, name, cluster=name.upper())
+
+    deployment.start("west", member("west", "hub"), jetstream="domain: hub")
+    hub_and_leaf(deployment, member("hub", "west"))
+    at_hub = f"-s {deployment.url('app', 'hub')}"
+
+    def jetstream_is_ready():
+        with contextlib.suppress(ClientError):
+            go(f"stream add PROBE --subjects probe --defaults {at_hub} --timeout 1s")
+            return go(f"stream rm PROBE -f {at_hub}")
+
+    until(jetstream_is_ready, 60)
+    for command in (
+        "stream add ORDERS --subjects orders --retention interest --defaults",
+        "consumer add ORDERS billing --target to.billing --ack none --deliver all --defaults",
+        "pub orders tea --count 3 -J",
+        "kv add CONFIG",
+        "kv put CONFIG colour red",
+        "object add FILES",
+        "object put FILES west.conf --name a.txt",
+        "stream add HITS --subjects 'hits.*' --allow-counter --allow-direct --defaults",
+        "counter increment hits.home 1",
+    ):
+        go(f"{command} {at_hub}")
+
+    async def traffic():
+        client = await deployment.connect("services", "west")
+        service = await nats.micro.add_service(client, name="stock", version="1.0.0")
+        await service.add_endpoint(name="stock", handler=ignore)
+        await (await deployment.connect("reader", "edge")).subscribe("news", cb=ignore)
+        deployment.repeat(lambda: client.publish("news", b"x"))
+        await asyncio.gather(crowd(deployment, "edge"), many_consumers(deployment, "edge", 100))
+
+    run(traffic())
+    before = run(snapshot(deployment))
+
+    attached = deployment.attach("app", "admin", on="hub")
+    refused = []
+    for command in commands:
+        try:
+            go(command)
+        except NatslabError as error:
+            refused.append((command, error.what))
+    # These servers have no TLS, and that picture needs a lab.
+    assert [command for command, _ in refused] == ["account tls", "consumer graph ORDERS billing"], refused
+    for command in (
+        "sub to.billing",
+        "sub 'to.>'",
+        "events --subjects to.billing",
+        "sub --stream ORDERS",
+        "natslab sample to.billing",
+    ):
+        with pytest.raises(CommandError):
+            go(command)
+    go("natslab sample news --wait 200ms")
+    attached.metrics()
+    go("natslab doctor")
+    for name in view_names():
+        attached.view(name).svg()
+    until(lambda: attached.view("alerts").state.rows)
+    wires = attached.view("topology").state.wires
+    assert {key: wire.type for key, wire in wires.items()} == {"hub>west": "gateway", "edge>hub": "leafnode"}
+    for user in ("viewer", "watcher"):
+        go(f"natslab doctor {deployment.url(user, 'hub')} --wait 0s")
+    go(f"natslab metrics {deployment.url('admin', 'hub')}")
+    go("natslab detach")
+
+    after = {}
+    until(lambda: after.update(run(snapshot(deployment))) or after.keys() >= before.keys())
+    assert {key: value for key, value in after.items() if value != before.get(key)} == {}
+    assert_no_link_closed(deployment)
+
+
+@pytest.mark.parametrize(("user", "system"), [("viewer", "watcher"), ("viewer", None), ("app", "admin")])
+def test_pages_add_up_to_all_subscriptions_behind_a_leafnode(deployment, user, system):
+    hub_and_leaf(deployment)
+    run(crowd(deployment, "edge"))
+    attached = deployment.attach(user, system, on="hub")
+
+    def subscriptions():
+        attached.look()
+        return sum(len(entry.subscriptions) for entry in attached.survey.round.connections.values())
+
+    until(lambda: subscriptions() == 60 * 60)
+    assert attached.survey.overview.complete
+    assert_no_link_closed(deployment)
+
+
+def test_what_fits_into_no_page_is_left_out_and_named(deployment):
+    hub_and_leaf(deployment)
+    run(crowd(deployment, "edge", 2, 3))
+    run(crowd(deployment, "edge", 1, 5000))
+    run(crowd(deployment, "edge", 2, 3))
+    run(many_consumers(deployment, "edge", 400))
+    attached = deployment.attach(on="hub")
+    overview = attached.look()
+    counts = [len(entry.subscriptions) for entry in attached.survey.round.connections.values()]
+    assert sorted(counts) == [0, 1, 3, 3, 3, 3]
+    assert overview.counts["streams"] == 1 and not overview.complete
+    assert len([gap for gap in overview.gaps if "edge" in gap]) == 2
+    assert "edge" in " ".join(go("server request jetstream --all").notes)
+    assert deployment.attach(on="edge").look().counts["consumers"] == 400
+    assert_no_link_closed(deployment)
+
+
+def test_the_api_of_a_domain_behind_a_leafnode(deployment):
+    hub_and_leaf(deployment)
+    run(many_consumers(deployment, "edge", 150))
+    js = run(deployment.jetstream("edge"))
+    run(js.add_stream(name="WIDE", subjects=["wide.>"], storage="memory"))
+    for n in range(1500):
+        run(js.publish(f"wide.{n % 500}.{secrets.token_hex(24)}"))
+    attached = deployment.attach("app", None, on="hub", js_domain="edge")
+    assert attached.look().counts["consumers"] == len(go("consumer report MANY").json()) == 150
+    assert len(go("stream subjects WIDE 'wide.7.*'").json()) == 3
+    with pytest.raises(ClientError, match="max_payload"):
+        go("stream subjects WIDE")
+    assert_no_link_closed(deployment)
+
+
+def test_accounts_beyond_the_first_page_of_jsz(deployment):
+    deployment.start(accounts="\n".join(f"A{n:04} {{jetstream: true}}" for n in range(1030)))
+    go(f"stream add LAST --subjects last --defaults -s {deployment.url()}")
+    attached = deployment.attach()
+    assert attached.look().counts["streams"] == 1
+    assert len(attached.survey.round.accounts) == 1031
+    assert len(go("server request jetstream --accounts")[0].facts["account_details"]) == 1031
+
+
+@pytest.mark.parametrize("system", ["watcher", None])
+def test_the_guard_identifies_servers_by_what_they_report(tmp_path, system):
+    (tmp_path / "other").mkdir()
+    with Foreign(tmp_path, 2, jetstream=False) as shop, Foreign(tmp_path / "other", jetstream=False) as other:
+        attached = shop.attach(system=system)
+        until(lambda: len(attached.look().servers) == 2)
+        for name in shop.ports:
+            command = f"pub news x -s nats://app:{PASSWORD}@localhost:{shop.ports[name]}"
+            with pytest.raises(CommandError, match="shop"):
+                go(command)
+            go(f"{command} -f")
+        go(f"pub news x -s {other.url()}")  # another deployment, although its server has the same name
+
+
+@pytest.mark.parametrize("system", ["watcher", None])
+def test_listening_needs_force_only_where_a_push_consumer_delivers(deployment, system):
+    deployment.start()
+    attached = deployment.attach("app", system)
+    go("stream add ORDERS --subjects orders --retention interest --defaults -f")
+    go("consumer add ORDERS billing --target to.billing --ack none --deliver all --defaults -f")
+    go("pub orders tea --count 3 -J -f")
+    go("sub to.shipping")
+    elsewhere = f"-s nats://app:{PASSWORD}@{deployment.address('e1').replace('127.0.0.1', 'localhost')}"
+    for command in ("sub to.billing", f"sub to.billing {elsewhere}", "sub orders --all"):
+        with pytest.raises(CommandError, match="ORDERS"):
+            go(command)
+    go("sub news.today")
+    assert attached.sample(seconds=0.1).patterns == ["news.>", "orders.>"]
+    with pytest.raises(CommandError, match="billing"):
+        deployment.attach("app", system, traces="to.billing")
+    assert go("stream info ORDERS").state.messages == 3
+    assert go("sub to.billing -f").wait(count=3).count == 3
+
+
+def test_listening_needs_force_where_consumers_cannot_be_seen(tmp_path):
+    user = f'{{user: blind, password: {PASSWORD}, permissions: {{publish: {{deny: "$JS.API.>"}}}}}}'
+    with Foreign(tmp_path, users=user) as shop:
+        shop.attach("blind", None)
+        with pytest.raises(CommandError, match="push consumer"):
+            go("sub news")
+        go("sub news -f")
