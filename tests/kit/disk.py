@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import resource
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -10,13 +11,19 @@ from pathlib import Path
 
 @contextmanager
 def full_disk(size: int) -> Iterator[None]:
-    """Within the block, this process cannot write a file beyond `size` bytes. Print nothing in it."""
+    """Within the block, this process cannot write a file beyond `size` bytes. Print nothing in it.
+
+    Python would leave truncated bytecode files, which break every later import. A child process inherits the
+    limit, so run it once before the block.
+    """
+    writes_none, sys.dont_write_bytecode = sys.dont_write_bytecode, True
     before = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (size, before[1]))
     try:
         yield
     finally:
         resource.setrlimit(resource.RLIMIT_FSIZE, before)
+        sys.dont_write_bytecode = writes_none
 
 
 def snapshot(folder: Path) -> dict[Path, bytes | None]:
