@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
 from tests.kit.disk import full_disk, snapshot
@@ -35,6 +36,8 @@ def test_full_disk_leaves_the_old_files(
     go("pub {s}.a new -J")
     go("object add {S}")
     go("object put {S} --name a", "x" * 200)
+    if line.startswith("bench"):
+        go(line)  # see full_disk
     Path("old").write_text("old")
     before = snapshot(tmp_path)
     with pytest.raises(NatslabError, match="too large"), full_disk(50):
@@ -97,3 +100,27 @@ def test_deep_payload_is_not_json(go: Bench) -> None:
     go("pub {s}.deep", DEEP)
     with pytest.raises(ValueError, match="nested"):
         subscription.wait(5).messages[0].json()
+
+
+@pytest.mark.parametrize(
+    "description",
+    [
+        "{",
+        "{}",
+        '{"name": "b", "size": "large"}',
+        '{"name": "b", "size": 1e999}',
+        '{"name": "b", "headers": {"a": 1}}',
+        '{"name": "b", "options": {"link": "a"}}',
+        '{"name": "b", "nuid": ">"}',
+    ],
+)
+def test_damaged_object_description_costs_only_itself(go: Bench, tmp_path: Path, description: str) -> None:
+    go("object add {S}")
+    go("object put {S} --name a", "whole")
+    parse(f"pub '$O.{go.stream}.M.Yg==' -J", description).run()
+    listing = go("object ls {S}")
+    assert (listing.names, listing.exit_status, len(listing.notes)) == (["a"], 1, 1)
+    remedy = refusal(f"object del {go.stream} b -f").hint
+    go(remedy.partition("%js ")[2])
+    assert go("object ls {S}").exit_status == 0
+    assert go(f"object get {{S}} a -O {tmp_path / 'a'}").size == len("whole")

@@ -385,7 +385,7 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
     """List the object stores, or the objects of one."""
     if bucket is not None:
         async with opened(context, bucket) as objects:
-            return Objects(bucket, await objects.objects(), names)
+            return Objects(bucket, await objects.objects(context.problems), names)
     async with context.jetstream() as api:
         streams = await streams_of(api, STREAM)
     empty = "No Object Store buckets found"

@@ -11,6 +11,7 @@ import contextlib
 import datetime
 import hashlib
 import json
+import re
 from collections.abc import AsyncIterable, AsyncIterator, Iterable
 from typing import Any
 
@@ -28,6 +29,10 @@ STREAM = "OBJ_"
 CHUNK = 128 * 1024  # bytes of a chunk, as all clients have it
 _BATCH = 64  # chunks that are asked for at once
 _ROLLUP = {"Nats-Rollup": "sub"}
+
+
+class DamagedDescription(ClientError):
+    """The message that should describe an object does not."""
 
 
 class ObjectInfo:
@@ -110,8 +115,17 @@ class ObjectStore:
         return f"$O.{self.name}.C.{nuid}"
 
     def described(self, kept: Kept) -> ObjectInfo:
-        """What a message with a description says. Raises ClientError when it is none."""
-        return ObjectInfo(self.name, _facts(kept.data, self.name), kept.time, kept.seq)
+        """Parse the description of an object. Raises DamagedDescription."""
+        with contextlib.suppress(ValueError, TypeError, AttributeError, OverflowError):
+            info = ObjectInfo(self.name, load_json(kept.data), kept.time, kept.seq)
+            link = (info.facts.get("options") or {}).get("link") or {}
+            # A wildcard in the id would select the chunks of other objects, also for a purge.
+            if info.name and isinstance(link, dict) and not re.search(r"[*>\s]", info.nuid):
+                return info
+        raise DamagedDescription(
+            f"Message {kept.seq} of the object store {self.name} is not a valid description of an object.",
+            f"Remove it: {command('%js stream rmm', STREAM + self.name, kept.seq, flags='-f')}",
+        )
 
     async def find(self, name: str) -> ObjectInfo | None:
         """What is known of an object, also of a deleted one; None when there never was one."""
@@ -129,10 +143,16 @@ class ObjectStore:
             )
         return found
 
-    async def objects(self) -> list[ObjectInfo]:
-        """Every object that is there, by name."""
-        found = [self.described(kept) for kept in await self.reader.lasts(f"$O.{self.name}.M.>")]
-        return sorted((o for o in found if not o.deleted), key=lambda o: o.name)
+    async def objects(self, problems: list[str] | None = None) -> list[ObjectInfo]:
+        """Return the objects, sorted by name. Damaged descriptions are skipped and named in `problems`."""
+        objects = []
+        for kept in await self.reader.lasts(f"$O.{self.name}.M.>"):
+            try:
+                objects.append(self.described(kept))
+            except DamagedDescription as e:
+                if problems is not None:
+                    problems.append(f"{e.what} {e.hint}")
+        return sorted((o for o in objects if not o.deleted), key=lambda o: o.name)
 
     async def put(
         self,
@@ -219,16 +239,6 @@ class ObjectStore:
 async def _asynchronous(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
     for piece in pieces:
         yield piece
-
-
-def _facts(data: bytes, bucket: str) -> dict[str, Any]:
-    try:
-        facts = load_json(data)
-    except ValueError:
-        facts = None
-    if not isinstance(facts, dict):
-        raise ClientError(f"A description in the object store {bucket} cannot be read.", "Who wrote it?")
-    return facts
 
 
 def _now() -> str:
