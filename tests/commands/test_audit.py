@@ -11,6 +11,8 @@ import pytest
 from natslab.commands.audit.checks import CHECKS
 from natslab.commands.cli import capture
 from natslab.lab import Lab
+from natslab.servers.process.ports import free_port
+from tests.kit.foreign import Foreign, until
 from tests.kit.streams import Bench, go, refusal
 
 
@@ -171,9 +173,41 @@ def test_an_analysis_is_kept(tmp_path: Path) -> None:
         ("audit analyze --load {text}", "is no saved analysis."),
         ("audit analyze {text} --skip X_001", "There is no check X_001."),
         ("server report health --archive {text}", "is no audit archive."),
+        ("audit analyze /dev/zero", "/dev/zero is no audit archive."),
         ("server report health --archive /", "/ cannot be read: Is a directory."),
     ],
 )
 def test_what_is_no_archive(tmp_path: Path, line: str, what: str) -> None:
     (tmp_path / "text").write_text("text")
     assert what in refusal(line.replace("{text}", str(tmp_path / "text"))).what
+
+
+@pytest.mark.parametrize("flag", ["", "--no-server-endpoints"])
+def test_gather_keeps_streams_of_two_domains_apart(tmp_path: Path, flag: str) -> None:
+    address = f"127.0.0.1:{free_port()}"
+    for name in ("hub", "edge"):
+        (tmp_path / name).mkdir()
+    hub = Foreign(tmp_path / "hub", conf=f'leafnodes {{listen: "{address}"}}')
+    remote = f'{{url: "{hub.url("admin").rpartition("@")[0]}@{address}", account: SYS}}'
+    edge = Foreign(tmp_path / "edge", conf=f"leafnodes {{remotes: [{remote}]}}")
+    for one in (hub, edge):
+        conf = one.folder / "e1.conf"
+        text = conf.read_text().replace("server_name: e1", f"server_name: {one.folder.name}")
+        conf.write_text(text.replace("jetstream {", f"jetstream {{domain: {one.folder.name}, "))
+    path, as_admin = tmp_path / "a.zip", f"--server {hub.url('admin')}"
+    with hub, edge:
+        for one in (hub, edge):
+            go(f"stream add S --subjects s --max-msgs 10 --defaults --server {one.url()}")
+        go(f"pub s x --count 10 -J --server {edge.url()}")
+        until(lambda: len(go(f"server request variables {as_admin}")) == 2)
+        assert go(f"audit gather -o {path} {flag} {as_admin}").streams == 2
+    results = {result["check"]["code"]: result for result in go(f"audit analyze {path}")}
+    assert results["JETSTREAM_001"]["outcome_string"] == "PASS"
+    assert "domain edge" in results["JETSTREAM_003"]["examples"]["examples"][0]
+
+
+def test_servers_of_one_name_in_two_domains_are_not_pages_of_one_answer(tmp_path: Path) -> None:
+    servers = [server("nats-0"), server("nats-0", VARZ={"auth_required": False})]
+    for answer in servers[1].values():
+        answer["server"]["domain"] = "edge"
+    assert outcomes(tmp_path / "a.zip", *servers) == {"SERVER_007"}

@@ -106,11 +106,15 @@ def _each(archive: Capture, what: str) -> Iterator[tuple[_Cluster, str, dict[str
 
 def _streams(archive: Capture) -> Iterator[tuple[_Stream, str, dict[str, Any]]]:
     """Yield each replica: its stream, its server, and that server's report of it."""
+    # An archive of the nats command line has the domains only in the servers' own reports.
     domains = {server: cluster.domain for cluster, server, _ in _each(archive, "VARZ")}
-    several = len(set(domains.values())) > 1
-    for tags, report in archive.each(capture.STREAM):
+    replicas = list(archive.each(capture.STREAM))
+    tagged = {tags.get("domain", "") for tags, _ in replicas}
+    several = len({*domains.values(), *tagged} if any(tagged) else set(domains.values())) > 1
+    for tags, report in replicas:
         server = tags["server"]
-        cluster = _cluster_of(tags.get("cluster", ""), server, domains.get(server, ""))
+        domain = tags.get("domain", "") if any(tagged) else domains.get(server, "")
+        cluster = _cluster_of(tags.get("cluster", ""), server, domain)
         yield _Stream(cluster, tags["account"], tags["stream"], several), server, report
 
 

@@ -81,8 +81,9 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
             for answer in await _said(servers, "JSZ", body):
                 details = answer.facts.get("account_details") or []
                 for stream in details[0].get("stream_detail") or [] if len(details) == 1 else []:
-                    streams.add((account, stream["name"]))
-                    where = {"cluster": answer.cluster, "server": answer.name}
+                    domain = str(answer.server.get("domain") or "")
+                    streams.add((domain, answer.cluster or answer.name, account, stream["name"]))
+                    where = {"cluster": answer.cluster, "server": answer.name, "domain": domain}
                     archive.add(capture.STREAM, stream, account=account, stream=stream["name"], **where)
     about = {
         "capture_timestamp": now.isoformat().replace("+00:00", "Z"),

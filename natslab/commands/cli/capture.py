@@ -49,7 +49,15 @@ class Writer:
         return len(self._files)
 
     def add(
-        self, what: str, facts: Any, *, cluster: str, server: str, account: str = "", stream: str = ""
+        self,
+        what: str,
+        facts: Any,
+        *,
+        cluster: str,
+        server: str,
+        account: str = "",
+        stream: str = "",
+        domain: str = "",
     ) -> None:
         """Add one answer. Names that cannot be part of a path are left out."""
         cluster = cluster or ALONE
@@ -64,6 +72,7 @@ class Writer:
             "stream": stream,
             "server": server,
             "cluster": cluster,
+            "domain": domain,  # natslab's own tag, which the nats command line ignores
             "artifact_type": what,
         }
         page = 1
@@ -115,6 +124,8 @@ class Capture:
         self._damaged: dict[str, str] = {}  # member name, reason
         hint = "Make one: %nats audit gather"
         try:
+            if path.is_char_device():  # zipfile would read /dev/zero to its end
+                raise zipfile.BadZipFile
             self._archive = zipfile.ZipFile(path)
             total = sum(member.file_size for member in self._archive.infolist() if not _oversized(member))
             if _too_compressed(total, path.stat().st_size):
@@ -142,9 +153,8 @@ class Capture:
                 f"it expands to more than {MAX_FILE_SIZE // MB} MB or {_MAX_RATIO} times its size"
             )
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-            raise LimitError(
-                "it uses a compression other than deflate"
-            )  # zipfile expands those without bound
+            # zipfile expands those without bound.
+            raise LimitError("it uses a compression other than deflate")
         with self._archive.open(member) as source:  # in chunks, since the declared size may be false
             content = load_json(read_stream(source))
         if not isinstance(content, dict):
@@ -184,9 +194,11 @@ class Capture:
             raise CommandError(
                 f"An archive has no {what} of servers.", "Ask the servers: leave out --archive."
             )
-        found: dict[str, dict[str, Any]] = {}
+        found: dict[tuple[str, str], dict[str, Any]] = {}
         for tags, said in self.each(kind, **({"account": account} if account else {})):
-            first = found.setdefault(tags.get("server", ""), said)
+            # Servers of two domains may have the same name.
+            domain = str((said.get("server") or {}).get("domain") or "")
+            first = found.setdefault((tags.get("server", ""), domain), said)
             if first is not said:
                 for key, more in (said.get("data") or {}).items():
                     if isinstance(more, list):
