@@ -821,3 +821,18 @@ def test_streams_that_hold_a_subject(go: Bench) -> None:
     assert go("js stream find --holds '{s}.*' --names").names == [go.stream]
     assert go("js stream find --holds {s}.b --names").names == []
     assert go("js stream find --holds '*.a' --names").names == [go.stream]
+
+
+def test_names_outside_ascii(go: Bench) -> None:
+    name = "Aufträge_注文"
+    go(f"stream add {name} --subjects {{s}} --defaults")
+    try:
+        go(f"consumer add {name} büro --pull --defaults")
+        go("pub {s} x -J")
+        go(f"consumer next {name} büro")
+        assert go.api(f"CONSUMER.INFO.{name}.büro")["delivered"]["stream_seq"] == 1
+    finally:
+        go(f"stream rm {name} -f")
+    for wrong in ("ä" * 128, "a\N{NO-BREAK SPACE}b", "a\x9bb"):
+        with pytest.raises(CommandError):
+            go(f"stream add '{wrong}' --subjects {{s}} --defaults")

@@ -10,15 +10,15 @@ from natslab.errors import CommandError
 from natslab.servers.clients.jsapi import Api
 from natslab.text import available
 
-_WRONG = re.compile(r"[.*>/\\\s]|[^\x21-\x7e]")
+_WRONG = re.compile(r"[.*>/\\\s\x00-\x1f\x7f-\x9f\ud800-\udfff]")
 _LONGEST = 255
 
 
 def check_name(name: str, what: str) -> str:
     """The name of a stream, consumer or bucket (`what`), when the server can use it.
 
-    The server's rule: no blank, dot, wildcard, slash or character that cannot be printed, at most 255.
-    Raises CommandError.
+    The server allows no space, dot, wildcard or slash, and at most 255 bytes. Control characters and the
+    spaces outside ASCII are refused too. Raises CommandError.
     """
     if not name:
         raise CommandError(f"The name of the {what} is empty.", "Give it one, for example ORDERS")
@@ -30,8 +30,9 @@ def check_name(name: str, what: str) -> str:
             f"{name[:60]!r} cannot be the name of a {what}: it holds {sign}.",
             f"Use letters, digits, - and _{': ' + better if better else ''}",
         )
-    if len(name) > _LONGEST:
-        raise CommandError(f"The name of the {what} has {len(name)} letters.", f"Use at most {_LONGEST}.")
+    if (length := len(name.encode())) > _LONGEST:
+        unit = "letters" if name.isascii() else "bytes"
+        raise CommandError(f"The name of the {what} has {length} {unit}.", f"Use at most {_LONGEST}.")
     return name
 
 
