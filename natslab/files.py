@@ -11,6 +11,7 @@ import os
 import re
 import secrets
 import shutil
+import stat
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 MB = 1 << 20
 MAX_DEPTH = 100
 MAX_FILE_SIZE = 256 * MB
+MAX_DEVICE_SIZE = 1 * MB
 MAX_YAML_SIZE = 1 * MB
 MAX_YAML_VALUES = 100_000
 MAX_GUNZIP_SIZE = 128 * MB
@@ -48,8 +50,9 @@ class Batch:
     def open(self, path: Path, mode: int = 0o666, *, follow_link: bool = True) -> Iterator[IO[bytes]]:
         """Open the future content of `path` for writing. Raises OSError.
 
-        An existing file keeps its permissions; a new one gets `mode`, less the umask. A symbolic link is
-        followed unless `follow_link` is false. A device or pipe has no old state and is written directly.
+        An existing file keeps its permissions and, where allowed, its owner and group; a new one gets `mode`,
+        less the umask. A symbolic link is followed unless `follow_link` is false. A device or pipe has no old
+        state and is written directly.
         """
         replace_link = not follow_link and path.is_symlink()
         if _DESCRIPTOR.match(str(path)) or (path.exists() and not path.is_file() and not replace_link):
@@ -63,7 +66,11 @@ class Batch:
             with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as out:
                 replaces_file = not replace_link and target.exists()
                 if replaces_file:
-                    os.chmod(temporary, target.stat().st_mode & 0o777)
+                    old = target.stat()
+                    with contextlib.suppress(OSError):  # only root may keep another user as the owner
+                        os.fchown(out.fileno(), -1, old.st_gid)
+                        os.fchown(out.fileno(), old.st_uid, -1)
+                    os.chmod(temporary, old.st_mode & 0o777)
                 yield out
                 if replaces_file:  # a power cut must not trade the old content for an empty file
                     out.flush()
@@ -206,8 +213,11 @@ def _remove(paths: Iterable[Path | None]) -> None:
 def read_bytes(path: Path, max_size: int = MAX_FILE_SIZE) -> bytes:
     """Return the content of a file, pipe or device. Raises OSError, or LimitError beyond `max_size` bytes."""
     with path.open("rb") as source:
-        if os.fstat(source.fileno()).st_size > max_size:
+        status = os.fstat(source.fileno())
+        if status.st_size > max_size:
             raise _too_large(max_size)
+        if stat.S_ISCHR(status.st_mode):  # one such as /dev/zero never ends
+            max_size = min(max_size, MAX_DEVICE_SIZE)
         return read_stream(source, max_size)
 
 

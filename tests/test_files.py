@@ -158,3 +158,17 @@ def test_gunzip_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
         files.gunzip(gzip.compress(bytes(60)) * 2)
     with pytest.raises(ValueError, match="damaged"):
         files.gunzip(gzip.compress(bytes(100))[:-9])
+
+
+def test_an_endless_device_is_refused_early() -> None:
+    with pytest.raises(LimitError, match="than 1 MB"):
+        files.read_bytes(Path("/dev/zero"))
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a file away")
+def test_a_file_that_root_rewrites_keeps_its_owner(tmp_path: Path) -> None:
+    path = tmp_path / "lesson"
+    path.write_text("old")
+    os.chown(path, 1234, 2345)
+    files.write_atomic(path, "new")
+    assert (path.stat().st_uid, path.stat().st_gid) == (1234, 2345)
