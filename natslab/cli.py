@@ -224,9 +224,9 @@ def progress(folders: tuple[Path, ...]) -> None:
 
     found = roster.read(folders)
     click.echo(escape_controls(report(found)))
+    for problem in found.partly_read + found.unread:
+        click.echo(one_line(problem, 999), err=True)
     if found.unread:
-        for problem in found.unread:
-            click.echo(one_line(problem, 999), err=True)
         raise CommandError("All else is shown above; ask for a copy.")
 
 

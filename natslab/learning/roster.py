@@ -41,10 +41,14 @@ class Work:
 
 @dataclass
 class Roster:
-    """`learners`: name -> number of a lesson -> work. `unread` has a sentence on each file left out."""
+    """`learners`: name -> number of a lesson -> work.
+
+    `unread` has a sentence on each file left out, `partly_read` on each of which only some lines were.
+    """
 
     learners: dict[str, dict[str, Work]] = field(default_factory=dict)
     unread: list[str] = field(default_factory=list)
+    partly_read: list[str] = field(default_factory=list)
 
     @property
     def begun(self) -> list[str]:
@@ -88,7 +92,7 @@ def read(folders: Sequence[Path]) -> Roster:
     if not found:
         raise CommandError(roster.unread[0], "Name the learners' folders: natslab progress class/*")
     for home in sorted(found, key=lambda home: natural(str(home))):
-        roster.learners[_name(home, found)] = _works(home, roster.unread)
+        roster.learners[_name(home, found)] = _works(home, roster.unread, roster.partly_read)
     return roster
 
 
@@ -111,7 +115,7 @@ def _name(home: Path, homes: set[Path]) -> str:
     return str(own.parent if all(one.name == home.name for one in homes) else own)
 
 
-def _works(home: Path, unread: list[str]) -> dict[str, Work]:
+def _works(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, Work]:
     works: dict[str, Work] = {}
     for path in sorted(home.glob("*.ipynb")):
         try:
@@ -119,7 +123,10 @@ def _works(home: Path, unread: list[str]) -> dict[str, Work]:
         except (OSError, ValueError, LookupError, TypeError, AttributeError, CommandError):
             unread.append(f"{path} cannot be read as a lesson.")
     try:
-        for note in progress.read(home, unread):
+        damage: list[str] = []
+        notes = progress.read(home, damage)
+        (partly_read if notes else unread).extend(damage)
+        for note in notes:
             work = works.setdefault(note.lesson, Work())
             work.notes.append(note)
             work.asked[note.kind, note.id] = None

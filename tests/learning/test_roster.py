@@ -67,3 +67,14 @@ def test_a_sheet_takes_no_html_and_replaces_no_notebook():
     assert natslab("summary -o own.ipynb").exit_code == 1
     natslab("summary own.ipynb")
     assert Path("summary.html").read_text().count("&lt;script&gt;") == 2
+
+
+def test_a_torn_line_is_reported_without_failing():
+    folder = Path("class/ann/natslab-lessons")
+    with (folder / progress.FILE).open("a") as file:
+        file.write('{"lesson": "01", "ki')
+    progress.add(folder, progress.Note("01", "task", "radio", True, t=950))
+    result = natslab("progress class")
+    assert result.exit_code == 0 and "line 5" in result.stderr
+    (folder / progress.FILE).write_text("no record at all")
+    assert natslab("progress class").exit_code == 1
