@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
-import re
 import time
 from collections.abc import Callable, Iterable
 from typing import TypedDict
@@ -244,16 +243,9 @@ class Clients:
                 )
 
 
-_WILDCARD = re.compile(r"(?:^|\.)[*>](?:\.|$)")
-_OWN_INBOX = re.compile(r"[^*>]+\.[0-9A-Za-z]{22}\.[*>]")  # PREFIX.<unique token>.*
-
-
 def _attempt(said: records.Report) -> Attempt | None:
     """Return the consumer's attempt that a client received, or None if the client only overheard it."""
-    if not isinstance(said, records.Delivered) or (attempt := parse(said.reply)) is None:
-        return None
-    # A consumer delivers to the inbox of a pull or to a literal subject; other patterns only overhear that.
-    return None if _WILDCARD.search(said.pattern) and not _OWN_INBOX.fullmatch(said.pattern) else attempt
+    return parse(said.reply) if isinstance(said, records.Delivered) and not said.overheard else None
 
 
 def _nothing() -> None:

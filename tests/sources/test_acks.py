@@ -382,3 +382,20 @@ def test_a_listener_on_inboxes_is_not_a_receiver(pattern: str) -> None:
             assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["a"]
 
     run(go())
+
+
+@pytest.mark.parametrize("pattern", ["mine.*", "mine.>"])
+def test_a_pull_by_hand_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
+    async def go() -> None:
+        async with watching() as w:
+            await start(w, 1)
+            puller, listener = await w.connect("puller"), await w.connect("listener")
+            inboxes = [await client.subscribe(pattern) for client in (puller, listener)]
+            await listener.flush()
+            await puller.publish("$JS.API.CONSUMER.MSG.NEXT.S.C", b"1", "mine.1")
+            for inbox in inboxes:
+                await inbox.next_msg(5)
+            await w.settle()
+            assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["puller"]
+
+    run(go())

@@ -42,6 +42,7 @@ from natslab.servers.clients.in_flight import PendingRequest, asking, is_untrace
 from natslab.servers.clients.js_publish import PubAck
 from natslab.servers.clients.meter import Meter, Stores
 from natslab.servers.clients.subject import check_subject
+from natslab.subjects import matches
 
 if TYPE_CHECKING:
     import nats.js
@@ -89,6 +90,7 @@ class Client(Connection):
         self._stores = Stores(label)
         # Where answers of JetStream's API come in, newest last.
         self._quiet: dict[bytes, None] = {}
+        self._pull_inboxes: dict[str, str] = {}  # the reply subject of the last pull from each consumer
         # The two lookups of the hot path.
         self._fast_out = self._out.fast
         self._fast_in = self._in.fast
@@ -255,6 +257,7 @@ class Client(Connection):
                         size=len(data),
                         status=status,
                         held=self.holds and reply.startswith(b"$JS.ACK."),
+                        overheard=reply.startswith(b"$JS.ACK.") and self._only_listens(sub._subject),
                     )
                 )
             else:
@@ -331,6 +334,8 @@ class Client(Connection):
         self.usage.publish(subject)
         if reply:
             self.usage.request, self.last_reply = subject, reply
+            if ".CONSUMER.MSG.NEXT." in subject:
+                self._pull_inboxes[subject] = reply
         if subject.startswith("$JS."):
             if subject.startswith("$JS.ACK."):
                 self.hub.acked(subject, self.label)
@@ -353,6 +358,12 @@ class Client(Connection):
         else:
             self._out.add(subject, subject, payload_size)
         await super()._send_publish(subject, reply, payload, payload_size, headers)
+
+    def _only_listens(self, pattern: str) -> bool:
+        """Whether a subscription only overhears consumers: they deliver to a literal subject or a pull."""
+        if {"*", ">"}.isdisjoint(pattern.split(".")):
+            return False
+        return not any(matches(pattern, inbox) for inbox in reversed(self._pull_inboxes.values()))
 
     def _hush(self, reply: str) -> None:
         """What comes to this subject answers JetStream's API or acknowledges a publish: it is not told."""

@@ -70,6 +70,7 @@ class Delivered(Base, frozen=True, kw_only=True, gc=False):
     size: int = 0
     status: str = ""
     held: bool = False  # from a consumer, and the client keeps it until a person answers
+    overheard: bool = False  # from a consumer, which sent it to another client
 
 
 class Stored(Base, frozen=True, kw_only=True, gc=False):
