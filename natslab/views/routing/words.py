@@ -6,7 +6,7 @@ from collections import Counter
 
 from natslab.drawing.text import fit, plain, short_name, text_width
 from natslab.tape.subject import example, matches
-from natslab.text import amount, command, count_of, in_words, listed, natural, quoted
+from natslab.text import amount, command, count_of, in_words, listed, natural
 from natslab.views._contract import Table
 from natslab.views.routing.counted import chart_of
 from natslab.views.routing.plan import plan_of
@@ -141,7 +141,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             pieces.append(
                 [("This picture follows each message from its publisher to whoever subscribed.", "")]
             )
-        subject = quoted(plain(example(state.of[0]))) if state.of else "orders.new"
+        subject = plain(example(state.of[0])) if state.of else "orders.new"
         pieces.append([(f"Publish {what}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.burst is not None:
         stored = _stored(shown.burst)
