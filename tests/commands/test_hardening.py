@@ -63,6 +63,12 @@ def test_a_running_lab_passes_when_the_advice_is_followed() -> None:
         assert failing("n1") == {}
 
 
+def test_users_with_the_names_of_the_labs_own_are_checked() -> None:
+    with Lab.up(auth="nkeys") as lab:
+        lab.configure("accounts { B { users: [{user: sys, password: p}, {user: leaf, password: p}] } }")
+        assert failing()["passwords"] == ["sys", "leaf"]
+
+
 def test_a_file_needs_no_lab(tmp_path: Path) -> None:
     file = tmp_path / "nats.conf"
     assert "no text file" in refusal(f"%natslab audit -c {file}").what

@@ -15,14 +15,13 @@ from natslab.commands.cli.registry import NATSLAB
 from natslab.commands.cli.results import Rows, one_line
 from natslab.commands.cli.server_names import only
 from natslab.errors import CommandError
+from natslab.servers.cluster import aliases
+from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout, hardening, syntax
-from natslab.servers.config.overlay import ALIAS_PREFIX
+from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
 from natslab.servers.config.server import LAB, SYS
 from natslab.servers.process import binary, config_check
 from natslab.text import listed
-
-#: The users and accounts by which natslab itself works, which a learner cannot change.
-_OWN = ("app", "sys", "watcher", "leaf", callout.USER, SYS, LAB, callout.ACCOUNT)
 
 
 @NATSLAB.verb("audit", example="%natslab audit", records="", takes_body=True)
@@ -46,8 +45,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
         fleet = labs.current().fleet
         servers = [fleet.servers[name] for name in ([only(server).name] if server else fleet.servers)]
         configurations = [one.settings for one in servers]
-        aliases = fleet.accounts.aliases
-        findings = _findings(configurations, {*_OWN, *(ALIAS_PREFIX + role for role in aliases)} - aliases)
+        findings = _findings(configurations, _own_names(fleet))
     failed = [one for one in findings if one.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
@@ -65,6 +63,16 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     result.notes += warnings
     result.exits(int(bool(failed)))
     return result
+
+
+def _own_names(fleet: Fleet) -> set[str]:
+    """Return the users and accounts by which natslab itself works, which a learner cannot change."""
+    names = {SYS, LAB, *ALIASABLE, *(ALIAS_PREFIX + role for role in ALIASABLE)} - aliases.needed(fleet)
+    if fleet.topology.hubs:
+        names.add("leaf")
+    if fleet.callout:
+        names |= {callout.USER, callout.ACCOUNT}
+    return names
 
 
 def _verdict(failing: list[str]) -> str:
