@@ -4,7 +4,10 @@ import asyncio
 import contextlib
 import datetime
 import json
+import os
 import random
+import re
+import signal
 import string
 
 import nats.errors
@@ -13,6 +16,7 @@ import trustme
 from nats.js.api import ExternalStream, StreamSource
 
 from natslab import Lab
+from natslab.errors import ClientError
 from natslab.loop import run
 from natslab.servers.clients.workload import ignore
 from natslab.sources.diagnosis import (
@@ -27,7 +31,8 @@ from natslab.sources.diagnosis import (
 )
 from natslab.sources.diagnosis.reports import is_inbox
 from natslab.views import overview
-from tests.kit.foreign import PASSWORD, go, until
+from tests.kit import deployment as kit
+from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.views import pictures
 
 LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins", "account only"])
@@ -184,6 +189,23 @@ def test_limits_in_an_account_jwt():
         assert [(finding.rule, finding.name) for finding in findings] == [("full", "TEAM")]
 
 
+def test_a_tier_that_is_full(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with Lab.up(auth="jwt", watch=False) as lab:
+        go("auth account add TEAM")
+        go("auth account edit TEAM --jetstream --js-tier 1 --js-disk 20KB")
+        go("auth user add joe TEAM")
+        go("auth user credential joe.creds joe TEAM")
+        go("auth account push TEAM")
+        go("stream add ORDERS --subjects orders --max-age 1h --defaults --creds joe.creds")
+        with pytest.raises(ClientError):
+            go(f"pub orders {'x' * 1000} --count 30 -J --creds joe.creds")
+        findings = run(lab.survey.poll()).troubles
+        assert [(finding.rule, finding.name, finding.kind) for finding in findings] == [
+            ("full", "TEAM", "account, tier R1")
+        ]
+
+
 @pytest.mark.parametrize(("days", "level"), [(-1, "trouble"), (2, "note"), (90, None)])
 def test_certificate_expiry(deployment, tmp_path, days, level):
     end = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)
@@ -257,6 +279,80 @@ def test_mirrors_and_sources_that_copy_nothing(deployment, system):
     expect(attached, ("origin lost", "FAR", "trouble"), ("mirror ahead", "COPY", "trouble"))
     rows = attached.view("mirrors").table().rows
     assert {row[0] for row in rows[1:3]} == {"FAR", "COPY"}
+
+
+def test_a_source_whose_origin_was_recreated(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", 2000))
+    run(js.add_stream(name="ALL", sources=[StreamSource("ORDERS")], max_age=3600))
+    until(lambda: run(js.stream_info("ALL")).state.messages == 2000)
+    run(js.delete_stream("ORDERS"))
+    run(add_stream(deployment, "ORDERS", 1, flowing=["new"]))
+    expect(deployment.attach(), ("copy stalled", "ALL", "trouble"))
+
+
+def test_links_with_only_the_three_basic_reports(deployment, monkeypatch):
+    monkeypatch.setattr(kit, "WATCHER", re.sub(r"\*\.(ROUTEZ|GATEWAYZ|LEAFZ)", r"none.\1", kit.WATCHER))
+    monkeypatch.setattr(kit, "WATCHER", kit.WATCHER.replace("SERVER.*.", "SERVER.PING.", 3))
+    deployment.start("e1", deployment.gateway("e1", "w1", "gone") + deployment.hub("e1"), jetstream=None)
+    deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
+    deployment.start("edge", deployment.leaf("e1"), jetstream=None)
+    attached = deployment.attach()
+    until(lambda: len(attached.look().servers) == 3)
+    expect(attached, ("gateway down", "GONE", "trouble"))
+    wires = attached.view("topology").state.wires
+    assert {key: wire.type for key, wire in wires.items()} == {"e1>w1": "gateway", "edge>e1": "leafnode"}
+    assert "Violation" not in deployment.log()
+
+
+@pytest.mark.parametrize(("deadline", "rule"), [("10m", "not reading"), ("200ms", "server errors")])
+def test_a_leafnode_that_stops_reading(deployment, deadline, rule):
+    deployment.start("e1", deployment.hub("e1") + f'write_deadline: "{deadline}"', jetstream=None)
+    deployment.start("edge", deployment.leaf("e1", [("app", "SHOP")]), jetstream=None)
+    run(run(deployment.connect(on="edge")).subscribe("ticks", cb=ignore))
+    feed, attached = run(deployment.connect()), deployment.attach()
+    until(lambda: run(answers(feed, "ticks")))
+    deployment.processes["edge"].send_signal(signal.SIGSTOP)
+    for _ in range(40):
+        run(feed.publish("ticks", os.urandom(500_000)))
+    if rule == "not reading":  # both of its reports have to show the backlog
+        attached = deployment.attach()
+    until(lambda: [finding.rule for finding in attached.look().troubles] == [rule], pause=0.3)
+
+
+async def answers(client, subject):
+    """Whether a subscriber of the subject is known."""
+    try:
+        await client.request(subject, timeout=0.1)
+    except nats.errors.Error as error:
+        return not isinstance(error, nats.errors.NoRespondersError)
+
+
+def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
+    monkeypatch.setattr(replication, "ELECTION", 3.0)
+    monkeypatch.setattr(replication, "RESTART", 0.0)
+    with Foreign(tmp_path, 3) as shop:
+        js = run(shop.connect("maker")).jetstream(timeout=1)
+
+        def create():
+            with contextlib.suppress(nats.errors.Error):
+                return run(js.add_stream(name="SAFE", num_replicas=3, max_msgs=10))
+
+        until(create)
+        attached = shop.attach("app", "admin")
+        expect(attached)
+        conf = tmp_path / "e3.conf"
+        conf.write_text(re.sub(r"jetstream \{.*\}", "", conf.read_text()))
+        shop.processes["e3"].send_signal(signal.SIGHUP)
+        until(
+            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.look().troubles}, 60, 0.3
+        )
+        go("server cluster peer-remove e3 -f")
+        until(
+            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.look().troubles},
+            60,
+            0.3,
+        )
 
 
 # --- every consumer turns deliveries into acks
@@ -386,6 +482,21 @@ def test_consumers_that_cannot_deliver(deployment):
     expect(
         deployment.attach(), ("not delivering", "grouped", "trouble"), ("past the end", "ahead", "trouble")
     )
+
+
+def test_a_push_consumer_whose_client_ignores_flow_control(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "FILES", 60, payload=bytes(200_000)))
+    with deployment.socket() as client:
+        client.sendall(
+            f"CONNECT {json.dumps({'user': 'app', 'pass': PASSWORD})}\r\nSUB to.copy 1\r\n".encode()
+        )
+        config = {"ack_policy": "none", "flow_control": True, "idle_heartbeat": 1}
+        run(js.add_consumer("FILES", durable_name="copy", deliver_subject="to.copy", **config))
+        while b"FlowControl" not in (data := client.recv(1 << 22)) and b"$JS.FC" not in data:
+            pass
+        attached = deployment.attach()
+        until(lambda: "not delivering" in {finding.rule for finding in attached.look().troubles}, pause=0.3)
 
 
 # --- error counters do not grow

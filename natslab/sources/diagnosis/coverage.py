@@ -30,6 +30,11 @@ def unchecked(now: Round) -> list[str]:
     phrases = list(now.unchecked)
     if not now.varz:
         phrases.append("servers, their links and refused logins, which need the system account")
+    if mute := sorted(
+        {link.peer for link in now.links if link.peer} - now.servers.keys() - now.silent.keys()
+    ):
+        names = listed(mute) if len(mute) < 4 else f"{len(mute)} servers"
+        phrases.append(f"{names}, which this system account does not reach")
     if not now.services_asked:
         phrases.append("services, which need an account's login that may ask $SRV.STATS")
     filtered = {

@@ -194,13 +194,3 @@ def leaderless_consumers(now: Round) -> Iterator[Suspicion]:
             finding = about(now, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
             finding.advice = "Bring back a majority of its servers, or recreate the consumer."
             yield Suspicion(finding, ELECTION)
-
-
-def lost_data(now: Round) -> Iterator[Suspicion]:
-    """Yield streams in whose files the server found damaged messages."""
-    for key, entry in now.streams.items():
-        if lost := entry.get("state.lost.msgs"):
-            evidence = Evidence(count_of(len(lost), "message"), "lost", f"from sequence {min(lost)}")
-            finding = about(now, key, entry, "data lost", "Has lost messages to damaged files.", evidence)
-            finding.advice = "Check the disk, and publish those messages again or restore a backup."
-            yield Suspicion(finding)

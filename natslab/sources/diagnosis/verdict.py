@@ -33,7 +33,6 @@ RULES = (
     consumers.acks,
     limits.headroom,
     limits.expiry,
-    replication.lost_data,
     backlog.consumers,
     backlog.uncovered,
     replication.replicas,

@@ -30,13 +30,24 @@ _CLAIMS = {
 def add_from_jsz(now: Round, server: str, domain: str, at: float, detail: Json) -> None:
     """Record an account of a JSZ report. Each server reports the account's totals, so one is kept."""
     key = (detail["id"], domain, "")
-    if key not in now.accounts or server < now.accounts[key].server:
-        # Here, and only here, "reserved" is the account's limit.
-        limits = {"max_storage": detail.get("reserved_storage"), "max_memory": detail.get("reserved_memory")}
+    earlier = now.accounts.get(key)
+    if earlier is None or server < earlier.server:
         info = {name: detail.get(name) for name in ("storage", "memory", "api")}
         # The counters of one server cannot be compared with those of another, or of its next start.
         start = (server, now.varz.get(server, {}).get("start"))
-        now.accounts[key] = Entry(server, at, info | {"limits": limits, "start": start})
+        now.accounts[key] = Entry(server, at, info | {"start": start})
+    # Here, and only here, "reserved" is the account's limit.
+    limits = {"max_storage": detail.get("reserved_storage"), "max_memory": detail.get("reserved_memory")}
+    now.accounts[key].info["limits"] = _strictest(limits, earlier.info["limits"] if earlier else {})
+
+
+def _strictest(*limits: Json) -> Json:
+    """Each server applies the limits of its own configuration file, and those may differ."""
+    strictest: Json = {}
+    for name, value in (item for mapping in limits for item in mapping.items()):
+        if value and value > 0:
+            strictest[name] = min(value, strictest.get(name, value))
+    return strictest
 
 
 async def add_own(account: Observer, prefix: str, now: Round) -> None:
@@ -46,7 +57,8 @@ async def add_own(account: Observer, prefix: str, now: Round) -> None:
         return
     key = (account.account, now.domain)
     if from_jsz := now.accounts.get((*key, "")):
-        from_jsz.info |= {name: value for name, value in info.items() if name != "api"}
+        limits = _strictest(info["limits"], from_jsz.info["limits"])
+        from_jsz.info |= {name: value for name, value in info.items() if name != "api"} | {"limits": limits}
     else:
         start = account.info.get("server_id")
         now.accounts[*key, ""] = Entry("", time.time(), info | {"start": start})
@@ -91,7 +103,7 @@ def apply_claims(now: Round) -> None:
         key = (account, now.domain)
         entry = now.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
         streams = [stream for name, stream in now.streams.items() if name[:2] == key]
-        entry.info["limits"] = _limits(claims) | {k: v for k, v in entry.info["limits"].items() if v}
+        entry.info["limits"] = _strictest(_limits(claims), entry.info["limits"])
         entry.info.setdefault("streams", len(streams))
         entry.info["expires"] = claims["exp"]
         entry.info["connections"] = sum(c.get("account") == account for c in now.connections.values())

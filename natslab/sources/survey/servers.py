@@ -69,7 +69,8 @@ class Servers:
                     state=state,
                     version=version,
                     why="" if state == "up" else "it does not answer",
-                    cluster=said.get("cluster", ""),
+                    # A leafnode outside any cluster reports its own name as its cluster.
+                    cluster="" if said.get("cluster") == name else said.get("cluster", ""),
                     domain=said.get("domain", ""),
                 )
             )

@@ -45,6 +45,8 @@ def notes_of(all_: Seen, group: Group) -> list[str]:
         if group.leaf:
             hub = hub_of(all_, group)
             dials = [f"dials {plain(hub.name)}"] if hub is not None else []
+            if all_.state.foreign and not group.nodes[0].version:  # only its link names it
+                return ["sends no reports", *dials]
             return ["leafnode" if group.domain else "no domain", *dials]
         version = group.nodes[0].version
         return (

@@ -124,6 +124,8 @@ def plan_of(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
     if not close:
         for i, box in enumerate(beside):
             box.side, box.row = "right" if i % 2 else "left", i // 2
+        if joined:
+            _beside_their_hubs(beside, boxes, wires)
     boxes += beside
     width = NARROW if close else WIDTH
     right, labels = width - LABELS, not close
@@ -150,6 +152,16 @@ def plan_of(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
         PITCH[0],
     )
     return _place(boxes, float(pitch), start, width, wires, joined, labels, rest)
+
+
+def _beside_their_hubs(leafs: list[Box], core: list[Box], wires: list[Wire]) -> None:
+    """In a supercluster, put each leafnode on the side of its hub; all on one side if both do not fit."""
+    sides = ["left" if between(wires, leaf.group, core[0].group) else "right" for leaf in leafs]
+    for choice in (sides, sides[:1] * len(sides)):
+        for i, (leaf, side) in enumerate(zip(leafs, choice, strict=True)):
+            leaf.side, leaf.row = side, choice[:i].count(side)
+        if _width([*core, *leafs], PITCH[0], wires, True) <= WIDTH - 2 * LABELS:
+            return
 
 
 def _drawn(state: State, group: Group) -> list[Node]:
