@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from natslab.authoring import rules
 from natslab.errors import CommandError
 from natslab.files import writing_together
-from natslab.learning import course, lessons, marks
+from natslab.learning import course, editions, lessons, marks
 from natslab.text import count_of
 
 
@@ -62,17 +62,26 @@ def hand_out(
         kept_names = lessons.lay_out(lessons.shipped(), folder, skipped)
     problems += dict.fromkeys(skipped if only else damage + skipped)
     lines += [f"Kept as it was left: {name}" for name in kept_names]
-    lines += [
-        f"{name}: all of cell {number} is a gap, because its nbgrader metadata calls it a solution."
-        for name, book in own.items()
-        for number, cell in enumerate(book.cells, 1)
-        if marks.is_whole_solution(cell)
-    ]
+    lines += [f"{name}: {notice}" for name, book in own.items() for notice in _notices(book)]
     if any(marks.is_marked(cell) for book in own.values() for cell in book.cells):
         lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
     if gone := before - set(folder.glob("*.ipynb")):
         lines.append(f"Took away {count_of(len(gone), 'untouched lesson')}; --only all brings all back.")
     return [*lines, f"{folder} has {count_of(len(lessons.listed(folder)), 'lesson')}."]
+
+
+def _notices(book: Any) -> Iterator[str]:
+    """Yield a sentence for each cell that learners get in a way that its author may not expect."""
+    for number, cell in enumerate(book.cells, 1):
+        if not {editions.WRONG, editions.AGAIN}.isdisjoint(editions.tags_of(cell)):
+            continue
+        if marks.is_whole_solution(cell):
+            yield f"all of cell {number} is a gap, because its nbgrader metadata calls it a solution."
+        elif marks.has_unknown_mark(cell):
+            yield (
+                f"learners get what looks like a solution in cell {number}. "
+                f"To hide it, put it between {editions.BEGIN} and {editions.END}."
+            )
 
 
 def _to_reset(folder: Path, word: str) -> str:

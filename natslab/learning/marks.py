@@ -6,13 +6,14 @@ says `solution: true` is a solution as a whole if it has no marks.
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator
 from typing import Any
 from urllib.parse import unquote
 
 from natslab.errors import CommandError
-from natslab.learning.notebook_file import source_of
+from natslab.learning.notebook_file import source_of, tags_of
 
 SOLUTION, HIDDEN_TESTS, MARK_SCHEME = "SOLUTION", "HIDDEN TESTS", "MARK SCHEME"
 GAP = "# your lines here"
@@ -23,6 +24,13 @@ _INTENDED_MARK = re.compile(
     r"[\W_]*(BEGIN|END)[\s_-]*(?:(SOLUTION)S?|(HIDDEN)[\s_-]*TESTS?|MARK(?:ING)?[\s_-]*SCHEME)[\W_]*",
     re.IGNORECASE,
 )
+#: Comments that other tools, or a loose memory of nbgrader, use to mark a solution.
+_OTHER_MARK = re.compile(
+    r"#[ \t]*SOLUTION\b|(?i:^[ \t]*(?:#|<!--|//|==)[^\w\n]*"
+    r"(?:(?:begin|start|end|stop)[ _-]*(?:of )?(?:solution|hidden)|solution[ _-]*(?:begin|start|end)))",
+    re.MULTILINE,
+)
+_CODE_SPAN = re.compile(r"`[^`\n]+`")
 #: The name in a link or image; it may have balanced parentheses, as in "image (1).png".
 _ATTACHMENT = re.compile(r"attachment:((?:[^()\"'<>\n]|\([^()\n]*\))+)")
 
@@ -35,12 +43,41 @@ def has_region(source: str, kind: str) -> bool:
 def is_solution(cell: dict[str, Any]) -> bool:
     """Whether the cell has a solution region, or its metadata declares it a solution."""
     declared = cell.get("metadata", {}).get("nbgrader", {}).get("solution")
-    return bool(declared) or has_region(source_of(cell), SOLUTION)
+    return bool(declared) or _has_solution_region(cell)
 
 
 def is_whole_solution(cell: dict[str, Any]) -> bool:
     """Whether all of the cell is a solution: its metadata says so, and no marks narrow it down."""
-    return is_solution(cell) and not has_region(source_of(cell), SOLUTION)
+    return is_solution(cell) and not _has_solution_region(cell)
+
+
+def _has_solution_region(cell: dict[str, Any]) -> bool:
+    return has_region(source_of(cell), SOLUTION) and not _only_quotes_marks(cell)
+
+
+def _only_quotes_marks(cell: dict[str, Any]) -> bool:
+    """Whether a text cell only talks about marks: they form no region, and are code spans in sentences."""
+    if cell["cell_type"] != "markdown":
+        return False
+    source = source_of(cell)
+    with contextlib.suppress(CommandError):
+        without_regions(source)
+        return False
+    prose = "\n".join(
+        rest if re.search(r"\w", rest := _CODE_SPAN.sub("", line)) else line for line in source.split("\n")
+    )
+    with contextlib.suppress(CommandError):
+        return without_regions(prose) == prose
+    return False
+
+
+def has_unknown_mark(cell: dict[str, Any]) -> bool:
+    """Whether a cell seems to hold a solution that is marked in a way that nbgrader, and so natslab, ignores.
+
+    Raises CommandError as `learner_source` does.
+    """
+    tagged = not is_solution(cell) and any("solution" in tag.lower() for tag in tags_of(cell))
+    return tagged or bool(_OTHER_MARK.search(learner_source(cell)))
 
 
 def is_marked(cell: dict[str, Any]) -> bool:
@@ -57,7 +94,7 @@ def learner_source(cell: dict[str, Any]) -> str:
     gap = GAP if cell["cell_type"] == "code" else TEXT_GAP
     if is_whole_solution(cell):
         return gap
-    return without_regions(source, gap)
+    return source if _only_quotes_marks(cell) else without_regions(source, gap)
 
 
 def without_regions(source: str, gap: str = GAP) -> str:

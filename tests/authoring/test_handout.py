@@ -6,6 +6,7 @@ import re
 import shutil
 from pathlib import Path
 
+import nbformat
 import pytest
 
 from natslab.commands import parse
@@ -99,3 +100,18 @@ def test_wrong_input_changes_nothing(typed: Typed, line: str, said: str) -> None
 def test_a_choice_that_cannot_be_read(typed: Typed, text: str, said: str) -> None:
     Path(course.FILE).write_text(text)
     assert said in typed("natslab lessons .", 1)
+
+
+def test_solutions_with_unknown_marks_are_named(typed: Typed) -> None:
+    code = nbformat.v4.new_code_cell
+    cells = [
+        code("### begin solution (2 points)\nx = 1\n### end solution (2 points)"),
+        code("# START SOLUTION\nx = 1\n# STOP SOLUTION"),
+        code("x = 1  # SOLUTION"),
+        code("x = 1", metadata={"tags": ["solution"]}),
+        code("### BEGIN SOLUTION\nx = 1  # SOLUTION\n### END SOLUTION", metadata={"tags": ["solution"]}),
+        code("# try your solution"),
+    ]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), "60-a.ipynb")
+    output = typed("natslab lessons w --only 00 --add 60-a.ipynb")
+    assert re.findall(r"cell (\d)", output) == ["1", "2", "3", "4"]

@@ -97,3 +97,13 @@ def test_nbgrader_metadata_is_valid_and_stable() -> None:
     before = copy.deepcopy(cells)
     editions.mark_for_others({"cells": cells})
     assert cells == before
+
+
+def test_a_sentence_may_quote_the_marks() -> None:
+    sentence = cell("Write between `### BEGIN SOLUTION` and `### END SOLUTION`.", "markdown")
+    assert learners(sentence)[0]["source"] == sentence["source"] and not marks.is_solution(sentence)
+    region = cell("From `BEGIN SOLUTION`\nsecret\nto `END SOLUTION`", "markdown")
+    assert "secret" not in learners(region)[0]["source"]
+    for unpaired in ("`### BEGIN SOLUTION`\nsecret", "See `x`. BEGIN SOLUTION\nsecret"):
+        with pytest.raises(CommandError):
+            learners(cell(unpaired, "markdown"))
