@@ -197,11 +197,9 @@ class Tape:
             raise LabError(f"The tape {source} cannot be read: {e}.", "Check the path.") from None
         if not content.startswith(b"{"):  # a program has saved it again, with a mark
             content = decoded(content, "replace").encode()
-        lines = content.split(b"\n")
-        while len(lines) > 1 and not lines[-1].strip() and not lines[-2].strip():
-            lines.pop()
-        last = next((_decode(line, _Last) for line in reversed(lines) if line.strip()), None)
-        head, damaged = _decode(lines[0], _Head), []
+        body = content.rstrip()  # an editor may have added a line end
+        last = _decode(body[body.rfind(b"\n") + 1 :], _Last)
+        head, damaged = _decode(body.partition(b"\n")[0], _Head), []
         if head is None and last is not None:  # the last line still identifies it as a tape
             head, damaged = _Head(FORMAT, 0.0, "lab", natslab="unknown"), [1]
         if head is None:
@@ -211,8 +209,7 @@ class Tape:
                 f"{source} has tape format {head.format}, this natslab reads format {FORMAT}.",
                 "Open it with the natslab that saved it.",
             )
-        if head.natslab and not lines[-1].strip():  # an editor may have added a line end
-            lines.pop()
+        lines = (body if head.natslab else content).split(b"\n")
         tape = cls(head.lab, head.started, head.foreign)
         tape.recorded, tape.views = True, head.views[-VIEWS:]
         tape._first, tape._cut = head.first, head.cut
