@@ -22,8 +22,9 @@ from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import Help, Result
 from natslab.commands.jobs.job import Handle
 from natslab.commands.run import Command
-from natslab.errors import Cancelled, LabError, NatslabError, ServerError, render
+from natslab.errors import Cancelled, CommandError, LabError, NatslabError, ServerError, render
 from natslab.escaping import escape_controls, escape_line, json_text
+from natslab.files import LimitError, read_stream
 from natslab.loop import run
 from natslab.text import BRACE
 
@@ -156,7 +157,12 @@ def _piped(by_line: bool) -> Iterator[str]:
         if end:
             yield _text(lines)
     if rest or not by_line:
-        yield _text(rest + sys.stdin.buffer.read())
+        try:
+            yield _text(rest + read_stream(sys.stdin.buffer))
+        except LimitError as e:
+            raise CommandError(
+                f"Standard input cannot be one message: {e}.", "Store large data with: %nats object put"
+            ) from None
 
 
 def _text(data: bytes) -> str:

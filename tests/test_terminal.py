@@ -270,3 +270,9 @@ def test_an_empty_pipe_is_an_empty_value(nats: Nats) -> None:
     parse("kv add EMPTY").run()
     assert nats("kv", "put", "EMPTY", "a").returncode == 0
     assert not parse("kv get EMPTY a").run().value
+
+
+def test_an_endless_pipe_is_refused(env: dict[str, str]) -> None:
+    with open("/dev/zero", "rb") as endless:
+        done = subprocess.run([*NATSLAB, "pub", "a"], stdin=endless, capture_output=True, env=env)
+    assert done.returncode == 1 and b"256 MB" in done.stderr
