@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab import secrecy
+from natslab.files import write_atomic
 from natslab.servers.config import syntax
 from natslab.servers.config.syntax import Settings
 
@@ -49,7 +50,7 @@ def check_settings(program: Path, settings: Settings) -> Verdict:
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "nats-server.conf")
         text = syntax.dumps(_without_files(settings) or {"debug": False})  # an empty file gets a warning
-        path.write_text(text, encoding="utf-8")
+        write_atomic(path, text)
         verdict = check_file(program, path)
     lines = text.split("\n")
     return Verdict([_with_key(error, lines) for error in verdict.errors], verdict.warnings)
