@@ -19,6 +19,7 @@ from natslab.servers.config.server import Target
 from natslab.servers.config.topology import single
 from natslab.servers.process import disk
 from natslab.servers.process.server import Change
+from tests.kit.disk import full_disk
 
 WaitFor = Callable[..., float]
 
@@ -351,10 +352,13 @@ def test_full_disk(fleet: Fleet) -> None:
     server = fleet.servers["n1"]
     file = server.folder / "nats-server.conf"
     before = file.read_text()
-    (server.folder / "nats-server.conf.new").symlink_to("/dev/full")
-    with pytest.raises(ServerError, match="the disk is full"):
+    names = set(server.folder.iterdir())
+    with (
+        full_disk(len(before) // 2),
+        pytest.raises(ServerError, match=r"nats-server\.conf cannot be written"),
+    ):
         run(server.reload(server.config.with_mappings({"a": (Target("b"),)})))
-    assert file.read_text() == before
+    assert (file.read_text(), set(server.folder.iterdir())) == (before, names)
     assert routed(fleet, "a") == "a"
 
 
