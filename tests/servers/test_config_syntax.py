@@ -226,6 +226,48 @@ def test_two_spellings_with_two_values_are_reported() -> None:
     assert "max_conn and MAX_CONNECTIONS" in warning
 
 
+@pytest.mark.parametrize(
+    ("slip", "meant"),
+    [
+        ("a{\n  b{c: 1}\n}", "a { b {c: 1} }"),
+        ("a{b: 1}", "a {b: 1}"),
+        ('a["x"], b"y"', "a [x], b y"),
+        ("a: [1, 2], b: [3KB]", "a: [1, 2 ], b: [3KB ]"),
+        ("a: [x,, /y]", 'a: [x, "/y"]'),
+        (
+            "a: ./x.pem, b: 1.5s, c: 12-ab, d: (e), f: C:\\g",
+            "a './x.pem', b '1.5s', c '12-ab', d '(e)', f 'C:\\g'",
+        ),
+        ("a: 1\n, b: 2.5;;", "a: 1, b: 2.5"),
+        ("a:\n  [x]", "a: [x]"),
+        ("a:\xa01MB\xa0\nb: on", "a: 1MB, b: on"),
+        ("a: 2026-01-02T03:04:05Z", "a: '2026-01-02T03:04:05Z'"),
+        ("include part.conf, b: $c", "include part.conf; b: $c"),
+        ("{ a{ b: $EMPTY, c: $SIZE, d: (\n t\n)\n} # why\r}", "a { b: '', c: 2KB, d: '\n t\n' }"),
+    ],
+)
+def test_a_slip_is_read_as_meant_with_a_warning(file: Path, slip: str, meant: str) -> None:
+    file.write_text(meant, encoding="utf-8")
+    expected = syntax.load(file)
+    assert (server_digest(file), expected.warnings) == (digest(parser.Reader().read_file(file)), [])
+    wanted = server_digest(file)
+    file.write_bytes(slip.encode())
+    loaded = syntax.load(file)
+    assert loaded.settings == expected.settings
+    assert len(loaded.warnings) == 1
+    assert server_digest(file) != wanted or "2026" in slip  # in a digest, a date is text
+
+
+@pytest.mark.parametrize("text", ["a", "a: 1 b: 2", "a{b: [1}", 'a{b: 1}\nc: "x', "a: “x y”"])
+def test_text_without_a_plain_meaning_is_refused(text: str) -> None:
+    with pytest.raises(LabError, match=r"Line \d"):
+        syntax.load(text)
+
+
+def test_a_valid_key_with_a_bracket_is_read_as_the_server_reads_it() -> None:
+    assert syntax.load("mappings { a[0]: b }") == syntax.Configuration({"mappings": {"a[0]": "b"}}, [])
+
+
 def chain(first: str, step: str, length: int) -> str:
     return "\n".join([f"v0: {first}", *(f"v{n + 1}: " + step.replace("@", f"$v{n}") for n in range(length))])
 
@@ -243,8 +285,10 @@ def chain(first: str, step: str, length: int) -> str:
         ("a: $LOOP", "cycle"),
         ("include test.conf", "cycle"),
         ("include f20", "2,000 includes"),
+        ("z: [1]\n" + chain("[x, x]", "[@, @]", 26), "values copied"),
+        ("a{" * 5000, "nested"),
     ],
-    ids=range(10),
+    ids=range(12),
 )
 def test_expansion_and_nesting_are_limited(file: Path, monkeypatch, text: str, limit: str) -> None:
     for n in range(21):

@@ -46,7 +46,8 @@ _VALID_ESCAPES = re.compile(r'(?:[^\\]++|\\(?:[tnr"\\]|x[0-9a-fA-F]{2}))*+')
 _NUMBER = re.compile(r"(-?\d++)(?:(\.\d++)(\.[\d.:-]*+)?|([kmgtpeKMGTPE][bBiI]*+))?")
 _END_OF_INTEGER = re.compile(r"[ \t\r\n;,}]|\Z")
 _DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.ASCII)
-_UNITS = {"": 1} | {
+_PUNCTUATION_IN_KEY = re.compile(r"""[{\["'\ufeff]|^[,;]""")
+UNITS = {"": 1} | {
     letter + ending: (1024 if ending else 1000) ** power
     for power, letter in enumerate("kmgtpe", 1)
     for ending in ("", "b", "i", "ib")
@@ -54,7 +55,12 @@ _UNITS = {"": 1} | {
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 _BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
 _CURLY = "“”‘’„"
+_NO_MORE = "natslab reads no more than that."
 _QUOTE_IT = "If it is text, put it in quotation marks."
+
+
+class LimitError(LabError):
+    """A configuration is too large or too deep, however it is read."""
 
 
 class Map(dict[str, Any]):
@@ -68,18 +74,21 @@ class Map(dict[str, Any]):
 class Reader:
     """Reads one configuration with its includes and environment variables, within shared limits.
 
-    `warnings` collects sentences about text that nats-server does not read as its author meant it.
+    `warnings` collects sentences about text that nats-server does not read as its author meant it. `slip`
+    describes the first text that parses but is most likely a typing mistake, such as the key `accounts{`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, parser: type[Parser] | None = None) -> None:
+        self.parser = parser or Parser
         self.warnings: list[str] = []
+        self.slip: LabError | None = None
         self.text_size = self.sources = self.values = self.expanded_values = self.expanded_text = 0
         self.open_sources: list[str] = []
         self.environment: dict[str, Any] = {}
 
     def read_text(self, text: str, folder: Path | None = None) -> Map:
         """Parse `text`. Includes are in `folder`; without one, any path may be included. Raises LabError."""
-        return _Parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).document()
+        return self.parser(self, text.removeprefix("\ufeff"), folder, "the configuration", 0).document()
 
     def read_file(self, path: Path) -> Map:
         """Parse the file at `path`. Raises LabError."""
@@ -87,7 +96,7 @@ class Reader:
         if text is None:
             raise LabError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
         self.open_sources.append(os.path.realpath(path))
-        return _Parser(self, text, path.parent, "the configuration", 0).document()
+        return self.parser(self, text, path.parent, "the configuration", 0).document()
 
     def load(self, path: Path) -> str | None:
         """Return the text of a regular file, or None if it cannot be read. Stops just past the size limit."""
@@ -97,7 +106,7 @@ class Reader:
             with path.open("rb") as file:
                 content = file.read(MAX_TEXT + 1)
             if len(content) > MAX_TEXT:
-                raise LabError(f"{path.name!r} is larger than 4 MiB.", "natslab reads no more than that.")
+                raise LimitError(f"{path.name!r} is larger than 4 MiB.", _NO_MORE)
             if not content.startswith(_BYTE_ORDER_MARKS):
                 return content.decode(errors="surrogateescape")  # the server reads bytes: Latin-1 is fine
             self.warnings.append(
@@ -109,8 +118,11 @@ class Reader:
             return None
 
 
-class _Parser:
+class Parser:
     """Recursive descent over one text: a cell, a file or an environment variable."""
+
+    gap = _GAP  # skipped before a key or a list item
+    item_separators = ",/"  # a list item cannot begin with one
 
     def __init__(self, reader: Reader, text: str, folder: Path | None, source: str, depth: int) -> None:
         self._reader, self._text, self._folder, self._source = reader, text, folder, source
@@ -143,7 +155,7 @@ class _Parser:
     def _check_text(self) -> None:
         self._reader.text_size += len(self._text)
         if self._reader.text_size > MAX_TEXT:
-            self._fail("brings the text to more than 4 MiB", "natslab reads no more than that.")
+            raise self._error("brings the text to more than 4 MiB", _NO_MORE, LimitError)
         if "\0" in self._text:
             self._at = self._text.index("\0")
             self._fail("has a NUL character, so it is no text file", "Save it as UTF-8.")
@@ -156,6 +168,10 @@ class _Parser:
         if not quoted and key.lower() == "include" and _AFTER_INCLUDE.match(self._text, self._at):
             self._include()
             return True
+        if not quoted and _PUNCTUATION_IN_KEY.search(key):
+            self._note_slip(
+                "has a key that touches a bracket or another sign", "Put a space after the key: key { … }"
+            )
         self._take(_SPACES)
         if top and key == "}" and self._at == len(self._text):
             return False
@@ -165,10 +181,12 @@ class _Parser:
         if (not following and not separated) or following in (("\r", "\n") if top else (",", "}")):
             self._at = start
             self._fail("has a key without a value", "Write key: value, and check that the braces match.")
-        scope = self._scopes[-1]
-        scope[key] = self._value()
-        scope.variables.discard(key)
+        self._assign(key, self._value())
         return True
+
+    def _assign(self, key: str, value: Any) -> None:
+        self._scopes[-1][key] = value
+        self._scopes[-1].variables.discard(key)
 
     def _key(self, top: bool) -> str:
         first = self._text[self._at]
@@ -196,8 +214,6 @@ class _Parser:
         line = self._text[self._text.rfind("\n", 0, self._at) + 1 : self._at]
         if re.search(f"[{_CURLY}]", line):
             self._fail("has curly quotation marks", 'Write key: "value".')
-        if re.search(r"(?:^|[\s{,])\w++[{\[]", line):
-            self._fail("has a key that touches its bracket", "Put a space or a colon between them: key { … }")
         self._fail(
             "goes on after a value",
             'Put a comma between two settings, and quote text with spaces and durations such as "1.5s".',
@@ -212,6 +228,10 @@ class _Parser:
             value = self._map() if first == "{" else self._list()
             self._depth -= 1
             return value
+        return self._scalar()
+
+    def _scalar(self) -> Any:
+        first = self._text[self._at : self._at + 1]
         if first in ('"', "'", "("):
             pattern = {'"': _DOUBLE_QUOTED, "'": _SINGLE_QUOTED, "(": _TEXT_BLOCK}[first]
             if not (match := self._take(pattern)):
@@ -232,14 +252,14 @@ class _Parser:
     def _list(self) -> list[Any]:
         opened, items = self._at, []
         while not self._closes("]", opened):
-            if self._text[self._at] in ",/":
+            if self._text[self._at] in self.item_separators:
                 self._fail(f"has {self._text[self._at]} where a value belongs", _QUOTE_IT)
             items.append(self._value())
             self._end_of_value(_END_OF_LIST_VALUE)
         return items
 
     def _closes(self, bracket: str, opened: int) -> bool:
-        self._take(_GAP)
+        self._take(self.gap)
         if self._at == len(self._text):
             self._at = opened
             if re.search(r"[\s,\[]\d++\]", self._text[opened - 1 : opened + 1000]):
@@ -250,6 +270,7 @@ class _Parser:
     def _number(self) -> Any:
         """Parse a value that begins like a number: an integer, a float, a date, an address or a word."""
         if date := self._take(_DATE):
+            self._note_slip("has a date, which no setting takes", _QUOTE_IT)
             try:
                 return datetime.fromisoformat(date[0])
             except ValueError:
@@ -268,7 +289,7 @@ class _Parser:
         self._at = match.end()
         if address:
             return match[0]
-        if unit.lower() not in _UNITS:
+        if unit.lower() not in UNITS:
             self._fail("has a number with an unknown unit", "Write K, M or G, or KB, MB or GB.")
         if not match[0].isascii() or not math.isfinite(float(digits + fraction)):
             self._fail("has a number that nats-server cannot read", _QUOTE_IT)
@@ -277,14 +298,20 @@ class _Parser:
         number = int(digits.lstrip("-0") or 0) * (-1 if digits[0] == "-" else 1)
         if not -(2**63) <= number < 2**63:
             self._fail("has a number that is too large", _QUOTE_IT)
-        return (number * _UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
+        return (number * UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
 
     def _word(self, prefix: str = "") -> Any:
         match = self._take(_WORD)
         assert match is not None  # the pattern matches the empty string too
         word, apostrophe = match.groups()
+        if any(map(str.isspace, prefix + word)):
+            self._note_slip("has an unusual space, such as a no-break one", "Type it again as a plain space.")
         if prefix or apostrophe or "\\" in word:
             return prefix + self._unescape(word)
+        return self._meaning(word)
+
+    def _meaning(self, word: str) -> Any:
+        """Return the value of an unquoted word that is no number: a variable's, a boolean or the text."""
         if word.startswith("$") and not word.startswith("$2a$"):  # that is a bcrypt hash
             return self._variable(word[1:])
         if word.startswith(tuple(_CURLY)):
@@ -333,7 +360,10 @@ class _Parser:
             self._fail("has an include without a file name", 'Write include "FILE".')
         name = match[match.lastindex or 1]
         # In a file, the server looks even for an absolute path below the file's folder.
-        path = Path(os.path.normpath(name if self._folder is None else f"{self._folder}/{name}"))
+        path = os.path.normpath(name if self._folder is None else f"{self._folder}/{name}")
+        self._merge_file(name, Path(path))
+
+    def _merge_file(self, name: str, path: Path) -> None:
         text = self._reader.load(path)
         if text is None:
             self._fail(
@@ -356,7 +386,7 @@ class _Parser:
             self._fail_limit(MAX_SOURCES, "includes and environment variables")
         self._descend()
         reader.open_sources.append(identity)
-        parsed = _Parser(reader, text, folder, source, self._depth).document()
+        parsed = reader.parser(reader, text, folder, source, self._depth).document()
         reader.open_sources.pop()
         self._depth -= 1
         return parsed
@@ -405,12 +435,18 @@ class _Parser:
         return present
 
     def _fail_depth(self) -> NoReturn:
-        self._fail(f"is nested more than {MAX_DEPTH} deep", "natslab reads no deeper than that.")
+        raise self._error(f"is nested more than {MAX_DEPTH} deep", _NO_MORE, LimitError)
 
     def _fail_limit(self, limit: int, what: str) -> NoReturn:
-        self._fail(f"passes the limit of {limit:,} {what}", "natslab reads no more than that.")
+        raise self._error(f"passes the limit of {limit:,} {what}", _NO_MORE, LimitError)
 
     def _fail(self, problem: str, hint: str) -> NoReturn:
+        raise self._error(problem, hint) from None
+
+    def _note_slip(self, problem: str, hint: str) -> None:
+        self._reader.slip = self._reader.slip or self._error(problem, hint)
+
+    def _error(self, problem: str, hint: str, kind: type[LabError] = LabError) -> LabError:
         before = self._text[: self._at]
         line = before.count("\n") + before.count("\r") - before.count("\r\n") + 1
-        raise LabError(f"Line {line} of {self._source} {problem}.", hint) from None
+        return kind(f"Line {line} of {self._source} {problem}.", hint)

@@ -9,8 +9,9 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any, TypeAlias
 
+from natslab.errors import LabError
 from natslab.servers.config import keys
-from natslab.servers.config.parser import Map, Reader
+from natslab.servers.config.parser import LimitError, Map, Reader
 from natslab.servers.config.quoting import key, quote
 
 Settings: TypeAlias = dict[str, Any]
@@ -33,12 +34,43 @@ def parse(text: str, folder: Path | None = None) -> Settings:
 
 
 def load(source: str | Path) -> Configuration:
-    """Read a user's configuration from text, or from the file at a Path. Raises LabError."""
-    reader = Reader()
-    parsed = reader.read_file(source) if isinstance(source, Path) else reader.read_text(source)
+    """Read a user's configuration from text, or from the file at a Path. Raises LabError.
+
+    Text that nats-server would refuse is accepted with a warning if its meaning is plain.
+    """
+    parsed, warnings = _read(source)
     settings = _without_variables(parsed, keys.TOP)
-    warnings = dict.fromkeys([*reader.warnings, *keys.ambiguities(settings)])
-    return Configuration(keys.canonical(settings), list(warnings))
+    warnings += keys.ambiguities(settings)
+    return Configuration(keys.canonical(settings), list(dict.fromkeys(warnings)))
+
+
+def _read(source: str | Path) -> tuple[Map, list[str]]:
+    """Parse as the server does, and again tolerantly if that fails or finds a slip. Returns warnings too."""
+    exact = Reader()
+    parsed = _attempt(exact, source)
+    objection = exact.slip or parsed
+    if isinstance(objection, Map):
+        return objection, exact.warnings
+    from natslab.servers.config.tolerant import TolerantParser  # starting a lab does not need it
+
+    tolerant = Reader(TolerantParser)
+    intended = _attempt(tolerant, source)
+    if isinstance(intended, Map) and intended != parsed:
+        warning = f"{objection.what} natslab accepts that; nats-server itself would refuse or misread it."
+        return intended, [f"{warning} {objection.hint}", *tolerant.warnings]
+    if isinstance(parsed, Map):
+        return parsed, exact.warnings
+    # After a slip, the exact parser's error may be a mere consequence of it.
+    raise intended if exact.slip and isinstance(intended, LabError) else parsed
+
+
+def _attempt(reader: Reader, source: str | Path) -> Map | LabError:
+    try:
+        return reader.read_file(source) if isinstance(source, Path) else reader.read_text(source)
+    except LimitError:
+        raise
+    except LabError as error:
+        return error
 
 
 def dumps(settings: Settings) -> str:

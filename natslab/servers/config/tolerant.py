@@ -1,0 +1,71 @@
+"""A looser grammar for configurations that nats-server would refuse although their meaning is plain.
+
+Notebooks rely on it: `accounts{`, `[1]`, `cert_file: ./a.pem`, `include a.conf,`, a no-break space.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from natslab.servers.config.parser import UNITS, Map, Parser
+
+_GAP = re.compile(r"(?:[\s,;\ufeff]++|(?:#|//)[^\r\n]*+)*+")
+_KEY = re.compile(r"""(?:"([^"\n]*+)"|'([^'\n]*+)'|([^\s:={}\[\]"']++))\s*+[:=]?\s*+""")
+_WORD = re.compile(r"""[^\s,;\]}"'“”‘’„][^\s,;\]}]*+|(?<==)\Z""")  # or an empty environment variable
+_TEXT_BLOCK = re.compile(r"\(.*?\n\)(?=\n|\Z)", re.DOTALL)
+_END_OF_VALUE = re.compile(r"[^\S\r\n]*+(?=[\r\n,;\]}#]|//|\Z)")
+_INTEGER = re.compile(r"(-?[0-9]{1,19})([a-z]{0,3})")
+_FLOAT = re.compile(r"-?[0-9]{1,100}\.[0-9]+")
+
+
+class TolerantParser(Parser):
+    """Ends a key at a bracket, takes any whitespace as a space, and any unquoted word as text."""
+
+    gap = _GAP
+    item_separators = ""
+
+    def document(self) -> Map:
+        """Parse the whole text, which may be inside braces as in JSON."""
+        self._check_text()
+        self._take(_GAP)
+        if self._skip("{"):
+            opened = self._at
+            while not self._closes("}", opened):
+                self._entry(top=True)
+        while self._take(_GAP) and self._at < len(self._text):
+            self._entry(top=True)
+        return self._scopes[0]
+
+    def _entry(self, *, top: bool) -> bool:
+        if not (match := self._take(_KEY)):
+            self._fail(f"has {self._text[self._at]} where a key belongs", "Write key: value.")
+        value = self._value()
+        self._end_of_value(_END_OF_VALUE)
+        if match[0].strip().lower() == "include":
+            self._merge_file(str(value), (self._folder or Path()) / str(value))
+        else:
+            self._assign(match[match.lastindex or 1], value)
+        return True
+
+    def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+        return super()._end_of_value(_END_OF_VALUE)
+
+    def _scalar(self) -> Any:
+        if self._text.startswith(("'", '"'), self._at):
+            return super()._scalar()
+        if self._at < self._end_of_last_block and (block := self._take(_TEXT_BLOCK)):
+            return block[0][1:-1]
+        if not (match := self._take(_WORD)):
+            self._fail("lacks a value, or has curly quotation marks", 'Write key: "value".')
+        word = match[0]
+        if (number := _INTEGER.fullmatch(word.lower())) and number[2] in UNITS:
+            return int(number[1]) * UNITS[number[2]]
+        return float(word) if _FLOAT.fullmatch(word) else self._meaning(word)
+
+    @cached_property
+    def _end_of_last_block(self) -> int:
+        """After this position a ( begins a word, which saves searching the rest of the text for each."""
+        return f"{self._text}\n".rfind("\n)\n")
