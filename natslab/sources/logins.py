@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 
 PACE = 0.5  # seconds between two looks at whom a server trusts, while a view is open
 REMEMBERED = 200  # JWTs that clients showed
-_OWN = ("app", "sys", "watcher")  # that the lab's own users get in is no news
 
 Data = dict[str, Any]
 
@@ -74,7 +73,7 @@ class Logins:
             return Verdict()  # a verdict takes milliseconds, and one user may have a thousand clients
         if (
             not attempt.answer
-            and str(attempt.sent.get("user")).removeprefix(overlay.ALIAS_PREFIX) in _OWN
+            and self._is_own(attempt.sent.get("user"))
             and not self._refused(attempt.sent["user"])
         ):
             return Verdict()
@@ -126,9 +125,13 @@ class Logins:
                 self._presented[user["sub"]] = user
                 if len(self._presented) > REMEMBERED:
                     del self._presented[next(iter(self._presented))]
-        own = said["user"] in _OWN and said["account"] in (LEARNER, SYS, LAB)
+        own = self._is_own(said["user"]) and said["account"] in (LEARNER, SYS, LAB)
         if attempt.answer or not own or self._refused(said["id"]):
             self._tell(place, "login", said)
+
+    def _is_own(self, user: object) -> bool:
+        """Whether the lab itself logs in under this name now; its successful logins are not reported."""
+        return any(user == self._fleet.accounts.login(role).get("user", role) for role in overlay.ALIASABLE)
 
     def _refused(self, user: str) -> bool:
         """Whether the last that the tape has of a user is a refusal."""
@@ -175,7 +178,7 @@ class Logins:
             data["users"] = [
                 user | {"connections": connected[user["account"], self._name(user["id"])]}
                 for user in data["users"]
-                if user["account"] not in (SYS, LAB) or user["user"] not in _OWN
+                if user["account"] not in (SYS, LAB) or not self._is_own(user["user"])
             ]
             self._tell(first.name, "trust", data | {"server": first.name})
 

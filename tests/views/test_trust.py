@@ -55,6 +55,14 @@ def test_passwords_and_a_token() -> None:
     assert gate.server.state == "down"
 
 
+def test_a_configured_sys_is_shown_and_the_labs_own_is_not() -> None:
+    with Lab.up() as lab:
+        lab.configure("accounts { SYS { users: [{user: sys, password: tea}] } }")
+        shown = after(lab, "sub a --user sys --password tea")
+        assert shown["sys"] == ("connected", "")
+        assert "natslab-sys" not in shown
+
+
 @pytest.mark.parametrize("operator", [{"id": "O" * 56, "name": "W" * 60}, None])
 def test_of_a_crowd_the_broken_are_shown(operator: dict[str, str] | None) -> None:
     names = [f"{'W' * 50}<{letter}>" for letter in "abcdefghi"]
