@@ -109,7 +109,7 @@ def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
         ("leaf { remotes: [{url: 'nats://u:hunter2@hub.invalid'}] }", "leads to hub.invalid"),
         ("accounts { B { users: [{user: natslab-sys, password: hunter2}] } }", "natslab itself"),
         ("accounts { B { users: [{user: sys, password: hunter2}], nonsense: 1 } }", "nonsense"),
-        ("system_account: S, accounts { S {}, SYS {} }", "another name"),
+        ("accounts{ B { users: [{user: u, password: $ABSENT}] } }", r"uses \$ABSENT"),
         ("max_connections: ${LIMIT}", r"Write \$NAME"),
         ("ping_interval: 5, max_paylod: 1", "mean max_payload"),
         ("root: operator.jwt", "--auth jwt"),
@@ -153,6 +153,9 @@ def test_all_servers_take_it_or_none():
         ("jetstream { enable: false }", "jetstream.enabled"),
         ('cluster { name: shop, listen: "127.0.0.1:-1" }', "cluster is set aside"),
         ("ws { no_tls: true }", "websocket has no effect"),
+        ("accounts{ B{jetstream: on} }", "nats-server itself would refuse"),
+        ("log_size_limit: 1KB", "keeps its own log_size_limit"),
+        ("accounts { $SYS {}, SYS {} }", "$SYS an ordinary one"),
         ("http_base_path: /nats", "http_base_path has no effect"),
         ("authorization { permissions { pub: a } }", "only to the users in that block"),
     ],
@@ -229,6 +232,24 @@ def test_a_cluster_keeps_what_holds_it_together():
         assert [route["compression"] for route in routes] == ["s2_fast"] * 2
 
 
-def test_the_user_of_the_labs_leafnodes_keeps_its_password():
-    with Lab.leafnodes(watch=False) as lab, pytest.raises(LabError, match="log in as leaf"):
-        lab.configure("accounts { A { users: [{user: leaf, password: other}] } }")
+def test_the_link_of_a_leafnode_can_be_configured_at_both_ends():
+    with Lab.leafnodes(watch=False) as lab:
+        hub, edge = lab.server("hub"), lab.server("edge1")
+        (remote,) = lab.fleet.server("edge1").settings["leafnodes"]["remotes"]
+        url = re.sub("leaf:\\w+@", "leaf:tea@", remote["urls"][0])
+        with pytest.raises(LabError, match="log in as leaf"):
+            lab.configure("accounts { B { users: [{user: leaf, password: tea}] } }")
+
+        done = lab.configure("leaf { authorization { timeout: 7, user: u, password: p } }", "hub")
+        assert (done.kept, hub.report("varz")["leaf"]["auth_timeout"]) == (["leafnodes.authorization"], 7)
+
+        (warning,) = lab.configure("accounts { A { users: [{user: leaf, password: tea}] } }", "hub").warnings
+        assert "old password" in warning
+        remotes = f"leaf {{ remotes: [{{url: '{url}', account: A, deny_exports: [x]}}] }}"
+        lab.configure(f"{remotes}, jetstream {{ domain: store }}", "edge1")
+        (remote,) = edge.report("varz")["leaf"]["remotes"]
+        assert remote["deny"] == {"exports": ["x"]}
+        parse("js stream add ORDERS --subjects orders --js-domain store --defaults").run()
+
+        lab.configure("leaf { remotes: [] }", "edge1")
+        until(lambda: not hub.report("leafz")["leafs"])

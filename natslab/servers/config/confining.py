@@ -16,7 +16,8 @@ from natslab.servers.config.syntax import Settings
 #: By these natslab finds a server, reads its log and removes what it wrote.
 _THE_LABS = (
     "listen port host client_advertise server_name system_account no_system_account store_dir "
-    "log_file logtime logtime_utc syslog remote_syslog pid_file ports_file_dir prof_port resolver"
+    "log_file log_size_limit log_max_num logtime logtime_utc syslog remote_syslog pid_file ports_file_dir "
+    "prof_port resolver"
 ).split()
 _ADDRESS = ("listen", "port", "host", "advertise")
 #: By these the servers of a lab find and admit each other, over one wire for each pair.
@@ -84,7 +85,7 @@ class Confined:
         if foreign:
             self._keep("", [*foreign, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"])
         for name in ("accounts", "mappings"):
-            if name in self.settings:
+            if self.settings.get(name):
                 raise LabError(
                     f"In operator mode {name} are in JWTs, and not in a server's configuration.",
                     "Change them with %nats auth account, and push it.",
@@ -102,12 +103,12 @@ class Confined:
         if LAB in accounts:
             self.notes.append(f"{LAB} is also natslab's own account: its users see the lab's traces.")
         system = str(settings.get("system_account", "$SYS"))
-        if system != SYS and system in accounts:
-            if SYS in accounts:
-                raise LabError(
-                    f"The system account is {system}, and a lab calls its system account {SYS}.",
-                    f"Give your account {SYS} another name.",
-                )
+        if system != SYS and system in accounts and SYS in accounts:
+            self.notes.append(
+                f"In a lab {SYS} is the system account, and {system} an ordinary one. "
+                f"To make {system} the system account, give your account {SYS} another name."
+            )
+        elif system != SYS and system in accounts:
             _rename_account(settings, system, SYS)
             settings.pop("system_account", None)
             self.notes.append(f"The system account {system} is called {SYS} in a lab, with all its users.")
@@ -132,22 +133,27 @@ class Confined:
         own = {overlay.login_name(user): account for account, user in overlay.users(self._base)}
         for account, user in overlay.users(self.settings):
             name = overlay.login_name(user)
-            leaf = name.partition("-")[0] == "leaf" and name in own
-            service = name == callout.USER and own.get(name) == callout.ACCOUNT
-            replaces = (leaf or service) and ("password" in user or account != own[name])
-            if replaces or name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
-                who = "The lab's leafnodes log" if leaf else "natslab itself logs"
-                raise LabError(f"{who} in as {name}.", "Give your user another name.")
-            if name.partition("-")[0] == "leaf":
+            if name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
+                raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
+            leaf = name.partition("-")[0] == "leaf"
+            if leaf:
                 _let_traces_pass(user)
+            if name in own and (leaf or (name, own[name]) == (callout.USER, callout.ACCOUNT)):
+                fact = f"The lab's {'leafnodes log' if leaf else 'auth callout logs'} in as {name}"
+                if account != own[name]:
+                    raise LabError(f"{fact}.", "Give your user another name.")
+                if "password" in user:
+                    self.notes.append(f"{fact}, with the old password: the next such login will be refused.")
 
     def _fit_jetstream(self) -> None:
         block = self.settings.get("jetstream")
         if isinstance(block, dict):
             if block.get("enabled") is True:
                 del block["enabled"]
-            in_domain = "domain" in self._base.get("jetstream", {})
-            self._keep("jetstream", ["store_dir", "enabled", *(["domain"] if in_domain else [])])
+            self._keep("jetstream", ["store_dir", "enabled"])
+            own = self._base.get("jetstream", {}).get("domain")
+            if own and block.get("domain", own) != own:
+                self.notes.append(f"The domain {own} is now {block['domain']}; views keep the old name.")
         elif str(block).lower() in ("true", "enabled", "enable"):
             del self.settings["jetstream"]
         else:
@@ -156,7 +162,13 @@ class Confined:
     def _fit_listener(self, name: str) -> None:
         block = self.settings[name]
         if "listen" in self._base.get(name, {}):
+            login = block.get("authorization")
+            timeout = login.pop("timeout", None) if isinstance(login, dict) and _LINKS[name] else None
+            if login == {}:
+                del block["authorization"]
             self._keep(name, [*_ADDRESS, *_LINKS[name]])
+            if timeout is not None:  # it locks no server out
+                block["authorization"] = {"timeout": timeout}
         elif name in _STARTED_BY:  # JetStream would wait for servers that never come
             del self.settings[name]
             self.notes.append(f"{name} is set aside, as this server has none: {_STARTED_BY[name]}")

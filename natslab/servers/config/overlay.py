@@ -31,6 +31,7 @@ def applied(base: Settings, overlay: Settings) -> Settings:
 def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) -> Any:
     """`over` laid over `under`: maps merge, users go by name; imports, exports and remotes are added.
 
+    A remote replaces one for the same account and address, and an empty list of remotes removes all.
     `revising`: both are overlays, so a user, or a list of imports, exports or remotes, is replaced.
     """
     if isinstance(under, dict) and isinstance(over, dict):
@@ -41,9 +42,23 @@ def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) ->
         if block == "users":
             old, new = ({login_name(one): one for one in entries} for entries in (under, over))
             return list((old | new if revising else merged(old, new)).values())
-        if block in ("imports", "exports", "remotes") and not revising:
+        if block in ("imports", "exports") and not revising:
             return [*under, *(one for one in over if one not in under)]
+        if block == "remotes" and over and not revising:
+            replaced = set().union(*map(_remote_links, over))
+            return [*(remote for remote in under if not _remote_links(remote) & replaced), *over]
     return over
+
+
+def _remote_links(remote: Any) -> set[tuple[str, str]]:
+    """Return the local account and the port of each URL of a leafnode remote; a lab has only one host."""
+    if not isinstance(remote, dict):
+        return set()
+    urls = remote.get("urls", [])
+    return {
+        (str(remote.get("account", GLOBAL)), str(url).rpartition(":")[2])
+        for url in (urls if isinstance(urls, list) else [urls])
+    }
 
 
 def login_name(user: Any) -> str:

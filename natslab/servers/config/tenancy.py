@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
-from natslab.servers.config.overlay import ALIAS_PREFIX
+from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
 from natslab.servers.config.server import LAB, LEARNER, OWN, SYS, TRACES, Account, Export, Import, User
 from natslab.subjects import covers, overlaps
 from natslab.text import listed
@@ -24,6 +24,12 @@ def check_name(name: str, kind: str) -> None:
         raise LabError(
             f"{name[:60]!r} cannot be the {kind}'s name.",
             f"Use a short word of letters, digits, - and _: {example}",
+        )
+    if kind == "user" and name in ALIASABLE:
+        raise LabError(
+            f"The user name {name} is reserved: --user {name} logs in as the lab's own.",
+            f"Take another name, or give your {name} a password in %%natslab conf: "
+            f"accounts {{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
         )
     if name.upper() in OWN if kind == "account" else _OWN_USER.fullmatch(name.lower()):
         raise LabError(f"The {kind} name {name} is reserved by the lab.", f"Take another name: {example}")
