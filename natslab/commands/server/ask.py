@@ -129,7 +129,7 @@ async def _paged(
     several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
     if scope == "SERVER" and several_clusters and (watcher is None or watcher.may(f"{subject}.VARZ")):
         replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
-        varz = {reply["server"]["name"]: reply.get("data") or {} for reply in replies}
+        varz = {reply["server"]["id"]: reply.get("data") or {} for reply in replies}
     pager = Pager(send, client._server_info, servers, varz, scope)
     answers = [Answer(reply, 0.0) for reply in await pager.request(report, body)]
     context.notes += [note for note in pager.omitted if note not in context.notes]
@@ -150,7 +150,7 @@ async def _gather(
     gzip: bool = False,
 ) -> list[Answer]:
     """Publish one request; collect `expect` replies, or those of the servers `names`, or all until a gap."""
-    awaited = set(names)
+    awaited = list(names)  # servers of different clusters may have the same name
     inbox = system.new_inbox()
     sub = await system.subscribe(inbox)
     begun = time.monotonic()
@@ -180,7 +180,8 @@ async def _gather(
                 text = json.dumps(reply) if gzip else msg.data.decode("utf-8", "replace")
                 context.trace.append(f"<<< {text[:2000]}")
             answers.append(Answer(context.accounts.named(reply), time.monotonic() - begun))
-            awaited.discard(answers[-1].name)
+            if answers[-1].name in awaited:
+                awaited.remove(answers[-1].name)
     finally:
         if not system.is_closed:
             await sub.unsubscribe()

@@ -8,12 +8,12 @@ from rapidfuzz.distance import OSA
 
 from natslab.sources.diagnosis.consumers import ack_wait, given_up
 from natslab.sources.diagnosis.replication import SKEW
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about, most_urgent
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round, is_inbox
+from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
 from natslab.subjects import covers, matches, overlaps
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, count_of, lasting, listed, size
+from natslab.text import amount, count_of, lasting, listed
 
 BACKLOG = 5000  # messages that may wait for a consumer; the alerting rules use it too
 _BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")
@@ -28,8 +28,7 @@ def consumers(now: Round) -> Iterator[Suspicion]:
         if _is_stale(entry, stream):
             continue
         checks = (_dead_filter, _past_the_end, _overtaken, _wrong_group, _not_delivering, _falling_behind)
-        if suspicion := most_urgent(check(now, key, entry, stream) for check in checks):
-            yield suspicion
+        yield from most_urgent(check(now, key, entry, stream) for check in checks)
 
 
 def _is_stale(consumer: Entry, stream: Entry) -> bool:
@@ -47,18 +46,11 @@ def _has_reader(entry: Entry) -> bool:
     return bool(entry.get("num_waiting") or entry.get("push_bound"))
 
 
-def stored_patterns(stream: Entry) -> list[str]:
-    """Return patterns for all subjects that a stream can store; [">"] where its configuration cannot tell."""
-    if any(map(stream.config.get, ("mirror", "sources", "subject_transform", "allow_msg_schedules"))):
-        return [">"]
-    return stream.config.get("subjects") or [">"]
-
-
 def _dead_filter(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
     """A filter that matches nothing has no backlog, so its consumer looks up to date."""
     if not entry.filters:
         return None
-    subjects, advice = stored_patterns(stream), "Correct the consumer's filter, or the stream's subjects."
+    subjects, advice = stream.stored_patterns, "Correct the consumer's filter, or the stream's subjects."
     dead = [f for f in entry.filters if not any(overlaps(f, subject) for subject in subjects)]
     if dead:
         evidence = Evidence(dead[0], "is its filter", f"{key.stream} takes {', '.join(subjects)}"[:200])
@@ -119,6 +111,9 @@ def _past_the_end(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
 def _evicting_limit(stream: Entry) -> str:
     """The limit that is removing the stream's oldest messages, or ""."""
     config, count = stream.config, stream.get("state.messages")
+    queue = config.get("retention") != "limits"
+    if queue and config.get("max_msgs_per_subject", 0) > 1 and not config.get("discard_new_per_subject"):
+        return "max_msgs_per_subject"
     if config.get("max_msgs_per_subject", 0) > 0 or config.get("allow_rollup_hdrs"):
         return ""  # newer values replace older ones on purpose
     if config.get("discard") != "new":
@@ -132,11 +127,13 @@ def _evicting_limit(stream: Entry) -> str:
 def _overtaken(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
     """The stream's limits remove messages before this consumer has had them."""
     first, position = stream.get("state.first_seq"), entry.get("delivered.stream_seq")
-    if first <= 1 or position > first + 0.2 * stream.get("state.messages"):
+    limit = _evicting_limit(stream) if stream.get("state.last_seq") > stream.get("state.messages") else ""
+    if not limit or entry.get("config.deliver_policy") == "last_per_subject":
         return None
-    if not (limit := _evicting_limit(stream)) or entry.get("config.deliver_policy") == "last_per_subject":
+    anywhere = limit == "max_msgs_per_subject"  # the others remove the stream's oldest messages
+    if position > first + 0.2 * stream.get("state.messages") and not anywhere:
         return None
-    measured = entry.before is not None and entry.span >= LATELY and stream.delta("state.first_seq") > 0
+    measured = entry.span >= LATELY and (anywhere or stream.delta("state.first_seq") > 0)
     if not entry.filters:
         # The two are not read at the same instant, which matters on a short, busy stream.
         at_rest = entry.age("delivered.last_active", "created") > 2 and not _has_reader(entry)
@@ -145,13 +142,15 @@ def _overtaken(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion |
         if measured:  # each new message was delivered, is pending, or is lost
             arrived = stream.delta("state.last_seq")
             unaccounted = arrived - entry.delta("delivered.consumer_seq") - entry.delta("num_pending")
-            lost = max(lost, unaccounted if unaccounted >= max(3, 0.05 * arrived) else 0)
+            lost = max(
+                lost, unaccounted if unaccounted >= max(3, (0.2 if anywhere else 0.05) * arrived) else 0
+            )
         if lost <= 0:
             return None
         evidence = Evidence(f"at least {amount(lost)}", "messages removed unread", limit)
         evidence.bars = [Bar([(lost, "dead"), (entry.get("num_pending"), "stored")])]
     elif measured and entry.before and min(entry.get("num_pending"), entry.before.get("num_pending")) >= 5:
-        if position > first + 0.02 * stream.get("state.messages"):
+        if anywhere or position > first + 0.02 * stream.get("state.messages"):
             return None
         evidence = Evidence(amount(entry.get("num_pending")), "messages wait at the stream's old end", limit)
     else:
@@ -194,12 +193,11 @@ def _not_delivering(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspic
     evidence = Evidence(
         amount(entry.get("num_pending")), "messages wait", f"no delivery for {lasting(entry.span)}"
     )
-    if entry.get("paused"):
-        sentence = f"Is paused until {entry.get('config.pause_until')}, while a client waits for messages."
-        finding = about(now, key, entry, "paused", sentence, evidence, "Resume it if the pause is over.")
-        finding.level = "note"
-        return Suspicion(finding)
-    paced = entry.get("config.replay_policy") == "original" or entry.get("config.rate_limit_bps")
+    paced = (
+        entry.get("paused")
+        or entry.get("config.replay_policy") == "original"
+        or entry.get("config.rate_limit_bps")
+    )
     at_limit = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
     if paced or at_limit or entry.get("config.priority_groups") or overruled(entry, *_BACKLOG_THRESHOLDS):
         return None
@@ -233,29 +231,46 @@ def _falling_behind(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspic
 
 def unread(now: Round) -> Iterator[Suspicion]:
     """Yield one note for all consumers with work that nobody takes. A nightly job looks the same."""
-    idle, large = [], []
+    idle, large, paused = [], [], []
     for key, entry in now.consumers.items():
         waiting = entry.get("num_pending") + entry.get("num_ack_pending")
         if not waiting or _is_left_over(entry) or overruled(entry, *_BACKLOG_THRESHOLDS):
             continue
-        if _is_unread(entry):
+        if entry.get("paused"):
+            if entry.get("num_pending") > BACKLOG or (
+                entry.span >= LATELY and entry.delta("num_pending") > 0
+            ):
+                paused.append((waiting, key))
+        elif _is_unread(entry) and (limits := _request_limits(entry)):
+            evidence = Evidence(amount(waiting), "messages wait", limits)
+            sentence = (
+                f"Delivers nothing: nobody pulls, or the pull requests exceed {limits} and are refused."
+            )
+            advice = "Check the worker's log for status 409, and ask for less; or start the worker."
+            yield as_summary(about(now, key, entry, "unread", sentence, evidence, advice), 1)
+        elif _is_unread(entry):
             idle.append((waiting, key))
         elif entry.get("num_pending") > BACKLOG:
             large.append((waiting, key))
     advice = "Start its worker, or delete the consumer if nobody needs it."
     if idle:
         yield _one_note(now, idle, "unread", "Nobody reads, while messages come.", advice)
+    if paused:
+        yield _one_note(
+            now, paused, "paused", "Is paused, while messages wait.", "Resume it when the work is done."
+        )
     if large:
         yield _one_note(now, large, "backlog", "Has a large backlog.", "Check that it shrinks in time.")
 
 
+def _request_limits(entry: Entry) -> str:
+    """The limits on pull requests of a consumer that has never delivered; a refused pull leaves no trace."""
+    limits = [name for name in ("max_batch", "max_expires", "max_bytes") if entry.config.get(name)]
+    return "" if entry.get("delivered.consumer_seq") else " or ".join(limits)
+
+
 def _is_unread(entry: Entry) -> bool:
-    if (
-        entry.span < LATELY
-        or entry.delta("delivered.consumer_seq")
-        or _has_reader(entry)
-        or entry.get("paused")
-    ):
+    if entry.span < LATELY or entry.delta("delivered.consumer_seq") or _has_reader(entry):
         return False
     if entry.get("num_ack_pending"):  # a worker may be busy with them, until they are overdue
         return entry.age("delivered.last_active", "created") > 2 * ack_wait(entry, with_backoff=True)
@@ -271,13 +286,7 @@ def _one_note(
     total = sum(pending for pending, _ in backlogs)
     evidence = Evidence(amount(total), "messages wait", others and f"also {others}", bars)
     key = backlogs[0][1]
-    return _summary(about(now, key, now.consumers[key], rule, sentence, evidence, advice), len(backlogs))
-
-
-def _summary(finding: Finding, count: int) -> Suspicion:
-    finding.level = "note"
-    finding.kind += f", and {amount(count - 1)} more" if count > 1 else ""
-    return Suspicion(finding)
+    return as_summary(about(now, key, now.consumers[key], rule, sentence, evidence, advice), len(backlogs))
 
 
 def uncovered(now: Round) -> Iterator[Suspicion]:
@@ -292,7 +301,7 @@ def uncovered(now: Round) -> Iterator[Suspicion]:
         if any(_is_stale(reader, entry) for reader in readers):
             continue
         filters = [f for reader in readers for f in reader.filters or [">"]]
-        gaps = [s for s in stored_patterns(entry) if not any(covers(f, s) for f in filters)]
+        gaps = [s for s in entry.stored_patterns if not any(covers(f, s) for f in filters)]
         if not gaps or now.is_copied(key):
             continue
         check = _stranded if retention == "workqueue" else _dropped
@@ -307,6 +316,23 @@ def uncovered(now: Round) -> Iterator[Suspicion]:
 
 def _read(subject: str, filters: list[str]) -> bool:
     return any(matches(pattern, subject) for pattern in filters)
+
+
+def _is_asked_in_vain(now: Round, key: Key) -> bool:
+    """Whether a client of that account seems to pull from a consumer that is gone.
+
+    It has an inbox and keeps sending, but receives nothing: *no responders* is not counted as a message.
+    """
+    return any(
+        entry.get("account") == key.account
+        and entry.delta("in_msgs") >= 3
+        and not entry.delta("out_msgs")
+        and any(is_inbox(sub["subject"]) for sub in entry.subscriptions)
+        # A pull request is short, and a publisher would have made the stream grow by as much.
+        and entry.delta("in_bytes") < 200 * entry.delta("in_msgs")
+        and abs(entry.delta("in_msgs") - now.streams[key].delta("state.last_seq")) > 2
+        for entry in now.connections.values()
+    )
 
 
 def _unclaimed(stream: Entry, readers: list[Entry]) -> int:
@@ -326,13 +352,14 @@ def _stranded(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findi
     if entry.before and entry.span >= LATELY:
         earlier = _unclaimed(entry.before, [reader.before for reader in readers if reader.before])
         growing = count > earlier + 2
-    evicting = entry.delta("state.first_seq") > 0 and bool(_evicting_limit(entry)) and entry.span >= LATELY
+    # Without any consumer, only a limit can have removed messages.
+    evicting = not readers and entry.span >= LATELY and entry.delta("state.first_seq") > 0
     bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
     evidence = Evidence(count_of(count, "message"), "without a consumer", bars=bars)
     sentence = "Holds jobs that no consumer will get."
     finding = about(now, key, entry, "no consumer", sentence, evidence)
     # A queue without any consumer may be waiting for a batch job that creates its own.
-    if not (evicting or (growing and readers)):
+    if not (evicting or (growing and (readers or _is_asked_in_vain(now, key)))):
         finding.level = "note"
     return finding
 
@@ -347,25 +374,6 @@ def _dropped(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findin
     evidence = Evidence(f"{amount(arrived - wanted)} of {amount(arrived)}", "new messages dropped", bars=bars)
     sentence = "Has interest retention, and drops messages for which there is no consumer."
     finding = about(now, key, entry, "no consumer", sentence, evidence)
-    finding.level = "note" if readers else "trouble"  # dropping what nobody wants is what it is for
+    if readers or not _is_asked_in_vain(now, key):  # dropping what nobody wants is what it is for
+        finding.level = "note"
     return finding
-
-
-def unbounded(now: Round) -> Iterator[Suspicion]:
-    """Yield one note for all streams that grow without a limit. One for each subject does not bound them."""
-    growing = [
-        (entry.get("state.bytes"), key)
-        for key, entry in now.streams.items()
-        if entry.config.get("retention") == "limits"
-        and all(entry.config.get(limit, 0) <= 0 for limit in ("max_bytes", "max_msgs", "max_age"))
-        and entry.delta("state.messages") > 0
-    ]
-    if growing:
-        kept, key = max(growing)
-        entry = now.streams[key]
-        grown = max(0, entry.delta("state.bytes"))
-        more = f"{size(grown)} more in {lasting(entry.span)}"
-        evidence = Evidence(size(kept), "kept", more, [Bar([(kept - grown, "stored"), (grown, "used")])])
-        sentence = "Grows, and has no limit of size, count or age."
-        advice = "Set max_age or max_bytes, unless it has to keep everything."
-        yield _summary(about(now, key, entry, "no limits", sentence, evidence, advice), len(growing))

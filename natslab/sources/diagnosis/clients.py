@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from natslab.sources.diagnosis.error_counters import is_error
 from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox, unix
+from natslab.sources.diagnosis.requests import unacknowledged
 from natslab.sources.diagnosis.suspicion import Suspicion, about_client
 from natslab.tape.overview import Bar, Evidence, Finding
 from natslab.text import amount, command, lasting
@@ -50,6 +51,10 @@ def flapping(now: Round) -> Iterator[Suspicion]:
             finding.advice = (
                 "Keep one connection for the life of the process, and check that it does not crash."
             )
+            # A script that connects, publishes and leaves every few seconds does no harm.
+            unhurried = ends[-1] - ends[0] >= 2 * (len(ends) - 1)
+            if unhurried and all(e.get("in_msgs") and e.get("reason") == "Client Closed" for e in lives):
+                finding.level = "note"
             yield Suspicion(finding)
 
 
@@ -76,6 +81,7 @@ def unanswered(now: Round) -> Iterator[Suspicion]:
 
     # The publishers of a stream that is out of reach look the same.
     explained = {key.account for key in now.missing}
+    explained |= {suspicion.finding.account for suspicion in unacknowledged(now)}
     for same in _programs(
         e for e in now.connections.values() if waits(e) and e.get("account") not in explained
     ):

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about, most_urgent
+from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
 from natslab.subjects import matches
 from natslab.tape.overview import Bar, Evidence
@@ -30,9 +30,10 @@ def acks(now: Round) -> Iterator[Suspicion]:
         if not entry.get("delivered.consumer_seq"):
             continue
         causes = (
-            check(now, key, entry) for check in (_nak_loop, _no_acks, _gives_up, _repeats, _floor_stuck)
+            check(now, key, entry)
+            for check in (_nak_loop, _no_acks, _expires_unacked, _gives_up, _repeats, _floor_stuck)
         )
-        if suspicion := most_urgent(causes):
+        for suspicion in most_urgent(causes):
             theirs = _ACK_THRESHOLDS if suspicion.finding.rule == "never acks" else ("redelivery-critical",)
             if not overruled(entry, *theirs):
                 yield suspicion
@@ -119,6 +120,42 @@ def _no_acks(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     return Suspicion(about(now, key, entry, "never acks", sentence, evidence, advice), hold)
 
 
+def _left_unacked(entry: Entry) -> int:
+    """How many messages stopped being pending in an interval without any ack or redelivery."""
+    if (
+        entry.before is None
+        or entry.span < LATELY
+        or entry.age("ack_floor.last_active", "created") < entry.span
+    ):
+        return 0
+    if (
+        entry.get("num_redelivered")
+        or entry.before.get("num_redelivered")
+        or entry.server != entry.before.server
+    ):
+        return 0
+    return entry.delta("delivered.consumer_seq") - entry.delta("num_ack_pending")
+
+
+def _expires_unacked(now: Round, key: Key, entry: Entry) -> Suspicion | None:
+    """The stream removes messages before ack_wait is over. That counts as an ack, and moves the floor."""
+    stream = now.streams.get(key._replace(consumer=""))
+    if not (stream and stream.before and entry.before) or stream.get("config.retention") != "limits":
+        return None
+    removed = min(stream.delta("state.first_seq"), entry.delta("ack_floor.consumer_seq"))
+    at_old_end = all(
+        consumer.get("ack_floor.stream_seq") <= state.get("state.first_seq")
+        and consumer.get("num_ack_pending") >= 3
+        for consumer, state in ((entry, stream), (entry.before, stream.before))
+    )
+    if entry.span < LATELY or removed < 3 or not at_old_end or stream.get("config.max_msgs_per_subject") > 0:
+        return None
+    evidence = Evidence(count_of(removed, "message"), "removed without an ack", f"in {lasting(entry.span)}")
+    sentence = f"Acks nothing before {key.stream} removes the messages, so none is delivered again."
+    advice = "Make the worker ack, and let the stream keep messages for longer than ack_wait."
+    return Suspicion(about(now, key, entry, "never acks", sentence, evidence, advice))
+
+
 def _gives_up(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     """Messages reach max_deliver. A few are what it is for; most of them mean that no work gets done."""
     attempts, total = entry.config.get("max_deliver", -1), given_up(entry)
@@ -127,13 +164,13 @@ def _gives_up(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     recent = entry.before is not None and entry.span >= LATELY
     dropped = total - given_up(entry.before) if recent and entry.before else total
     deliveries = entry.delta("delivered.consumer_seq") if recent else entry.get("delivered.consumer_seq")
-    if attempts == 1 and recent and entry.age("ack_floor.last_active", "created") >= entry.span:
-        dropped = deliveries - entry.delta("num_ack_pending")  # num_redelivered stays 0
+    if attempts == 1:  # num_redelivered then stays 0
+        dropped = _left_unacked(entry)
     if max(total, dropped) <= 0:
         return None
     succeeded = max(0, deliveries - dropped * attempts)
     never_acked = total >= 3 and total * attempts >= entry.get("delivered.consumer_seq")
-    serious = (dropped >= 3 and dropped >= 0.25 * succeeded) or never_acked
+    serious = (dropped >= 3 and dropped >= 0.1 * succeeded) or never_acked
     evidence = Evidence(
         count_of(max(total, dropped), "message"),
         f"reached max_deliver {attempts}",
@@ -165,6 +202,13 @@ def _repeats(now: Round, key: Key, entry: Entry) -> Suspicion | None:
     evidence = Evidence(amount(deliveries), f"deliveries for {count_of(messages, 'message')}", bars=bars)
     sentence = f"Does its work twice: it naks, or {interval(wait)} of ack_wait is too short."
     advice = "Raise ack_wait above the longest job, fetch fewer messages at once, or fix what it naks."
+    # By Little's law, how long a message is pending before it comes back. Neither at once nor at the end of
+    # ack_wait: that is a nak with a delay, with which programs schedule work on purpose.
+    delay = entry.get("num_ack_pending") * (entry.span if recent else entry.age("created")) / again
+    if PAUSE <= delay < 0.6 * wait:
+        sentence = f"Puts messages off by about {lasting(delay)}, probably with a delayed nak."
+        advice = "If that is not how it schedules work, find out why the first attempt fails."
+        return as_summary(about(now, key, entry, "redelivers", sentence, evidence, advice), 1)
     # One burst, as after a redeploy, leaves the window again; a habit shows over its whole life too.
     ever = _first_deliveries(now, key, entry, recent=False)
     if recent and entry.filters and entry.delta("delivered.stream_seq") > 0:

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from natslab.sources.diagnosis import servers
 from natslab.sources.diagnosis.reports import LATELY, Entry, Round, unix
 from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
 from natslab.tape.overview import Bar, Evidence
@@ -90,6 +91,8 @@ def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
 
 def api_errors(now: Round) -> Iterator[Suspicion]:
     """Yield accounts whose JetStream API requests fail. Asking for a thing before creating it fails too."""
+    if any(servers.leaderless(now)):
+        return  # that explains them
     for (account, _, tier), entry in now.accounts.items():
         failed, asked = entry.delta("api.errors"), entry.delta("api.total")
         if tier or entry.span < LATELY or failed < max(5, 0.2 * asked):
@@ -101,6 +104,17 @@ def api_errors(now: Round) -> Iterator[Suspicion]:
         finding = about_account(now, account, "API errors", "Its JetStream API requests fail.", evidence)
         finding.advice = "The advisories name each request and its error: nats events --js-advisory"
         finding.level = "trouble" if failed > 0.6 * asked else "note"
+        # Without direct get, a lookup of a missing key counts as an error, and a hit is not counted at all.
+        lookups = [
+            key.stream
+            for key, stream in now.streams.items()
+            if key.account == account
+            and stream.config.get("max_msgs_per_subject", 0) > 0
+            and not stream.config.get("allow_direct")
+        ]
+        if lookups:
+            finding.level = "note"
+            finding.sentence += f" They may be lookups of missing keys in {lookups[0]}."
         yield Suspicion(finding)
 
 

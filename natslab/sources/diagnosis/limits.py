@@ -5,6 +5,7 @@ A server refuses what exceeds most of these limits without a log entry or an adv
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Literal, NamedTuple
 
@@ -128,8 +129,7 @@ def headroom(now: Round) -> Iterator[Suspicion]:
     for limit in LIMITS:
         by_scope.setdefault(limit.scope, []).append(limit)
     for resource in _resources(now):
-        if worst := most_urgent(_judge(now, resource, limit) for limit in by_scope[resource.scope]):
-            yield worst
+        yield from most_urgent(_judge(now, resource, limit) for limit in by_scope[resource.scope])
 
 
 def _resources(now: Round) -> Iterator[Resource]:
@@ -172,6 +172,8 @@ def _judge(now: Round, resource: Resource, limit: Limit) -> Suspicion | None:
     def finding(rule: str, sentence: str, level: Literal["trouble", "note"] = "trouble") -> Finding:
         result = _about(now, resource, rule, sentence, evidence)
         result.level, result.advice = level, f"Raise {limit.setting.partition(',')[0]}, or use less of it."
+        if limit.used == "connections" and (busiest := _most_connections(now, resource)):
+            result.advice = f"{result.advice} {busiest}"
         return result
 
     if limit.creation:
@@ -198,6 +200,19 @@ def _judge(now: Round, resource: Resource, limit: Limit) -> Suspicion | None:
         sentence = f"Is close to {limit.setting}, at which {limit.refused} {_are(limit)} refused."
         return Suspicion(finding("nearly full", sentence, "note"))
     return None
+
+
+def _most_connections(now: Round, resource: Resource) -> str:
+    """A sentence that names the client with the most connections to a server or in an account, or ""."""
+    names = Counter(
+        entry.client_name or entry.get("ip")
+        for entry in now.connections.values()
+        if entry.server == resource.entry.server or resource.scope == "account"
+        if resource.key.account in ("", entry.get("account"))
+    )
+    return "".join(
+        f"{name} has {amount(count)} of them." for name, count in names.most_common(1) if count > 1
+    )
 
 
 def _are(limit: Limit) -> str:

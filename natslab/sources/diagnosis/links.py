@@ -38,8 +38,14 @@ def routes(now: Round) -> Iterator[Suspicion]:
         connected, expected = counts[name]
         urls = now.varz[name]["cluster"].get("urls") or []
         evidence = _evidence(connected, expected, "peers are connected", f"routes: {', '.join(urls)}")
-        subject = "Lacks" if len(short) == 1 else f"{listed(short[:3])} lack"
-        sentence = f"{subject} a route in cluster {cluster}: some clients and streams are out of reach."
+        peers = {link.peer for link in now.links if link.server == name and link.kind == "route"}
+        apart = (
+            [m for m in members if m != name and m not in peers]
+            if (name, "route") in now.link_reports
+            else []
+        )
+        far_end = listed(apart[:3]) if apart else "a server that its configuration names"
+        sentence = f"Has no route to {far_end}, so some clients and streams of {cluster} are out of reach."
         finding = about_server(name, "route down", sentence, evidence, "%nats server report routes")
         finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
         yield Suspicion(finding, servers.RESTART)
@@ -83,6 +89,45 @@ def gateways(now: Round) -> Iterator[Suspicion]:
             "Check the gateway's name, URLs, TLS and credentials; the server's log has the error."
         )
         yield Suspicion(finding, servers.RESTART)
+
+
+def gateway_members(now: Round) -> Iterator[Suspicion]:
+    """Yield servers without a gateway in a cluster that has one. A message crosses only one link."""
+    joined = {(varz.get("gateway") or {}).get("name") for varz in now.varz.values()} - {None}
+    for name, varz in now.varz.items():
+        cluster = now.servers[name].get("cluster")
+        if cluster in joined and not (varz.get("gateway") or {}).get("name"):
+            evidence = Evidence("No gateway", "in its configuration", f"other servers of {cluster} have one")
+            sentence = "Is not part of the supercluster: its clients do not reach the other clusters."
+            finding = about_server(name, "gateway down", sentence, evidence, "%nats server report gateways")
+            finding.advice = "Give it the same gateway block as the rest of its cluster, and restart it."
+            yield Suspicion(finding, servers.RESTART)  # during a rollout some have it and some do not
+
+
+def duplicate_leafnodes(now: Round) -> Iterator[Suspicion]:
+    """Yield leafnodes with two links for one account, which deliver each message twice into one cluster."""
+    hubs: dict[tuple[str, str, bool], list[str]] = {}
+    for link in now.links:
+        if link.kind == "leafnode":
+            leaf, hub = (link.server, link.peer) if link.dials else (link.peer, link.server)
+            hubs.setdefault((leaf, link.account, link.dials), []).append(hub)
+    reported = set()
+    for (leaf, account, _), names in hubs.items():
+        clusters = [now.servers.get(name, {}).get("cluster") for name in names]
+        certain = len(set(names)) > 1 and all(clusters) and len(set(clusters)) < len(set(names))
+        # Links to two separate hubs are normal, and a leafnode is not told their clusters.
+        if leaf not in reported and (certain or (len(set(names)) > 1 and not any(clusters))):
+            reported.add(leaf)
+            evidence = Evidence(
+                str(len(names)), f"links of {now.name_of(account)}", f"to {listed(sorted(names))}"
+            )
+            sentence = (
+                "Has several links for one account. Into one cluster, they deliver every message twice."
+            )
+            finding = about_server(leaf, "leafnode loop", sentence, evidence, "%nats server report leafnodes")
+            finding.advice = "Use one remote for each cluster, with all its servers under `urls`."
+            finding.level = "trouble" if certain else "note"
+            yield Suspicion(finding)
 
 
 def leafnodes(now: Round) -> Iterator[Suspicion]:

@@ -8,6 +8,7 @@ from natslab.sources.diagnosis.reports import LATELY, Entry, Json, Key, Round, o
 from natslab.sources.diagnosis.servers import ELECTION, RESTART, absent
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_server
 from natslab.sources.diagnosis.thresholds import overruled
+from natslab.subjects import overlaps
 from natslab.tape.overview import Bar, Evidence
 from natslab.text import amount, count_of, lasting
 
@@ -23,7 +24,11 @@ def origins(now: Round) -> Iterator[Suspicion]:
         copied = entry.origins
         if not copied or overruled(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
             continue
-        problems = (check(now, key, entry, origin) for check in (_lost, _stuck, _behind) for origin in copied)
+        problems = (
+            check(now, key, entry, origin)
+            for check in (_lost, _dead_filter, _stuck, _behind)
+            for origin in copied
+        )
         if suspicion := next(filter(None, problems), None):
             yield suspicion
 
@@ -42,8 +47,24 @@ def _lost(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
     else:
         return None
     finding = about(now, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
-    finding.advice = "Check the origin's name and domain, and the leafnode or import that leads to it."
+    finding.advice = "Check the origin's name and domain, and the leafnode or imports that lead to it."
+    if origin.get("external"):
+        finding.advice += " Across accounts, the API, the deliver prefix and $JS.FC.> need an export each."
     return Suspicion(finding, hold)
+
+
+def _dead_filter(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+    named = [origin.get("filter_subject"), *(t.get("src") for t in origin.get("subject_transforms") or [])]
+    filters: list[str] = [subject for subject in named if subject]
+    if not (upstream and filters) or any(overlaps(f, s) for f in filters for s in upstream.stored_patterns):
+        return None
+    evidence = Evidence(
+        filters[0], "is its filter", f"{origin['name']} takes {', '.join(upstream.stored_patterns)}"
+    )
+    sentence = f"Its filter {filters[0]} can match no subject of {origin['name']}."
+    advice = "Correct the filter of the mirror or source."
+    return Suspicion(about(now, key, entry, "filter matches nothing", sentence, evidence, advice))
 
 
 def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:

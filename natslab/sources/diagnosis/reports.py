@@ -111,6 +111,13 @@ class Entry:
         )
 
     @property
+    def stored_patterns(self) -> list[str]:
+        """Of a stream: patterns for all that it can store; [">"] where its configuration cannot tell."""
+        if any(map(self.config.get, ("mirror", "sources", "subject_transform", "allow_msg_schedules"))):
+            return [">"]
+        return self.config.get("subjects") or [">"]
+
+    @property
     def origins(self) -> list[Json]:
         """Of a stream: the state of its mirror, or of each source."""
         return [*filter(None, [self.info.get("mirror")]), *(self.info.get("sources") or [])]

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from natslab.sources.diagnosis.reports import Entry, Key, Round
 from natslab.tape.overview import Evidence, Finding
-from natslab.text import command
+from natslab.text import amount, command
 
 
 class Suspicion(NamedTuple):
@@ -18,14 +18,22 @@ class Suspicion(NamedTuple):
     note_for: float = 0.0  # seconds for which a trouble is first reported as a note
 
 
-def most_urgent(suspicions: Iterable[Suspicion | None]) -> Suspicion | None:
-    """Return the first trouble among the results of some checks, or else the first note."""
-    note = None
+def most_urgent(suspicions: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
+    """Yield the results of some checks of one thing, up to the first trouble that is certain.
+
+    What is still on hold must not hide what comes after it. The verdict reports the first that is sure.
+    """
     for suspicion in filter(None, suspicions):
-        if suspicion.finding.level == "trouble":
-            return suspicion
-        note = note or suspicion
-    return note
+        yield suspicion
+        if suspicion.finding.level == "trouble" and not (suspicion.patience or suspicion.note_for):
+            return
+
+
+def as_summary(finding: Finding, count: int) -> Suspicion:
+    """Turn a finding into one note that stands for `count` of its kind."""
+    finding.level = "note"
+    finding.kind += f", and {amount(count - 1)} more" if count > 1 else ""
+    return Suspicion(finding)
 
 
 def about(

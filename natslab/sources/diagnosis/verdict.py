@@ -9,9 +9,11 @@ from natslab.sources.diagnosis import (
     clients,
     consumers,
     error_counters,
+    leaks,
     limits,
     links,
     replication,
+    requests,
     servers,
     subjects,
     thresholds,
@@ -28,7 +30,9 @@ RULES = (
     replication.leaderless_consumers,
     links.routes,
     links.gateways,
+    links.gateway_members,
     links.leafnodes,
+    links.duplicate_leafnodes,
     thresholds.crossed,
     consumers.acks,
     limits.headroom,
@@ -38,6 +42,8 @@ RULES = (
     replication.replicas,
     replication.origins,
     subjects.unheard,
+    requests.captured,
+    requests.unacknowledged,
     clients.unanswered,
     clients.failing,
     error_counters.api_errors,
@@ -45,10 +51,13 @@ RULES = (
     error_counters.unnamed_slow_consumers,
     error_counters.server_counters,
     links.stalled,
+    leaks.subscriptions,
+    leaks.consumers,
+    leaks.connections,
     clients.slow_member,
     clients.flapping,
     backlog.unread,
-    backlog.unbounded,
+    leaks.messages,
 )
 
 
@@ -76,7 +85,11 @@ class Verdict:
                     finding.level = "note"
                 if held >= patience:
                     sure.append(finding)
-        # A note adds nothing about a stream or consumer that is in trouble anyway.
-        troubled = {(f.account, f.kind, f.name) for f in sure if f.level == "trouble"}
-        sure = [f for f in sure if f.level == "trouble" or (f.account, f.kind, f.name) not in troubled]
-        return sorted(sure, key=lambda finding: finding.level == "note")
+        # One row for each stream or consumer: its most urgent trouble, or else note.
+        sure.sort(key=lambda finding: finding.level == "note")
+        rows: dict[object, Finding] = {}
+        for finding in sure:
+            rows.setdefault(
+                finding.path or (finding.rule, finding.account, finding.kind, finding.name), finding
+            )
+        return list(rows.values())

@@ -46,7 +46,7 @@ def _strictest(*limits: Json) -> Json:
     strictest: Json = {}
     for name, value in (item for mapping in limits for item in mapping.items()):
         if value and value > 0:
-            strictest[name] = min(value, strictest.get(name, value))
+            strictest[name] = min(value, strictest.get(name) or value)
     return strictest
 
 

@@ -21,6 +21,7 @@ from nats.aio.msg import Msg
 
 from natslab.errors import ClientError
 from natslab.files import gunzip
+from natslab.sources.survey.labels import ServerLabels
 from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
@@ -44,6 +45,9 @@ class Observer:
         self.servers: dict[str, Json] = {}
         self.lame_ducks: dict[str, float] = {}  # server id -> when it said that it leaves
         self._permissions = Permissions()
+        self._labels = ServerLabels()
+        if cluster := self.info.get("cluster"):  # the server that it is connected to keeps its name
+            self._labels.label(self.info.get("server_name", ""), cluster)
         self._inbox = client.new_inbox()
         self._numbers = itertools.count(1)
         self._open: dict[str, asyncio.Queue[Json | None]] = {}
@@ -202,8 +206,9 @@ class Observer:
     async def _came(self, msg: Msg) -> None:
         self._spent.append((time.monotonic(), 0, len(msg.data)))
         said = decode_reply(msg.data)
-        if said is not None and (name := server_of(said)):
-            self.servers[name] = said["server"]
+        if said is not None and server_of(said):
+            self._labels.apply(said)
+            self.servers[server_of(said)] = said["server"]
         if msg.subject in self._open and (said is not None or (msg.headers or {}).get("Status") == "503"):
             self._open[msg.subject].put_nowait(said)
 

@@ -34,7 +34,7 @@ _PROFILE = 512 * 1024
 _SERVER_PAGE = 1024  # the server's default limit for CONNZ, SUBSZ and the accounts of JSZ
 _MAX_DETAIL_REQUESTS = 256  # for the subscriptions of one server's connections
 _CONCURRENT_SERVERS = 16
-_FILTERS = {"server_name": "name", "cluster": "cluster", "host": "host"}
+_FILTERS = ("server_name", "cluster", "host")  # these match substrings
 _SUBSCRIPTIONS = ("subscriptions", "subscriptions_detail")
 _JSZ_DETAILS = ("accounts", "streams", "consumer", "config", "account")
 
@@ -54,7 +54,7 @@ class Pager:
     send: publishes one request and collects its replies.
     info: the INFO of the server that the client is connected to.
     servers: the `server` block of each server's reply to VARZ or to `ROLL_CALL`.
-    varz: the VARZ reports by server name, if known. Without them, every other cluster is assumed to be
+    varz: the VARZ report of each server, if known. Without them, every other cluster is assumed to be
         behind a leafnode link.
     scope: "SERVER" for the system account, or "ACCOUNT" for a client that asks about its own account.
     may: whether the client is known to be allowed to publish to a subject.
@@ -70,7 +70,8 @@ class Pager:
         may: Callable[[str], bool] = lambda subject: False,
     ) -> None:
         self._send, self._scope, self._may = send, scope, may
-        self._info, self._varz = info, varz or {}
+        self._info = info
+        self._varz = {report.get("server_id"): report for report in (varz or {}).values()}
         self._servers = list(servers)
         limits = [report.get("max_payload") for report in (info, *self._varz.values())]
         self.max_payload: int = min(filter(None, limits), default=1 << 20)
@@ -181,7 +182,7 @@ class Pager:
     async def _ask(self, server: Json, report: str, options: Json) -> Json:
         """Send one request to one server. Raises _NoReply unless it answers with data."""
         direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
-        filters = {key: server[field] for key, field in _FILTERS.items() if server.get(field)}
+        filters = {key: value for key in (*_FILTERS, "domain") if (value := _field(server, key))}
         selective = self._selects_no_leaf(filters, but=server["id"])
         # Every server receives a filtered request, which adds up over the pages of many leafnodes.
         prefer_direct = server["id"] in self._behind_leafnode or not selective
@@ -326,7 +327,7 @@ class Pager:
     async def _unpaged(self, server: Json, report: str, options: Json) -> Json:
         """Request a report that has no pages, if it fits; failing that, without its subscriptions."""
         if report in ("ROUTEZ", "GATEWAYZ", "LEAFZ"):
-            varz = self._varz.get(server["name"], {})
+            varz = self._varz.get(server["id"], {})
             if varz.get("leafnodes", 0) + varz.get("routes", 0) <= self._capacity(SUBSCRIPTION):
                 plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
                 reply = await self._ask(server, report, plain)
@@ -361,10 +362,15 @@ class Pager:
         )
 
 
+def _field(server: Json, key: str) -> str:
+    """The value that the filter `key` is compared with. An observer may have put a label into "name"."""
+    return str(server.get(key) or (server["name"] if key == "server_name" else ""))
+
+
 def _matches(server: Json, filters: Mapping[str, Any], exact: bool = False) -> bool:
     """Whether a server answers a request with these filters, as nats-server decides it."""
-    for key, field in _FILTERS.items():
-        wanted, actual = filters.get(key), server.get(field, "")
+    for key in _FILTERS:
+        wanted, actual = filters.get(key), _field(server, key)
         if wanted and (wanted != actual if exact else wanted not in actual):
             return False
     tags = {tag.lower() for tag in filters.get("tags", ())}

@@ -1,0 +1,93 @@
+"""Invariant: what has no limit does not pile up. Covers messages, consumers, connections and inboxes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis.reports import BURST, LATELY, Round, is_inbox
+from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client, as_summary
+from natslab.tape.overview import Bar, Evidence
+from natslab.text import amount, lasting, size
+
+MANY = 200  # subscriptions of a connection, consumers of a stream, or connections of a client
+_GROWTH = 3  # the least by which one of them has to have grown
+
+
+def _evidence(total: int, grown: int, words: str, seconds: float) -> Evidence:
+    bars = [Bar([(total - grown, "stored"), (grown, "used")])]
+    return Evidence(amount(total), words, f"{amount(grown)} more in {lasting(seconds)}", bars)
+
+
+def subscriptions(now: Round) -> Iterator[Suspicion]:
+    """Yield connections with more and more inboxes. Many subscriptions to real subjects are normal."""
+    for entry in now.connections.values():
+        total, grown = entry.get("subscriptions"), entry.delta("subscriptions")
+        if total < MANY or grown < _GROWTH or entry.span < LATELY or entry.before is None:
+            continue
+        earlier = {sub["subject"] for sub in entry.before.subscriptions if is_inbox(sub["subject"])}
+        current = {sub["subject"] for sub in entry.subscriptions if is_inbox(sub["subject"])}
+        # Requests in flight come and go. A leak keeps the old ones.
+        if len(earlier & current) < max(MANY - grown, 0.9 * len(earlier)) or len(current) <= len(earlier):
+            continue
+        evidence = _evidence(total, grown, "subscriptions", entry.span)
+        finding = about_client(
+            now, entry, "subscription leak", "Keeps adding inboxes, and ends none.", evidence
+        )
+        finding.advice = "Unsubscribe after each request, and stop each watcher or consumer that it starts."
+        yield Suspicion(finding)
+
+
+def consumers(now: Round) -> Iterator[Suspicion]:
+    """Yield streams with more and more consumers. A rollout looks the same at first."""
+    for key, entry in now.streams.items():
+        total, grown = entry.get("state.consumer_count"), entry.delta("state.consumer_count")
+        if total >= MANY and grown >= _GROWTH and entry.span >= LATELY:
+            evidence = _evidence(total, grown, "consumers", entry.span)
+            advice = "Reuse consumers and watchers, or delete them; set an inactive_threshold."
+            finding = about(
+                now, key, entry, "consumer leak", "Gets more and more consumers.", evidence, advice
+            )
+            yield Suspicion(finding, note_for=BURST)
+
+
+def connections(now: Round) -> Iterator[Suspicion]:
+    """Yield clients with more and more connections from one address."""
+    programs = defaultdict(list)
+    for entry in now.connections.values():
+        programs[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
+    for entries in programs.values():
+        span = max(entry.span for entry in entries)
+        if len(entries) < MANY or span < LATELY:
+            continue
+        key = (entries[0].get("account"), entries[0].client_name, entries[0].get("ip"))
+        ended = sum(
+            (e.get("account"), e.client_name, e.get("ip")) == key and e.age("stop") < span
+            for e in now.closed.values()
+        )
+        if (grown := sum(entry.before is None for entry in entries)) >= _GROWTH and not ended:
+            evidence = _evidence(len(entries), grown, "open connections", span)
+            sentence = "Keeps opening connections, and closes none."
+            finding = about_client(now, entries[0], "connection leak", sentence, evidence)
+            finding.advice = "Share one connection in each process, or close each after use."
+            yield Suspicion(finding, note_for=BURST)
+
+
+def messages(now: Round) -> Iterator[Suspicion]:
+    """Yield one note for all streams that grow without a limit. One for each subject does not bound them."""
+    growing = [
+        (entry.get("state.bytes"), key)
+        for key, entry in now.streams.items()
+        if entry.config.get("retention") == "limits"
+        and all(entry.config.get(limit, 0) <= 0 for limit in ("max_bytes", "max_msgs", "max_age"))
+        and entry.delta("state.messages") > 0
+    ]
+    if growing:
+        kept, key = max(growing)
+        entry = now.streams[key]
+        grown = max(0, entry.delta("state.bytes"))
+        more = f"{size(grown)} more in {lasting(entry.span)}"
+        evidence = Evidence(size(kept), "kept", more, [Bar([(kept - grown, "stored"), (grown, "used")])])
+        sentence = "Grows, and has no limit of size, count or age."
+        advice = "Set max_age or max_bytes, unless it has to keep everything."
+        yield as_summary(about(now, key, entry, "no limits", sentence, evidence, advice), len(growing))

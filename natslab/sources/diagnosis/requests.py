@@ -1,0 +1,74 @@
+"""Invariant: a request gets one reply, and from whom it is meant for.
+
+A stream replies to every request on its subjects with a PubAck, unless it has `no_ack`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbox
+from natslab.sources.diagnosis.suspicion import Suspicion, about
+from natslab.subjects import overlaps
+from natslab.tape.overview import Bar, Evidence
+from natslab.text import amount
+
+_LEAST = 5  # requests
+
+
+def _growing_streams(now: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
+    """Streams that have stored messages lately, each with the clients of its account that have sent some."""
+    senders: dict[str, list[Entry]] = {}
+    for client in now.connections.values():
+        if client.span >= LATELY and client.delta("in_msgs") >= _LEAST:
+            senders.setdefault(client.get("account"), []).append(client)
+    for key, stream in now.streams.items() if senders else ():
+        if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= _LEAST:
+            yield key, stream, senders.get(key.account, [])
+
+
+def _is_about(count: float, expected: float) -> bool:
+    return abs(count - expected) <= 1 + 0.1 * expected
+
+
+def _only_asks(client: Entry) -> bool:
+    """Whether all that it subscribes to is the wildcard inbox of a client library's requests."""
+    subjects = [sub["subject"] for sub in client.subscriptions]
+    return bool(subjects) and all(is_inbox(subject) and subject.endswith(".*") for subject in subjects)
+
+
+def captured(now: Round) -> Iterator[Suspicion]:
+    """Yield streams that store a service's requests: a responder answers, and a caller gets two replies."""
+    for key, stream, clients in _growing_streams(now, no_ack=False):
+        callers = [
+            c for c in clients if _is_about(c.delta("out_msgs"), 2 * c.delta("in_msgs")) and _only_asks(c)
+        ]
+        responders = [c for c in clients if callers and _is_about(c.delta("out_msgs"), c.delta("in_msgs"))]
+        for responder in responders:
+            served = (sub["subject"] for sub in responder.subscriptions if sub.get("msgs"))
+            stored = stream.get("config.subjects") or []
+            subject = next((s for s in served if not is_inbox(s) and any(overlaps(s, t) for t in stored)), "")
+            if subject:
+                sent, replies = callers[0].delta("in_msgs"), callers[0].delta("out_msgs")
+                bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
+                who = callers[0].client_name or "a client"
+                evidence = Evidence(
+                    amount(replies), f"replies to {amount(sent)} requests of {who}", bars=bars
+                )
+                sentence = f"Stores the requests on {subject}, so callers get its PubAck as the reply."
+                advice = "Take that subject out of the stream, or set no_ack if it has to record them."
+                yield Suspicion(about(now, key, stream, "requests captured", sentence, evidence, advice))
+                break
+
+
+def unacknowledged(now: Round) -> Iterator[Suspicion]:
+    """Yield `no_ack` streams that grow in step with a client that has never had a reply."""
+    for key, stream, clients in _growing_streams(now, no_ack=True):
+        stored = stream.delta("state.last_seq")
+        waiting = [c for c in clients if _only_asks(c) and not c.get("out_msgs")]
+        if waiting and _is_about(sum(client.delta("in_msgs") for client in waiting), stored):
+            who = waiting[0].client_name or "a client"
+            evidence = Evidence(amount(stored), "messages stored", f"{who} has had no reply")
+            sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
+            advice = "Turn no_ack off, or publish without waiting for a PubAck."
+            yield Suspicion(about(now, key, stream, "no PubAck", sentence, evidence, advice))

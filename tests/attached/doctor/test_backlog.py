@@ -1,0 +1,136 @@
+"""The doctor on real servers: every stored message can reach a reader in time."""
+
+import asyncio
+import json
+
+from natslab.loop import run
+from natslab.servers.clients.workload import ignore
+from natslab.sources.diagnosis import (
+    backlog,
+)
+from tests.attached.doctor.kit import LOGINS, add_stream, add_worker, expect
+from tests.kit.foreign import PASSWORD, go, until
+
+
+@LOGINS
+def test_filters_that_match_nothing(deployment, system):
+    deployment.start()
+    run(add_stream(deployment, "ORDERS", flowing=["created"]))
+    for name, subject in (("outside", "order.new"), ("typo", "orders.craeted"), ("rare", "orders.refunded")):
+        run(add_worker(deployment, "ORDERS", name, filter_subject=subject))
+    run(add_worker(deployment, "ORDERS", "busy"))
+    expected = (("filter matches nothing", "outside", "trouble"), ("filter matches nothing", "typo", "note"))
+    expect(deployment.attach(system=system), *expected)
+
+
+@LOGINS
+def test_subjects_that_no_consumer_covers(deployment, system):
+    deployment.start()
+    run(add_stream(deployment, "JOBS", flowing=["new", "paid"], retention="workqueue"))
+    run(add_worker(deployment, "JOBS", "payer", batch=1, filter_subject="jobs.paid"))
+    run(add_stream(deployment, "TASKS", flowing=["paid"], retention="workqueue"))
+    run(add_worker(deployment, "TASKS", "doer", batch=1, filter_subject="tasks.paid"))
+    run(add_stream(deployment, "EVENTS", flowing=["new"], retention="interest"))
+    expected = (("no consumer", "JOBS", "trouble"), ("no consumer", "EVENTS", "note"))
+    findings = expect(deployment.attach(system=system), *expected)
+    assert "jobs.new" in findings[0].evidence.text()
+
+
+@LOGINS
+def test_limits_that_evict_unread_messages(deployment, system):
+    async def slowly(msg):
+        await asyncio.sleep(0.2)
+        await msg.ack()
+
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", flowing=["new"], max_msgs=50))
+    run(add_worker(deployment, "ORDERS", "quick", batch=1))
+    run(add_worker(deployment, "ORDERS", "slow", slowly, batch=1))
+    run(js.add_consumer("ORDERS", durable_name="stopped", filter_subject="orders.new"))
+    run(js.add_consumer("ORDERS", durable_name="rare", filter_subject="orders.rare"))
+    expected = (("messages evicted", name, "trouble") for name in ("slow", "stopped"))
+    expect(deployment.attach(system=system), *expected)
+
+
+def test_a_backlog_that_grows_is_a_note_and_then_a_trouble(deployment, monkeypatch):
+    async def slowly(msg):
+        await asyncio.sleep(0.1)
+        await msg.ack()
+
+    deployment.start()
+    run(add_stream(deployment, "ORDERS", flowing=["a", "b"]))
+    run(add_worker(deployment, "ORDERS", "billing", slowly, batch=1))
+    attached = deployment.attach()
+    expect(attached, ("falling behind", "billing", "note"))
+    monkeypatch.setattr(backlog, "BURST", 0.1)
+    expect(attached, ("falling behind", "billing", "trouble"))
+
+
+def test_consumers_that_cannot_deliver(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", flowing=["new"]))
+    run(js.add_consumer("ORDERS", durable_name="grouped", deliver_subject="to.crew", deliver_group="crew"))
+    run(run(deployment.connect()).subscribe("to.crew", "workers", ignore))
+    run(add_worker(deployment, "ORDERS", "ahead", deliver_policy="by_start_sequence", opt_start_seq=10**6))
+    expect(
+        deployment.attach(), ("not delivering", "grouped", "trouble"), ("past the end", "ahead", "trouble")
+    )
+
+
+def test_a_push_consumer_whose_client_ignores_flow_control(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "FILES", 60, payload=bytes(200_000)))
+    with deployment.socket() as client:
+        client.sendall(
+            f"CONNECT {json.dumps({'user': 'app', 'pass': PASSWORD})}\r\nSUB to.copy 1\r\n".encode()
+        )
+        config = {"ack_policy": "none", "flow_control": True, "idle_heartbeat": 1}
+        run(js.add_consumer("FILES", durable_name="copy", deliver_subject="to.copy", **config))
+        while b"FlowControl" not in (data := client.recv(1 << 22)) and b"$JS.FC" not in data:
+            pass
+        attached = deployment.attach()
+        until(lambda: "not delivering" in {finding.rule for finding in attached.look().troubles}, pause=0.3)
+
+
+def test_a_work_queue_that_drops_jobs_at_its_limit_for_each_subject(deployment):
+    async def slowly(msg):
+        await msg.ack()
+        await asyncio.sleep(0.2)
+
+    deployment.start()
+    for name, limit in (("JOBS", 10), ("LATEST", 1)):
+        run(add_stream(deployment, name, flowing=["new"], retention="workqueue", max_msgs_per_subject=limit))
+        run(add_worker(deployment, name, name.lower(), slowly, batch=1))
+    expect(deployment.attach(), ("messages evicted", "jobs", "trouble"))
+
+
+def test_a_worker_that_pulls_from_a_deleted_consumer(deployment):
+    async def pull():
+        worker = await deployment.connect("worker")
+        deployment.repeat(lambda: worker.request("$JS.API.CONSUMER.MSG.NEXT.JOBS.gone", b"1", 0.1), 0.1)
+
+    deployment.start()
+    run(add_stream(deployment, "JOBS", flowing=["new"], retention="workqueue"))
+    attached = deployment.attach()
+    expect(attached, ("no consumer", "JOBS", "note"))
+    run(pull())
+    until(
+        lambda: (
+            [(finding.rule, finding.name) for finding in attached.look().troubles]
+            == [("no consumer", "JOBS")]
+        )
+    )
+
+
+def test_paused_and_unread_consumers_are_notes(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", flowing=["new"]))
+    for name, config in (("resting", {}), ("nightly", {}), ("picky", {"max_batch": 5})):
+        go(
+            f"consumer add ORDERS {name} -s {deployment.url()}",
+            json.dumps({"ack_policy": "explicit", **config}),
+        )
+    run(js.pause_consumer("ORDERS", "resting", "2099-01-01T00:00:00Z"))
+    notes = (("paused", "resting"), ("unread", "nightly"), ("unread", "picky"))
+    findings = expect(deployment.attach(), *((*note, "note") for note in notes))
+    assert [finding.name for finding in findings if "max_batch" in finding.sentence] == ["picky"]

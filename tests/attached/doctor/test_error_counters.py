@@ -1,0 +1,97 @@
+"""The doctor on real servers: error counters do not grow, and a request gets its reply."""
+
+import json
+
+from natslab.loop import run
+from tests.attached.doctor.kit import LOGINS, add_stream, expect
+from tests.kit.foreign import PASSWORD, until
+
+
+@LOGINS
+def test_failing_api_requests(deployment, system):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS"))
+    attached = deployment.attach(system=system)
+    expect(attached)
+
+    async def fail():
+        deployment.repeat(lambda: js.consumer_info("ORDERS", "deleted"), 0.001)
+
+    run(fail())
+    expect(attached, ("API errors", "SHOP", "trouble"))
+
+
+def refuse(deployment, data):
+    with deployment.socket() as connection:
+        connection.sendall(data)
+        while connection.recv(4096):
+            pass
+
+
+def test_connections_that_the_server_closes(deployment):
+    def connect(name, password=PASSWORD):
+        login = {"user": "app", "pass": password, "name": name, "lang": "go", "verbose": False}
+        return f"CONNECT {json.dumps(login)}\r\n".encode()
+
+    deployment.start(conf="max_payload: 64KB")
+    for _ in range(3):
+        refuse(deployment, connect("rotated", "old"))
+        refuse(deployment, connect("uploader") + b"PUB a 100000\r\n")
+    refuse(deployment, connect("typo", "wrong"))
+    levels = {"rotated": "trouble", "uploader": "trouble", "typo": "note"}
+    expect(deployment.attach(), *(("closed by the server", name, level) for name, level in levels.items()))
+
+
+def test_an_mqtt_client_that_reconnects(deployment):
+    deployment.start(conf=f'mqtt {{listen: "{deployment.address("e1", "mqtt")}"}}')
+    fields = b"".join(len(text).to_bytes(2) + text for text in (b"fridge", b"app", PASSWORD.encode()))
+    packet = b"\x00\x04MQTT\x04\xc2\x00\x3c" + fields
+    attached = deployment.attach()
+    for count in range(1, 7):
+        with deployment.socket(listener="mqtt") as device:
+            device.sendall(bytes([0x10, len(packet)]) + packet)
+            assert device.recv(4) == b"\x20\x02\x00\x00"
+        until(lambda count=count: attached.look() and len(attached.survey.round.closed) == count)
+    assert ("reconnects", "fridge") in {(finding.rule, finding.name) for finding in attached.look().troubles}
+
+
+def test_a_server_without_accounts_counts_slow_consumers_and_admits_the_rest(deployment):
+    deployment.start(conf='write_deadline: "100ms"', accounts=False, jetstream=None)
+    attached = deployment.attach("", None)
+    assert any("closed connections" in phrase for phrase in attached.look().unchecked)
+    assert not any("closed connections" in phrase for phrase in attached.look().checked)
+    feed = run(deployment.connect(user=""))
+    with deployment.socket() as deaf:
+        deaf.sendall(b'CONNECT {"verbose": false}\r\nSUB ticks 1\r\n')
+        while "Slow Consumer" not in deployment.log():
+            run(feed.publish("ticks", bytes(500_000)))
+    expect(attached, ("slow consumer", "$G", "trouble"))
+
+
+def test_missing_keys_are_no_trouble(deployment):
+    async def look_up():
+        js = await add_stream(deployment, "CACHE", max_msgs_per_subject=1)
+        deployment.repeat(lambda: js.get_last_msg("CACHE", "cache.missing"))
+
+    deployment.start()
+    run(look_up())
+    expect(deployment.attach(), ("API errors", "SHOP", "note"))
+
+
+@LOGINS
+def test_streams_that_answer_the_wrong_requests(deployment, system):
+    async def answer(msg):
+        await msg.respond(b"42")
+
+    async def start():
+        service, web, shop = [await deployment.connect(name) for name in ("prices", "web", "shop")]
+        await service.subscribe("shop.price", "prices", answer)
+        deployment.repeat(lambda: web.request("shop.price"))
+        deployment.repeat(lambda: shop.request("orders.new", timeout=0.05))
+
+    deployment.start()
+    run(add_stream(deployment, "SHOP"))
+    run(add_stream(deployment, "ORDERS", no_ack=True))
+    run(start())
+    expected = (("requests captured", "SHOP", "trouble"), ("no PubAck", "ORDERS", "trouble"))
+    expect(deployment.attach(system=system), *expected)

@@ -1,0 +1,197 @@
+"""The doctor on real servers: every configured link is alive and advancing."""
+
+import contextlib
+import os
+import re
+import signal
+
+import nats.errors
+import pytest
+from nats.js.api import ExternalStream, StreamSource
+
+from natslab.loop import run
+from natslab.servers.clients.workload import ignore
+from natslab.sources.diagnosis import (
+    replication,
+)
+from tests.attached.doctor.kit import LOGINS, add_stream, expect
+from tests.kit import deployment as kit
+from tests.kit.foreign import PASSWORD, Foreign, go, until
+
+
+def test_a_route_that_never_connects(deployment):
+    deployment.start("e1", deployment.cluster("e1", "e1", "e2", "e3"), jetstream=None)
+    deployment.start("e2", deployment.cluster("e2", "e1"), jetstream=None)
+    attached = deployment.attach()
+    expect(attached, ("route down", "e1", "trouble"))
+    assert "e1 is down" in attached.view("topology").describe()
+    deployment.start("e3", deployment.cluster("e3", "e1"), jetstream=None)
+    expect(attached)
+
+
+def test_a_gateway_that_never_connects(deployment):
+    deployment.start("e1", deployment.gateway("e1", "e1", "w1"), jetstream=None)
+    attached = deployment.attach()
+    expect(attached, ("gateway down", "W1", "trouble"))
+    deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
+    expect(attached)
+
+
+def test_a_refused_leafnode_from_both_ends(deployment):
+    deployment.start("hub", deployment.hub("hub"), jetstream=None)
+    deployment.start("edge", deployment.leaf("hub", [("app", "SHOP")], "wrong"), jetstream=None)
+    (finding,) = expect(deployment.attach(on="edge"), ("leafnode down", "edge", "trouble"))
+    assert deployment.address("hub", "leaf") in finding.evidence.text()
+    hub = deployment.attach(on="hub")
+    (finding,) = until(lambda: hub.look().troubles)
+    assert (finding.rule, finding.kind[:8]) == ("closed by the server", "leafnode")
+
+
+def test_an_inbound_leafnode_does_not_hide_a_missing_remote(deployment):
+    remote = f'remotes: [{{url: "nats://{deployment.address("gone", "leaf")}", account: SHOP}}]'
+    deployment.start(
+        "e1", f'leafnodes {{listen: "{deployment.address("e1", "leaf")}", {remote}}}', jetstream=None
+    )
+    deployment.start("edge", deployment.leaf("e1"), jetstream=None)
+    attached = deployment.attach()
+    until(lambda: len(attached.look().servers) == 2)
+    expect(attached, ("leafnode down", "e1", "trouble"))
+
+
+@LOGINS
+def test_mirrors_and_sources_that_copy_nothing(deployment, system):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", 500))
+    run(add_stream(deployment, "NEWS", flowing=["new"]))
+    copy = {"max_age": 3600}
+    run(js.add_stream(name="GOOD", mirror=StreamSource("NEWS"), **copy))
+    run(js.add_stream(name="RARE", sources=[StreamSource("NEWS", filter_subject="news.rare")], **copy))
+    run(
+        js.add_stream(
+            name="FAR", sources=[StreamSource("X", external=ExternalStream("$JS.edge.API"))], **copy
+        )
+    )
+    run(js.add_stream(name="COPY", mirror=StreamSource("ORDERS"), **copy))
+    until(lambda: run(js.stream_info("COPY")).state.last_seq == 500)
+    run(js.delete_stream("ORDERS"))
+    run(add_stream(deployment, "ORDERS", 3))
+    attached = deployment.attach(system=system)
+    expect(attached, ("origin lost", "FAR", "trouble"), ("mirror ahead", "COPY", "trouble"))
+    rows = attached.view("mirrors").table().rows
+    assert {row[0] for row in rows[1:3]} == {"FAR", "COPY"}
+
+
+def test_a_source_whose_origin_was_recreated(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", 2000))
+    run(js.add_stream(name="ALL", sources=[StreamSource("ORDERS")], max_age=3600))
+    until(lambda: run(js.stream_info("ALL")).state.messages == 2000)
+    run(js.delete_stream("ORDERS"))
+    run(add_stream(deployment, "ORDERS", 1, flowing=["new"]))
+    expect(deployment.attach(), ("copy stalled", "ALL", "trouble"))
+
+
+def test_links_with_only_the_three_basic_reports(deployment, monkeypatch):
+    monkeypatch.setattr(kit, "WATCHER", re.sub(r"\*\.(ROUTEZ|GATEWAYZ|LEAFZ)", r"none.\1", kit.WATCHER))
+    monkeypatch.setattr(kit, "WATCHER", kit.WATCHER.replace("SERVER.*.", "SERVER.PING.", 3))
+    deployment.start("e1", deployment.gateway("e1", "w1", "gone") + deployment.hub("e1"), jetstream=None)
+    deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
+    deployment.start("edge", deployment.leaf("e1"), jetstream=None)
+    attached = deployment.attach()
+    until(lambda: len(attached.look().servers) == 3)
+    expect(attached, ("gateway down", "GONE", "trouble"))
+    wires = attached.view("topology").state.wires
+    assert {key: wire.type for key, wire in wires.items()} == {"e1>w1": "gateway", "edge>e1": "leafnode"}
+    assert "Violation" not in deployment.log()
+
+
+@pytest.mark.parametrize(("deadline", "rule"), [("10m", "not reading"), ("200ms", "server errors")])
+def test_a_leafnode_that_stops_reading(deployment, deadline, rule):
+    deployment.start("e1", deployment.hub("e1") + f'write_deadline: "{deadline}"', jetstream=None)
+    deployment.start("edge", deployment.leaf("e1", [("app", "SHOP")]), jetstream=None)
+    run(run(deployment.connect(on="edge")).subscribe("ticks", cb=ignore))
+    feed, attached = run(deployment.connect()), deployment.attach()
+    until(lambda: run(answers(feed, "ticks")))
+    deployment.processes["edge"].send_signal(signal.SIGSTOP)
+    for _ in range(40):
+        run(feed.publish("ticks", os.urandom(500_000)))
+    if rule == "not reading":  # both of its reports have to show the backlog
+        attached = deployment.attach()
+    until(lambda: [finding.rule for finding in attached.look().troubles] == [rule], pause=0.3)
+
+
+async def answers(client, subject):
+    """Whether a subscriber of the subject is known."""
+    try:
+        await client.request(subject, timeout=0.1)
+    except nats.errors.Error as error:
+        return not isinstance(error, nats.errors.NoRespondersError)
+
+
+def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
+    monkeypatch.setattr(replication, "ELECTION", 3.0)
+    monkeypatch.setattr(replication, "RESTART", 0.0)
+    with Foreign(tmp_path, 3) as shop:
+        js = run(shop.connect("maker")).jetstream(timeout=1)
+
+        def create():
+            with contextlib.suppress(nats.errors.Error):
+                return run(js.add_stream(name="SAFE", num_replicas=3, max_msgs=10))
+
+        until(create)
+        attached = shop.attach("app", "admin")
+        expect(attached)
+        conf = tmp_path / "e3.conf"
+        conf.write_text(re.sub(r"jetstream \{.*\}", "", conf.read_text()))
+        shop.processes["e3"].send_signal(signal.SIGHUP)
+        until(
+            lambda: ("replica offline", "e3") in {(f.rule, f.name) for f in attached.look().troubles}, 60, 0.3
+        )
+        go("server cluster peer-remove e3 -f")
+        until(
+            lambda: ("replica missing", "SAFE") in {(f.rule, f.name) for f in attached.look().troubles},
+            60,
+            0.3,
+        )
+
+
+def test_a_cluster_member_without_the_gateway(deployment):
+    def member(name, other):
+        return deployment.cluster(name, other, cluster="E1")
+
+    deployment.start("e1", member("e1", "e2") + deployment.gateway("e1", "w1"), jetstream=None)
+    deployment.start("e2", member("e2", "e1"), jetstream=None)
+    deployment.start("w1", deployment.gateway("w1", "e1"), jetstream=None)
+    expect(deployment.attach(), ("gateway down", "e2", "trouble"))
+
+
+def test_two_leafnode_links_into_one_cluster(deployment):
+    for name, other in (("e1", "e2"), ("e2", "e1")):
+        deployment.start(name, deployment.cluster(name, other) + deployment.hub(name), jetstream=None)
+    urls = (f"nats://app:{PASSWORD}@{deployment.address(name, 'leaf')}" for name in ("e1", "e2"))
+    remotes = ", ".join(f'{{url: "{url}", account: SHOP}}' for url in urls)
+    deployment.start("edge", f"leafnodes {{remotes: [{remotes}]}}", jetstream=None)
+    expect(deployment.attach(), ("leafnode loop", "edge", "trouble"))
+    expect(deployment.attach(on="edge"), ("leafnode loop", "edge", "note"))
+
+
+def test_a_source_whose_filter_is_outside_its_origin(deployment):
+    deployment.start()
+    js = run(add_stream(deployment, "ORDERS", 3))
+    run(js.add_stream(name="EU", sources=[StreamSource("ORDERS", filter_subject="order.eu")]))
+    expect(deployment.attach(), ("filter matches nothing", "EU", "trouble"))
+
+
+def test_a_leafnode_with_the_name_of_its_hub(deployment):
+    deployment.start("e1", deployment.hub("e1") + "cluster {name: HUB}", jetstream="domain: hub")
+    conf = deployment.leaf("e1") + "cluster {name: STORE}, server_name: e1"
+    deployment.start("twin", conf, jetstream="domain: store")
+    for name in ("e1", "twin"):
+        flags = f"--subjects {name} --max-msgs 1 --discard new --defaults"
+        go(f"stream add ORDERS {flags} -s {deployment.url('app', name)}")
+    go(f"pub twin x -J -s {deployment.url('app', 'twin')}")
+    attached = deployment.attach()
+    until(lambda: len(attached.look().servers) == 2)
+    (finding,) = expect(attached, ("full", "ORDERS", "trouble"))
+    assert (finding.path, attached.survey.overview.counts["streams"]) == ("SHOP.store.ORDERS", 2)
+    assert len(go("server request jetstream --streams")) == 2
