@@ -121,12 +121,12 @@ def _done(command: Any) -> int:
 def settings(words: list[str]) -> list[str]:
     """The flags that the environment stands for, before those of the line, which win."""
     said = {word.partition("=")[0] for word in itertools.takewhile(lambda word: word != "--", words)}
-    return [
-        f"{flag}={os.environ[name]}"
-        for flag, name in ENVIRONMENT.items()
-        if os.environ.get(name)
-        and not any(said & set(param.opts) for param in NATS.params if flag in param.opts)
-    ] + _context(words, said)
+    names = {flag: param.name or "" for param in NATS.params for flag in param.opts}
+    typed = {names[flag]: True for flag in said & names.keys()}
+    variables = {names[flag]: value for flag, name in ENVIRONMENT.items() if (value := os.environ.get(name))}
+    kept = stored_context.from_variables(variables, typed)
+    flags = [f"{flag}={kept[names[flag]]}" for flag in ENVIRONMENT if names[flag] in kept]
+    return flags + _context(words, said)
 
 
 def _context(words: list[str], said: set[str]) -> list[str]:

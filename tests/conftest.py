@@ -11,6 +11,7 @@ import pytest
 
 import natslab.notebook  # noqa: F401  before any test imports nbformat, which is slow without it
 from natslab import Lab  # as people do: it says what a click does
+from natslab.commands.cli.flags import ENVIRONMENT
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
@@ -37,6 +38,8 @@ def own_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME"):
             patch.setenv(variable, str(tmp_path_factory.mktemp(variable.lower())))
+        for variable in (*ENVIRONMENT.values(), "NATS_CONTEXT", "NKEYS_PATH", "NSC_HOME"):
+            patch.delenv(variable, raising=False)  # they would lead tests to the developer's own servers
         yield
 
 

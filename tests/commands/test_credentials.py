@@ -15,7 +15,7 @@ import trustme
 from cryptography.hazmat.primitives import serialization
 
 import natslab
-from natslab import terminal
+from natslab import labs, terminal
 from natslab.errors import ClientError
 from natslab.loop import run
 from natslab.servers.authority import keys
@@ -137,6 +137,47 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     monkeypatch.setenv("NATS_CONTEXT", "nats/context/shop.json")
     assert terminal.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.replace("'", "").split()]) == 0
     assert json.loads(capsys.readouterr().out)["data"]["user"] == user
+
+
+@pytest.mark.parametrize("flags", ["--user ann --password env://SECRET", "--nkey user.nk"])
+@pytest.mark.parametrize("default", ["context", "NATS_URL", "NATS_USER"])
+def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, default, flags):
+    write_context(url=f"bob:pw@{server.address}")
+    variables = {
+        "context": {"NATS_CONTEXT": "shop"},
+        "NATS_URL": {"NATS_URL": f"bob:pw@{server.address}"},
+        "NATS_USER": {"NATS_URL": server.address, "NATS_USER": "bob", "NATS_PASSWORD": "pw"},
+    }[default]
+    for name, value in {**variables, "SECRET": PASSWORD}.items():
+        monkeypatch.setenv(name, value)
+    expected = {"user": "ann"} if "ann" in flags else {"nkey": keys.public(SEED)}
+    assert terminal.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
+    assert json.loads(capsys.readouterr().out)["data"]["user"] in expected.values()
+    go(f"natslab attach {flags}")
+    assert labs.attached.survey.observers[0].client.identity == expected
+
+
+def test_a_user_replaces_the_one_in_the_url_of_the_lab(lab):
+    login = lab.fleet.login("sys")
+    assert user_seen(f"-s {lab.url}") == "app"
+    assert user_seen(f"-s {lab.url} --user sys --password {login['password']}") == "sys"
+
+
+def test_variables_go_only_to_the_server_and_user_they_are_for(tmp_path, monkeypatch):
+    with Standalone(tmp_path, 'trace: true\nauthorization {token: "t"}') as other:
+        write_context("open", url=other.address)
+        write_context("named", url=other.address, user="ann")
+        monkeypatch.setenv("NATS_USER", "bob")
+        monkeypatch.setenv("NATS_PASSWORD", "pw")
+        assert go("context validate --connect").exit_status == 1
+        refusal("rtt --context named")
+        monkeypatch.setenv("NATS_URL", f"localhost:{other.port + 1}")  # a named context never dials it
+        refusal("rtt --context open")
+        refusal("natslab attach open")
+        assert other.log.count("[CONNECT") == 5 and '"pass"' not in other.log
+        monkeypatch.setenv("NATS_URL", f"nats://{other.address}")
+        refusal("rtt --context open")
+        assert '"pass"' in other.log
 
 
 def test_attach_and_bench_read_the_same_credentials(server, monkeypatch):

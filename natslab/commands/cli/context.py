@@ -193,6 +193,9 @@ class Context:
         """Take what --context says, and refuse flags that cannot work here. Raises CommandError."""
         if self.common.get("context") and not self.common.get("no_context"):
             self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
+        url = self.common.get("server_url")
+        if url and any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._own_url(url):
+            self.common["server_url"] = without_credentials(url)  # lab.url always contains the default user
         there = labs.remote()
         if (
             there is not None

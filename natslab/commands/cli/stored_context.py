@@ -17,8 +17,9 @@ from typing import Any
 from natslab.commands.cli.flags import ENVIRONMENT
 from natslab.commands.cli.login_files import LITERAL_USER
 from natslab.commands.cli.results import one_line
-from natslab.errors import CommandError
+from natslab.errors import ClientError, CommandError
 from natslab.files import MB, LimitError, decoded, read_bytes, read_json, rewriting
+from natslab.servers.clients.address import parse_addresses, without_credentials
 from natslab.text import available
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
@@ -35,6 +36,8 @@ FIELDS = {
 }  # fmt: skip
 #: The flags that say who connects, by the kind of login.
 LOGINS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
+#: The flags that would be ignored beside credentials in a URL. A JWT is sent along with those.
+SHADOWED_BY_URL = frozenset({"user", "token", "nkey"})
 FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
 #: What a file of the CLI has besides.
 _MORE = {
@@ -161,9 +164,12 @@ def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str
     """Return the `defaults` that still apply beside `flags`.
 
     Flags override single values, as in the CLI. In addition, a user, credentials file, nkey or JWT among
-    them replaces one of another kind, which the CLI's fixed precedence might prefer.
+    them replaces one of another kind, and a user, token or nkey replaces the credentials in the default URL.
+    The CLI's fixed precedence might prefer the default, and so connect as somebody else.
     """
     overridden = {flag for flag, value in flags.items() if value}
+    if overridden & SHADOWED_BY_URL and "server_url" in defaults:
+        defaults = {**defaults, "server_url": without_credentials(defaults["server_url"])}
     user = flags.get("user")
     if user and not flags.get("password") and user != defaults.get("user", user):
         overridden.add("password")  # it belongs to another user
@@ -181,10 +187,16 @@ def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str
     return {flag: value for flag, value in defaults.items() if flag not in overridden}
 
 
-def flags_of(name: str, said: Mapping[str, Any]) -> dict[str, Any]:
+def from_variables(variables: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """As `inherited`, for the values of the CLI's variables; NATS_PASSWORD also serves a user in `flags`."""
+    return inherited({k: v for k, v in variables.items() if not (k == "user" and flags.get("user"))}, flags)
+
+
+def flags_of(name: str, said: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
     """Return what a context, given by name or file, adds to the flags in `said`. Raises NatslabError.
 
-    Paths and URIs stay as they are written; they are read when connecting.
+    With `environment`, the CLI's variables supply credentials that the context lacks. Paths and URIs stay as
+    they are written; they are read when connecting.
     """
     fields = load(name, or_file=True)
     if fields.get("windows_cert_store"):
@@ -201,20 +213,31 @@ def flags_of(name: str, said: Mapping[str, Any]) -> dict[str, Any]:
 
             stored["server_url"] = profile.service_urls(uri) or DEFAULT_URL
     stored.setdefault("server_url", DEFAULT_URL)
-    flags = inherited(_missing_from_environment(stored) | stored, said)
+    environment = environment and (bool(said.get("server_url")) or _is_default_server(stored["server_url"]))
+    flags = inherited((_missing_from_environment(stored) if environment else {}) | stored, said)
     if stored.get("user") and (flags.get("user") or said.get("user")) == stored["user"]:
         flags[LITERAL_USER] = True
     return flags
+
+
+def _is_default_server(urls: str) -> bool:
+    """Whether the environment's credentials may be meant for `urls`: NATS_URL is unset, or names them all."""
+    if not (default := os.environ.get("NATS_URL")):
+        return True
+    try:
+        own, listed = ({(server.host, server.port) for server in parse_addresses(u)} for u in (urls, default))
+    except ClientError:
+        return False
+    return own <= listed
 
 
 def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:
     """Return the credentials and TLS files that a context leaves to the CLI's environment variables."""
     kinds = [kind for kind in LOGINS if stored.keys() & {*kind}]
     wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGINS) for flag in kind]
-    if re.search("(?i)(tls|wss)://", stored["server_url"]) or stored.keys() & {
-        "tlsca",
-        "tlscert",
-        "tlsfirst",
-    }:
+    if "user" in stored and (os.environ.get("NATS_USER") or stored["user"]) != stored["user"]:
+        wanted.remove("password")  # it belongs to another user
+    has_tls_setting = stored.keys() & {"tlsca", "tlscert", "tlsfirst"}
+    if has_tls_setting or re.search("(?i)(tls|wss)://", stored["server_url"]):
         wanted += ["tlsca", "tlscert", "tlskey"]
     return {flag: value for flag in wanted if (value := os.environ.get(ENVIRONMENT[f"--{flag}"]))}

@@ -84,7 +84,7 @@ def _save(
     if given:  # it takes the place of one of another kind
         facts |= {stored.FIELDS[key]: "" for kind in stored.LOGINS if kind not in given for key in kind}
         facts["nsc"] = ""
-        if context.given & {"user", "token", "nkey"}:
+        if context.given & stored.SHADOWED_BY_URL:
             facts["url"] = without_credentials(facts.get("url") or "")  # they would take precedence
     for key, field in stored.FIELDS.items():
         if key in context.given or (key == "tlsfirst" and said.get("tls_first")):
@@ -234,9 +234,9 @@ def _named(name: str | None) -> str:
 
 
 def _line_for(name: str) -> Context:
-    line = Context("context", "nats context", {"context": name, "timeout": 2.0}, None)
-    line.check()
-    return line
+    """Return a command that connects with the context alone, so that no variable's secret goes to it."""
+    flags = stored.flags_of(name, {}, environment=False)
+    return Context("context", "nats context", {**flags, "timeout": 2.0}, None)
 
 
 async def _tried(name: str) -> str:

@@ -173,9 +173,7 @@ def _with_environment(said: dict[str, Any]) -> dict[str, Any]:
     found = {
         p.name or "": p.type(v) for p in _OF_LINES if (v := os.environ.get(ENVIRONMENT.get(p.opts[0], "")))
     }
-    if "user" in said:
-        found.pop("user", None)  # NATS_PASSWORD then belongs to the user of the line
-    found = stored_context.inherited(found, said)
+    found = stored_context.from_variables(found, said)
     if "server_url" not in said and (chosen := os.environ.get("NATS_CONTEXT") or stored_context.selected()):
         found["context"] = chosen
     if not (found | said).keys() & {"server_url", "context"}:
