@@ -169,6 +169,30 @@ def test_tiered_limits():
     assert "tiered_limits" not in holder("TEAM").nats["limits"]
 
 
+def test_a_tier_is_created_only_with_storage():
+    go("auth account edit TEAM --jetstream --js-tier 1")
+    go("auth account add FLAT --jetstream")
+    before = files()
+    for edit in ("TEAM --js-streams 2", "TEAM --no-jetstream", "FLAT --no-jetstream"):
+        assert "R3" in refusal(f"auth account edit {edit} --js-tier 3").what
+    assert files() == before
+    go("auth account edit TEAM --js-tier 3 --js-disk 5")
+    assert holder("TEAM").nats["limits"]["tiered_limits"]["R3"] == {"disk_storage": 5}
+
+
+def test_an_expiry_of_zero_removes_the_expiry():
+    assert "exp" in go("auth account edit TEAM --expiry 1h").facts
+    assert "exp" not in go("auth account edit TEAM --expiry 0").facts
+
+
+def test_a_bearer_user_that_servers_refuse_is_reported():
+    assert "--bearer" in repr(go("auth user edit joe TEAM --bearer --credential joe.creds"))
+    with trusting_server() as server:
+        refusal(f"rtt 1 -s {server.address} --creds joe.creds")
+    go("auth account edit TEAM --bearer")
+    assert "--bearer" not in repr(go("auth user edit joe TEAM --bearer"))
+
+
 def test_only_a_jetstream_flag_without_effect_is_reported():
     assert "--js-disk" in repr(go("auth account edit TEAM --js-disk 1M"))
     go("auth account edit TEAM --jetstream")

@@ -51,7 +51,7 @@ _FIELDS = {
 _LIMITS = together(
     switch("--bearer", help="users may log in with their JWT alone"),
     flag("--connections", type=_MANY, default=-1, help="at most so many connections"),
-    flag("--expiry", type=DURATION, help="valid for so long"),
+    flag("--expiry", type=DURATION, help="valid for so long; 0: for ever"),
     flag("--exports", type=_MANY, default=-1, help="at most so many exports"),
     flag("--imports", type=_MANY, default=-1, help="at most so many imports"),
     switch("--jetstream", help="with JetStream"),
@@ -120,6 +120,8 @@ def _set(account: Account, said: dict[str, Any], given: frozenset[str]) -> None:
     if changes:
         account.section("limits", {}).update(changes)
     tier = f"R{said['js_tier']}" if said["js_tier"] else ""
+    if tier and _has_jetstream(account) and not (said["jetstream"] or _has_storage(jetstream)):
+        _require_tier(account, tier)
     if "jetstream" in given and not said["jetstream"]:
         _disable_jetstream(account.nats.get("limits") or {}, tier)
     elif "jetstream" in given and (tier or not _has_jetstream(account)):
@@ -147,6 +149,12 @@ def _warn_of_unused(account: Account, given: frozenset[str]) -> None:
 
 def _tiers(account: Account) -> dict[str, dict[str, Any]]:
     return (account.nats.get("limits") or {}).get("tiered_limits") or {}
+
+
+def _require_tier(account: Account, tier: str) -> None:
+    if tier not in (tiers := _tiers(account)):
+        hint = available(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
+        raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
 
 def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:

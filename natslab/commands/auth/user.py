@@ -34,6 +34,8 @@ from natslab.text import available, command, quoted
 USER = AUTH.group("user", "u", "usr", "users", help="Who logs in, and what they may do.")
 _NAME = click.argument("name", required=False)
 _CREDENTIAL = flag("--credential", type=FILE, help="write a file that logs in")
+_RULE_FLAGS = ("pub_allow", "pub_deny", "sub_allow", "sub_deny")
+_SET_BY_ROLE = frozenset({"bearer", "data", "locale", "payload", "subscriptions", *_RULE_FLAGS})
 
 
 _MAY = together(
@@ -121,24 +123,16 @@ def _set(user: User, said: dict[str, Any], given: frozenset[str], no_tags: tuple
             user.nats[field] = said[name]
     if "bearer" in given:
         user.nats["bearer_token"] = said["bearer"]
-    common.allow(user.nats, {rule: said[rule] for rule in ("pub_allow", "pub_deny", "sub_allow", "sub_deny")})
+    common.allow(user.nats, {rule: said[rule] for rule in _RULE_FLAGS})
 
 
 def _warn_of_unused(user: User, given: frozenset[str]) -> None:
-    own = {
-        "bearer",
-        "data",
-        "locale",
-        "payload",
-        "subscriptions",
-        "pub_allow",
-        "pub_deny",
-        "sub_allow",
-        "sub_deny",
-    }
-    if user.scoped and (unused := sorted(given & own)):
+    if user.scoped and (unused := sorted(given & _SET_BY_ROLE)):
         options = ", ".join(f"--{name.replace('_', '-')}" for name in unused)
         notices.warn(f"the role of {user.name} decides what it may do, so this has no effect: {options}")
+    if user.nats.get("bearer_token") and (user.account.nats.get("limits") or {}).get("disallow_bearer"):
+        allow = command("%nats auth account edit", user.account.name, flags="--bearer")
+        notices.warn(f"servers refuse {user.name} until its account allows bearer tokens: {allow}")
 
 
 def _free(path: Path | None, force: bool) -> None:
