@@ -89,6 +89,11 @@ class Command:
             if isinstance(e, NatslabError):
                 if context.attached is not None:
                     client_errors.without_lab(e)
+                if isinstance(e, ClientError) and context.warnings:  # an unused flag may be the cause
+                    e.hint = " ".join(
+                        [e.hint, *(f"Note: {hidden(text)}" for text in context.warnings)]
+                    ).strip()
+                    e.args = (e.what, e.hint)
                 raise
             if isinstance(e, Exception):
                 raise client_errors.sentence(

@@ -74,13 +74,14 @@ def test_selected_for_terminals_and_not_for_cells(
     assert "unselect" not in repr(go("ctx unselect"))
 
 
-def test_embedded_credentials(folder: Path, tmp_path: Path, go: Bench) -> None:
+def test_embedded_credentials(folder: Path, tmp_path: Path, lab: Lab, go: Bench) -> None:
     creds = tmp_path / "u.creds"
     creds.write_text("text")
     assert "Credentials: embedded" in repr(go(f"ctx add a --creds {creds} --embed"))
     stored = json.loads((folder / "context" / "a.json").read_text())["creds"]
     assert base64.b64decode(stored.partition(",")[2]) == b"text"
-    assert refusal("rtt --context a").what == "The text given as --creds is not a credentials file."
+    error = refusal(f"rtt --context a -s {lab.url.rpartition('@')[2]}")
+    assert error.what == "The text given as --creds is not a credentials file."
 
 
 def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:

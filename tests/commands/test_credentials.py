@@ -16,6 +16,7 @@ from cryptography.hazmat.primitives import serialization
 
 import natslab
 from natslab import labs, terminal
+from natslab.commands.run import parse
 from natslab.errors import ClientError
 from natslab.loop import run
 from natslab.servers.authority import keys
@@ -200,6 +201,38 @@ def test_token_in_a_url(tmp_path):
 def test_an_overridden_flag_is_reported(server):
     assert "--nkey" in repr(go(f"pub a b -s bob:pw@{server.address} --nkey user.nk"))
     assert "--nkey" in repr(go(f"natslab attach bob:pw@{server.address} --nkey user.nk"))
+    for command in ("rtt -s", "natslab attach"):
+        assert "--nkey" in refusal(f"{command} bob:wrong@{server.address} --nkey user.nk").hint
+
+
+@pytest.mark.parametrize(
+    "flags",
+    [
+        "-s SECRET@host",
+        "--server=a:1,ann.b:SECRET@host",
+        "-s 'nats://ann:x SECRET/y@host'",
+        "--socks-proxy ann:SECRET@host",
+        "--nkey SECRET",
+        "--creds 'data:;base64,SECRET'",
+    ],
+)
+def test_the_recorded_command_has_no_credentials(flags):
+    line = parse(f"pub a ann@example.org {flags.replace('SECRET', SEED)} --count 2").line
+    assert SEED not in line and line.startswith("nats pub a ann@example.org -") and line.endswith("--count 2")
+
+
+def test_misplaced_secrets_are_not_printed(server):
+    assert SEED not in repr(go(f"context add shop -s {server.address} --nkey {SEED}"))
+    error = refusal(f"rtt -s {server.address} --socks-proxy socks5://127.0.0.1:{server.port}/s3cret@host")
+    assert "not the address" in error.what and "s3cret" not in str(error)
+
+
+def test_a_saved_path_keeps_its_variable(server, monkeypatch):
+    Path("$SYS.nk").write_text(SEED)
+    go(f"context add variable -s {server.address} --nkey '$HOME/user.nk'")
+    go(f"context add literal -s {server.address} --nkey '$SYS.nk'")
+    monkeypatch.chdir("nats")
+    assert user_seen("--context variable") == user_seen("--context literal") == keys.public(SEED)
 
 
 @pytest.mark.parametrize(
@@ -297,6 +330,7 @@ def test_a_reconnect_goes_through_the_proxy(tmp_path, proxy):  # noqa: F811
     until(lambda: not client.is_connected)
     with Standalone(tmp_path, port=first.port):
         until(lambda: client.is_connected)
+        attached.detach()  # or it would reconnect while the proxy closes
     assert len(socks.asked) > 1 and set(socks.asked) == {("inside", first.port)}
 
 
@@ -316,8 +350,11 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
         "account": "accounts {A {users: [{user: a, password: b}], limits {max_connections: 1}}}",
     }[limited]
     flags = "--tlsca ca.pem" if "TLS" in limited else ""
-    with Standalone(tmp_path, config) as server, socket.create_connection(("127.0.0.1", server.port)) as held:
-        lines = held.makefile("rb")
+    with (
+        Standalone(tmp_path, config) as server,
+        socket.create_connection(("127.0.0.1", server.port)) as held,
+        held.makefile("rb") as lines,
+    ):
         lines.readline()
         if "TLS" not in limited:
             held.sendall(b'CONNECT {"user":"a","pass":"b"}\r\n')
@@ -339,7 +376,8 @@ def test_a_refusal_is_read_even_if_a_write_fails_first(tmp_path):
     with (
         Standalone(tmp_path, "max_connections: 1") as server,
         socket.create_connection(("127.0.0.1", server.port)) as held,
+        held.makefile("rb") as lines,
     ):
         held.sendall(b"CONNECT {}\r\nPING\r\n")
-        assert b"PONG\r\n" in held.makefile("rb")
+        assert b"PONG\r\n" in lines
         assert {run(attempt(server.address)) for _ in range(30)} == {"connection limit"}

@@ -29,7 +29,7 @@ class Proxy:
         self.server.close()
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        with contextlib.suppress(OSError, EOFError):
+        with contextlib.closing(writer), contextlib.suppress(OSError, EOFError):
             _, methods = await reader.readexactly(2)
             offered = await reader.readexactly(methods)
             method = 2 if self.login else 0

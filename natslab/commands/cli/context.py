@@ -20,6 +20,7 @@ from natslab.commands.cli.results import one_line
 from natslab.commands.cli.server_names import place
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.listeners import Listeners
+from natslab.secrecy import MASK, hidden
 from natslab.servers.clients import external
 from natslab.servers.clients.address import Address, parse_addresses, without_credentials
 from natslab.servers.clients.connection import Plain
@@ -51,12 +52,30 @@ _ELSEWHERE = (
 #: Flags that the shared clients of a lab cannot honour.
 _OWN_CONNECTION = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
 _ELECTION = 12.0  # seconds; measured 3 to 11
-_SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))('[^']*'|\"[^\"]*\"|\S+)")
+_VALUE = r"""('[^']*'|"[^"]*"|\S+)"""
+_SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))" + _VALUE)
+_LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
+_URL_FLAG = re.compile(r"((?<!\S)(?:-s|--server|--system|--socks-proxy)(?:=|\s+))" + _VALUE)
 
 
 def masked(line: str) -> str:
     """The line without the credentials in it."""
+    line = _LOCATION_FLAG.sub(_masked_location, _URL_FLAG.sub(_masked_urls, line))
     return _SECRET_FLAG.sub(r"\1****", without_userinfo(line))
+
+
+def _masked_urls(match: re.Match[str]) -> str:
+    flag, value = match.groups()
+    quote = value[0] if value[0] in "'\"" else ""
+    return (
+        flag + quote + without_credentials(value.removeprefix(quote), "****@") if "@" in value else match[0]
+    )
+
+
+def _masked_location(match: re.Match[str]) -> str:
+    """Keep the name of a file or variable, and mask embedded content."""
+    flag, value = match.groups()
+    return flag + (MASK if locations.scheme_of(value.strip("'\"")) == "data" else hidden(value))
 
 
 @contextlib.asynccontextmanager
@@ -193,9 +212,6 @@ class Context:
         """Take what --context says, and refuse flags that cannot work here. Raises CommandError."""
         if self.common.get("context") and not self.common.get("no_context"):
             self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
-        url = self.common.get("server_url")
-        if url and any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._own_url(url):
-            self.common["server_url"] = without_credentials(url)  # lab.url always contains the default user
         there = labs.remote()
         if (
             there is not None
@@ -403,6 +419,8 @@ class Context:
     def addresses(self) -> list[Address]:
         """Return the servers that --server names, or else those of the lab. Raises NatslabError."""
         if urls := self.common.get("server_url"):
+            if any(map(self.common.get, stored_context.SHADOWED_BY_URL)) and self._own_url(urls):
+                urls = without_credentials(urls)  # lab.url contains the default user, whoever connects
             return parse_addresses(str(urls))
         self.alive()
         on, servers = self.common.get("on"), self.lab.fleet.servers.values()
@@ -441,8 +459,7 @@ class Context:
 
     def credentials(self) -> Credentials:
         """Read the credentials that the flags name; those in a URL are not included. Raises NatslabError."""
-        urls = self.common.get("server_url")
-        in_url = bool(urls) and all(address.userinfo for address in parse_addresses(str(urls)))
+        in_url = bool(self.common.get("server_url")) and all(address.userinfo for address in self.addresses())
         return login_files.from_flags(self.common, in_url)
 
     def tls_options(self) -> dict[str, Any]:

@@ -34,6 +34,11 @@ def file_path(location: Path | str, flag: str) -> Path:
     return Path(path)
 
 
+def stored_path(path: Path) -> str:
+    """Return the path for a context: absolute, unless it begins with a variable such as $HOME."""
+    return str(path if _VARIABLE.match(str(path)) and not os.path.isfile(path) else path.absolute())
+
+
 def _expanded(path: str, flag: str) -> str:
     if os.path.isfile(path):  # a name such as $SYS.creds
         return path

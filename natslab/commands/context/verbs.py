@@ -16,6 +16,7 @@ from natslab.commands.cli.info import Facts, Names
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import Rows, Text, one_line
 from natslab.errors import CommandError, NatslabError
+from natslab.secrecy import hidden
 from natslab.servers.clients.address import without_credentials
 from natslab.text import command
 
@@ -89,7 +90,7 @@ def _save(
     for key, field in stored.FIELDS.items():
         if key in context.given or (key == "tlsfirst" and said.get("tls_first")):
             value = said.get(key) or said.get("tls_first")
-            facts[field] = str(value.absolute()) if isinstance(value, Path) else value
+            facts[field] = locations.stored_path(value) if isinstance(value, Path) else value
     if "user" in context.given and not facts.get("password"):
         facts["token"], facts["user"] = facts["user"], ""  # as the CLI: a user without a password is a token
     facts["url"] = facts.get("url") or stored.DEFAULT_URL
@@ -283,6 +284,7 @@ def _without_secrets(facts: dict[str, Any]) -> dict[str, Any]:
         k: "****" if v and k in _SECRET
         else "embedded" if locations.scheme_of(v) == "data"
         else without_credentials(v, "****@") if v and k in ("url", "socks_proxy")
+        else hidden(v) if v and k in ("creds", "nkey")  # a seed in place of its file
         else v
         for k, v in facts.items()
     }  # fmt: skip

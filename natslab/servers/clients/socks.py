@@ -7,6 +7,7 @@ import contextlib
 from urllib.parse import unquote, urlsplit
 
 from natslab.errors import ClientError
+from natslab.servers.clients.address import without_credentials
 
 _WHY = {
     1: "it failed there", 2: "its rules forbid it", 3: "the network cannot be reached",
@@ -19,13 +20,15 @@ _going: set[asyncio.Task[None]] = set()
 async def port_to(proxy: str, host: str, port: int, patience: float) -> int:
     """A port on 127.0.0.1 for one connection, which the proxy takes on to that host. Raises ClientError."""
     hint = "Write it as --socks-proxy socks5://HOST:PORT"
+    malformed = ClientError(f"{without_credentials(proxy)!r} is not the address of a proxy.", hint)
     try:
         said = urlsplit(proxy if "://" in proxy else f"socks5://{proxy}")
         there = said.hostname, said.port or 1080
     except ValueError:
-        raise ClientError(f"{proxy!r} is not the address of a proxy.", hint) from None
-    if said.scheme not in ("socks5", "socks5h") or not there[0]:
-        raise ClientError(f"{proxy!r} is not the address of a proxy.", hint)
+        raise malformed from None
+    # An @ behind the host: the password has a / ? or #, and the "host" is really the user.
+    if said.scheme not in ("socks5", "socks5h") or not there[0] or proxy.count("@") > said.netloc.count("@"):
+        raise malformed
     try:
         async with asyncio.timeout(patience):
             reader, writer = await asyncio.open_connection(*there)
@@ -40,7 +43,7 @@ async def port_to(proxy: str, host: str, port: int, patience: float) -> int:
     except (OSError, EOFError, TimeoutError):
         writer.close()
         raise ClientError(f"{there[0]}:{there[1]} is no SOCKS5 proxy.", hint) from None
-    except ClientError:
+    except BaseException:  # also a cancellation
         writer.close()
         raise
     return await _listen(reader, writer, patience)
