@@ -48,6 +48,7 @@ def test_limits_that_evict_unread_messages(deployment, system):
     run(add_worker(deployment, "ORDERS", "slow", slowly, batch=1))
     run(js.add_consumer("ORDERS", durable_name="stopped", filter_subject="orders.new"))
     run(js.add_consumer("ORDERS", durable_name="rare", filter_subject="orders.rare"))
+    until(lambda: run(js.stream_info("ORDERS")).state.first_seq > 1)
     expected = (("messages evicted", name, "trouble") for name in ("slow", "stopped"))
     expect(deployment.attach(system=system), *expected)
 
