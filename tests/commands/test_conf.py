@@ -252,4 +252,4 @@ def test_the_link_of_a_leafnode_can_be_configured_at_both_ends():
         parse("js stream add ORDERS --subjects orders --js-domain store --defaults").run()
 
         lab.configure("leaf { remotes: [] }", "edge1")
-        until(lambda: not hub.report("leafz")["leafs"])
+        assert not edge.report("varz")["leaf"].get("remotes")
