@@ -13,6 +13,7 @@ from natslab.sources.diagnosis.suspicion import Suspicion, about_client
 from natslab.tape.overview import Bar, Evidence, Finding
 from natslab.text import amount, command, lasting
 
+SCRIPT_INTERVAL = 2.0  # seconds between the connections of a script that is only worth a note
 READINGS = 6  # of a queue member before it is judged
 
 
@@ -52,7 +53,7 @@ def flapping(now: Round) -> Iterator[Suspicion]:
                 "Keep one connection for the life of the process, and check that it does not crash."
             )
             # A script that connects, publishes and leaves every few seconds does no harm.
-            unhurried = ends[-1] - ends[0] >= 2 * (len(ends) - 1)
+            unhurried = ends[-1] - ends[0] >= SCRIPT_INTERVAL * (len(ends) - 1)
             if unhurried and all(e.get("in_msgs") and e.get("reason") == "Client Closed" for e in lives):
                 finding.level = "note"
             yield Suspicion(finding)

@@ -3,6 +3,7 @@
 import json
 
 from natslab.loop import run
+from natslab.sources.diagnosis import clients
 from tests.attached.doctor.kit import LOGINS, add_stream, expect
 from tests.kit.foreign import PASSWORD, until
 
@@ -95,3 +96,16 @@ def test_streams_that_answer_the_wrong_requests(deployment, system):
     run(start())
     expected = (("requests captured", "SHOP", "trouble"), ("no PubAck", "ORDERS", "trouble"))
     expect(deployment.attach(system=system), *expected)
+
+
+def test_a_script_that_publishes_and_leaves_is_only_a_note(deployment, monkeypatch):
+    monkeypatch.setattr(clients, "SCRIPT_INTERVAL", 0.0)
+    deployment.start()
+    attached = deployment.attach()
+    for count in range(1, 6):
+        script, crasher = run(deployment.connect("script")), run(deployment.connect("crasher"))
+        run(script.publish("metrics"))
+        for client in (script, crasher):
+            run(client.close())
+        until(lambda count=count: attached.look() and len(attached.survey.round.closed) == 2 * count)
+    expect(attached, ("reconnects", "script", "note"), ("reconnects", "crasher", "trouble"))

@@ -195,3 +195,28 @@ def test_a_leafnode_with_the_name_of_its_hub(deployment):
     (finding,) = expect(attached, ("full", "ORDERS", "trouble"))
     assert (finding.path, attached.survey.overview.counts["streams"]) == ("SHOP.store.ORDERS", 2)
     assert len(go("server request jetstream --streams")) == 2
+
+
+def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
+    with Foreign(tmp_path, 3) as shop:
+        js = run(shop.connect("maker")).jetstream(timeout=1)
+
+        def create():
+            with contextlib.suppress(nats.errors.Error):
+                return run(js.add_stream(name="SAFE", num_replicas=3, max_bytes=100_000))
+
+        until(create)
+        js = run(shop.connect("writer")).jetstream()
+        for _ in range(80):
+            run(js.publish("SAFE", bytes(1000)))
+        attached = shop.attach("app", "admin")
+        expect(attached)
+        victim = "e2" if run(js.stream_info("SAFE")).cluster.leader != "e2" else "e3"
+        shop.processes[victim].terminate()
+        shop.processes[victim].wait()
+        blocks = next((tmp_path / victim).rglob("SAFE/msgs"))
+        (blocks / "1.blk").unlink()
+        (blocks / "index.db").unlink()
+        shop.start(victim)
+        (finding,) = expect(attached, ("replica differs", "SAFE", "trouble"))
+        assert victim in finding.sentence
