@@ -27,7 +27,15 @@ def consumers(now: Round) -> Iterator[Suspicion]:
             continue
         if _is_stale(entry, stream):
             continue
-        checks = (_dead_filter, _past_the_end, _overtaken, _wrong_group, _not_delivering, _falling_behind)
+        checks = (
+            _dead_filter,
+            _past_the_end,
+            _overtaken,
+            _wrong_group,
+            _not_delivering,
+            _blocked,
+            _falling_behind,
+        )
         yield from most_urgent(check(now, key, entry, stream) for check in checks)
 
 
@@ -48,7 +56,7 @@ def _has_reader(entry: Entry) -> bool:
 
 def _dead_filter(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
     """A filter that matches nothing has no backlog, so its consumer looks up to date."""
-    if not entry.filters:
+    if not entry.filters or key.stream.startswith("$MQTT"):  # the server makes those itself
         return None
     subjects, advice = stream.stored_patterns, "Correct the consumer's filter, or the stream's subjects."
     dead = [f for f in entry.filters if not any(overlaps(f, subject) for subject in subjects)]
@@ -206,6 +214,26 @@ def _not_delivering(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspic
         "Check that the client answers flow control, and restart it. Then step down the consumer's leader."
     )
     return Suspicion(about(now, key, entry, "not delivering", sentence, evidence, advice))
+
+
+def _blocked(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """At max_ack_pending and not moving, while its backlog grows. Long jobs look like this too."""
+    out, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
+    if not 0 < entry.get("config.max_ack_pending") <= out or entry.span < LATELY or entry.get("paused"):
+        return None
+    if entry.delta("num_pending") < 5 or entry.age("ack_floor.last_active", "created") < entry.span:
+        return None
+    if not _has_reader(entry) or overruled(entry, "outstanding-ack-critical", *_BACKLOG_THRESHOLDS):
+        return None
+    bars = [Bar([(out, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
+    evidence = Evidence(
+        amount(entry.get("num_pending")), f"wait behind {count_of(out, 'pending ack')}", bars=bars
+    )
+    sentence = "Is at max_ack_pending and gets no ack, while its backlog grows."
+    advice = "Raise max_ack_pending. Messages that wait for a delayed retry count towards it."
+    finding = about(now, key, entry, "blocked", sentence, evidence, advice)
+    finding.level = "trouble" if failing >= out / 2 else "note"
+    return Suspicion(finding)
 
 
 def _falling_behind(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:

@@ -80,6 +80,13 @@ def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
     else:
         rule, sentence = "closed by the server", f"The server closes its connections: {reason}."
         advice, threshold = _REASONS.get(reason, _OTHER)
+        servers_named = {entry.server for entry in closes}
+        if closes[-1].get("type") == "mqtt" and reason == "Protocol Violation":
+            advice = "Check that its account has JetStream, which MQTT needs; the server's log has the cause."
+        elif reason == "Authentication Failure" and len(servers_named) == 1 < len(now.varz):
+            advice += (
+                f" Only {closes[-1].server} refuses it: compare its users or account JWTs with the others'."
+            )
         # What speaks no NATS at all, such as a scanner or an HTTP probe, harms nobody.
         known = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
         recent = sum(seconds < RECENT for seconds in moments)

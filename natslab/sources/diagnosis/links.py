@@ -1,6 +1,6 @@
 """Invariant: every configured link between servers is alive and advancing.
 
-Covers routes, gateways and leafnode remotes. `replication` has the links between streams.
+Covers routes, gateways, leafnode remotes and imports. `replication` has the links between streams.
 """
 
 from __future__ import annotations
@@ -10,9 +10,9 @@ from collections.abc import Iterator
 
 from natslab.sources.diagnosis import servers
 from natslab.sources.diagnosis.reports import LATELY, Json, Round
-from natslab.sources.diagnosis.suspicion import Suspicion, about_client, about_server
+from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import listed, natural, size
+from natslab.text import count_of, listed, natural, size
 
 _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 
@@ -149,6 +149,20 @@ def leafnodes(now: Round) -> Iterator[Suspicion]:
         finding = about_server(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")
         finding.advice = "Check the remote's URL, TLS and credentials; this server's log has the hub's error."
         yield Suspicion(finding, servers.RESTART)
+
+
+def imports(now: Round) -> Iterator[Suspicion]:
+    """Yield accounts whose JWT has an import that a server could not set up."""
+    for account, claims in now.claims.items():
+        if claims.get("missing_imports"):
+            subjects = claims["missing_imports"]
+            evidence = Evidence(count_of(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200])
+            sentence = f"Its import of {subjects[0]} does not work, so those messages do not arrive."
+            finding = about_account(now, account, "import broken", sentence, evidence)
+            finding.advice = (
+                "Check that the other account exports it, and the activation token of a private one."
+            )
+            yield Suspicion(finding, servers.RESTART)
 
 
 def stalled(now: Round) -> Iterator[Suspicion]:

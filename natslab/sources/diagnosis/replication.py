@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import LATELY, Entry, Json, Key, Round, origin_key, unix
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Json, Key, Round, origin_key, unix
 from natslab.sources.diagnosis.servers import ELECTION, RESTART, absent
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_server
 from natslab.sources.diagnosis.thresholds import overruled
@@ -26,7 +26,7 @@ def origins(now: Round) -> Iterator[Suspicion]:
             continue
         problems = (
             check(now, key, entry, origin)
-            for check in (_lost, _dead_filter, _stuck, _behind)
+            for check in (_lost, _dead_filter, _stored_twice, _stuck, _behind)
             for origin in copied
         )
         if suspicion := next(filter(None, problems), None):
@@ -65,6 +65,22 @@ def _dead_filter(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion 
     sentence = f"Its filter {filters[0]} can match no subject of {origin['name']}."
     advice = "Correct the filter of the mirror or source."
     return Suspicion(about(now, key, entry, "filter matches nothing", sentence, evidence, advice))
+
+
+def _stored_twice(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Streams of two domains may share subjects. One that also sources the other gets each message twice."""
+    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+    if upstream is None or not _takes_everything(entry, origin) or upstream.delta("state.last_seq") < 5:
+        return None
+    theirs = upstream.get("config.subjects") or []
+    shared = [s for s in entry.get("config.subjects") or [] if any(overlaps(s, t) for t in theirs)]
+    stored, copied = entry.delta("state.last_seq"), upstream.delta("state.last_seq")
+    if not shared or stored < 1.8 * copied:
+        return None
+    evidence = Evidence(amount(stored), f"stored, for {amount(copied)} in {origin['name']}", shared[0])
+    sentence = f"Stores messages twice: from its subject {shared[0]}, and from its source {origin['name']}."
+    advice = "Remove that subject from this stream, or keep it off the leafnode link."
+    return Suspicion(about(now, key, entry, "stored twice", sentence, evidence, advice))
 
 
 def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
@@ -181,13 +197,42 @@ def replicas(now: Round) -> Iterator[Suspicion]:
 
 
 def _diverged(now: Round, key: Key, leader: Entry) -> Entry | None:
-    """A current follower whose state differs. Only a stream at rest can be compared."""
-    fields = ("state.messages", "state.last_seq")
-    if not leader.before or any(map(leader.delta, fields)):
+    """A current follower that holds other messages. Reports differ in time, so compare what stands still."""
+
+    def removed(entry: Entry) -> int:
+        return int(entry.get("state.last_seq") - entry.get("state.messages"))
+
+    if leader.before is None or removed(leader) != removed(leader.before):
         return None
+    at_rest = not leader.delta("state.last_seq")
     current = {peer["name"] for peer in leader.get("cluster.replicas") or [] if peer.get("current")}
-    followers = (follower for follower in now.followers.get(key, ()) if follower.server in current)
-    return next((f for f in followers if any(f.get(field) != leader.get(field) for field in fields)), None)
+    for follower in now.followers.get(key, ()):
+        ends_elsewhere = at_rest and follower.get("state.last_seq") != leader.get("state.last_seq")
+        if follower.server in current and (ends_elsewhere or removed(follower) != removed(leader)):
+            return follower
+    return None
+
+
+def elections(now: Round) -> Iterator[Suspicion]:
+    """Yield one finding for all streams that have had an election although every server kept running."""
+    if absent(now) or not all(entry.before for entry in now.server_stats.values()):
+        return
+    elected = [
+        (key, entry)
+        for key, entry in sorted(now.streams.items())
+        if entry.before
+        and entry.before.get("cluster.leader_since")
+        and entry.get("cluster.replicas")
+        and entry.get("cluster.leader_since") != entry.before.get("cluster.leader_since")
+    ]
+    if elected:
+        key, entry = elected[0]
+        evidence = Evidence(count_of(len(elected), "stream"), f"had an election within {lasting(entry.span)}")
+        sentence = "Has had an election, during which it stored nothing."
+        advice = "Unless a leader was asked to step down, look for CPU starvation, pauses or packet loss."
+        yield Suspicion(
+            about(now, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
+        )
 
 
 def unresponsive_peers(now: Round) -> Iterator[Suspicion]:

@@ -8,12 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbox
-from natslab.sources.diagnosis.suspicion import Suspicion, about
+from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client
 from natslab.subjects import overlaps
 from natslab.tape.overview import Bar, Evidence
 from natslab.text import amount
 
 _LEAST = 5  # requests
+_PUB_ACK = 200  # bytes that one has at most, with an error
 
 
 def _growing_streams(now: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
@@ -72,3 +73,48 @@ def unacknowledged(now: Round) -> Iterator[Suspicion]:
             sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
             advice = "Turn no_ack off, or publish without waiting for a PubAck."
             yield Suspicion(about(now, key, stream, "no PubAck", sentence, evidence, advice))
+
+
+def without_effect(now: Round) -> Iterator[Suspicion]:
+    """Yield clients whose requests nothing in their account accounts for: no stream, service or API call.
+
+    No report counts refused or duplicate publishes, so this is the only trace that they leave.
+    """
+    accounts: dict[str, list[Entry]] = {}
+    for client in now.connections.values():
+        accounts.setdefault(client.get("account"), []).append(client)
+    for account, clients in accounts.items():
+        callers = [c for c in clients if c.span >= LATELY and c.delta("in_msgs") >= _LEAST and _only_asks(c)]
+        streams = [entry for key, entry in now.streams.items() if key.account == account]
+        if not callers or not streams or now.missing or now.leafnodes or not now.complete:
+            continue
+        handled = sum(stream.delta("state.last_seq") for stream in streams)
+        handled += sum(client.delta("out_msgs") for client in clients if not _only_asks(client))
+        handled += sum(entry.delta("api.total") for key, entry in now.accounts.items() if key[0] == account)
+        for caller in callers:
+            # natslab's own requests to the API count too.
+            if handled - _LEAST < 0.2 * caller.delta("in_msgs") and (suspicion := _ineffective(now, caller)):
+                yield suspicion
+
+
+def _ineffective(now: Round, caller: Entry) -> Suspicion | None:
+    sent, replies = caller.delta("in_msgs"), caller.delta("out_msgs")
+    bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
+    evidence = Evidence(amount(sent), f"requests, {amount(replies)} replies", "no stream has grown", bars)
+    if not replies and caller.get("out_msgs") >= max(10, 0.3 * caller.get("in_msgs")):
+        sentence = "Its requests used to be answered, and no longer are."
+        finding = about_client(now, caller, "no longer answered", sentence, evidence)
+        finding.advice = (
+            "Check that its responder runs; for a stream, read the server's log for storage errors."
+        )
+    elif replies and _is_about(replies, sent) and caller.delta("out_bytes") / replies < _PUB_ACK:
+        sentence = (
+            "Gets short replies while nothing is stored: a stream may refuse or deduplicate its messages."
+        )
+        finding = about_client(now, caller, "not stored", sentence, evidence)
+        finding.advice = "Log its PubAcks: look for an error, or for a repeated Nats-Msg-Id."
+    else:
+        return None
+    # It may have gone over to plain publishing, or use a service of another account.
+    finding.level = "note"
+    return Suspicion(finding)

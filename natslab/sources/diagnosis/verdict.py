@@ -33,6 +33,7 @@ RULES = (
     links.gateway_members,
     links.leafnodes,
     links.duplicate_leafnodes,
+    links.imports,
     thresholds.crossed,
     consumers.acks,
     limits.headroom,
@@ -41,9 +42,11 @@ RULES = (
     backlog.uncovered,
     replication.replicas,
     replication.origins,
+    replication.elections,
     subjects.unheard,
     requests.captured,
     requests.unacknowledged,
+    requests.without_effect,
     clients.unanswered,
     clients.failing,
     error_counters.api_errors,
@@ -87,6 +90,8 @@ class Verdict:
                     sure.append(finding)
         # One row for each stream or consumer: its most urgent trouble, or else note.
         sure.sort(key=lambda finding: finding.level == "note")
+        if any(finding.rule == "full" for finding in sure):  # that explains refused publishes
+            sure = [finding for finding in sure if finding.rule != "not stored"]
         rows: dict[object, Finding] = {}
         for finding in sure:
             rows.setdefault(

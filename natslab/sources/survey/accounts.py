@@ -89,8 +89,17 @@ async def read_claims(system: Observer, pager: Pager, now: Round) -> None:
 
     async def read(account: str) -> None:
         for reply in await pager.request("ACCOUNTZ", {"account": account, "server_name": servers[account]}):
-            if claims := ((reply.get("data") or {}).get("account_detail") or {}).get("decoded_jwt"):
+            detail = (reply.get("data") or {}).get("account_detail") or {}
+            if claims := detail.get("decoded_jwt"):
                 now.claims[account] = {"exp": claims.get("exp"), **claims["nats"].get("limits", {})}
+                if detail.get("complete") is False:
+                    working = {
+                        entry.get("subject")
+                        for entry in detail.get("imports") or []
+                        if not entry.get("invalid")
+                    }
+                    wanted = [entry.get("subject") for entry in claims["nats"].get("imports") or []]
+                    now.claims[account]["missing_imports"] = [s for s in wanted if s not in working]
 
     await asyncio.gather(*map(read, busiest[:MAX_CLAIMS]))
     if len(busiest) > MAX_CLAIMS:

@@ -135,3 +135,13 @@ def test_paused_and_unread_consumers_are_notes(deployment):
     notes = (("paused", "resting"), ("unread", "nightly"), ("unread", "picky"))
     findings = expect(deployment.attach(), *((*note, "note") for note in notes))
     assert [finding.name for finding in findings if "max_batch" in finding.sentence] == ["picky"]
+
+
+def test_delayed_retries_that_fill_max_ack_pending(deployment):
+    deployment.start()
+    run(add_stream(deployment, "MAIL", flowing=["new"]))
+    run(add_worker(deployment, "MAIL", "mailer", lambda msg: msg.nak(0.5), max_ack_pending=5, max_deliver=50))
+    run(add_worker(deployment, "MAIL", "long-job", ignore, max_ack_pending=5))
+    attached = deployment.attach()
+    expected = {("blocked", "mailer", "trouble"), ("blocked", "long-job", "note")}
+    until(lambda: {(f.rule, f.name, f.level) for f in attached.look().findings} == expected, pause=0.2)

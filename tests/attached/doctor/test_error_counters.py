@@ -109,3 +109,33 @@ def test_a_script_that_publishes_and_leaves_is_only_a_note(deployment, monkeypat
             run(client.close())
         until(lambda count=count: attached.look() and len(attached.survey.round.closed) == 2 * count)
     expect(attached, ("reconnects", "script", "note"), ("reconnects", "crasher", "trouble"))
+
+
+def test_publishes_that_a_stream_drops_as_duplicates(deployment):
+    async def start():
+        js = await add_stream(deployment, "ORDERS")
+        deployment.repeat(lambda: js.publish("orders.new", b"x", headers={"Nats-Msg-Id": "same"}), 0.005)
+
+    deployment.start()
+    run(start())
+    expect(deployment.attach(), ("not stored", "client", "note"))
+
+
+def test_a_client_whose_responder_has_gone(deployment):
+    async def answer(msg):
+        await msg.respond(b"42")
+
+    async def keep_asking():
+        deployment.repeat(lambda: caller.request("price"), 0.01)
+
+    deployment.start()
+    run(add_stream(deployment, "ORDERS"))
+    service, caller = run(deployment.connect("prices")), run(deployment.connect("web"))
+    run(service.subscribe("price", cb=answer))
+    run(service.flush())
+    for _ in range(1000):
+        run(caller.request("price", timeout=10))
+    run(service.close())
+    attached = deployment.attach()
+    run(keep_asking())
+    expect(attached, ("no longer answered", "web", "note"))

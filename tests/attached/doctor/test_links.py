@@ -9,6 +9,7 @@ import nats.errors
 import pytest
 from nats.js.api import ExternalStream, StreamSource
 
+from natslab import Lab
 from natslab.loop import run
 from natslab.servers.clients.workload import ignore
 from natslab.sources.diagnosis import (
@@ -203,7 +204,10 @@ def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
 
         def create():
             with contextlib.suppress(nats.errors.Error):
-                return run(js.add_stream(name="SAFE", num_replicas=3, max_bytes=100_000))
+                return run(js.add_stream(name="SAFE", num_replicas=3, max_bytes=110_000))
+
+        async def keep_publishing():
+            shop.repeat(lambda: js.publish("SAFE"), 0.2)
 
         until(create)
         js = run(shop.connect("writer")).jetstream()
@@ -218,5 +222,48 @@ def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
         (blocks / "1.blk").unlink()
         (blocks / "index.db").unlink()
         shop.start(victim)
-        (finding,) = expect(attached, ("replica differs", "SAFE", "trouble"))
-        assert victim in finding.sentence
+        run(keep_publishing())
+        findings = until(
+            lambda: [f for f in attached.look().troubles if f.rule == "replica differs"], pause=0.3
+        )
+        assert victim in findings[0].sentence
+
+
+def test_a_stream_that_sources_what_it_also_listens_to(deployment):
+    deployment.start("e1", deployment.hub("e1"), jetstream="domain: hub")
+    deployment.start("edge", deployment.leaf("e1"), jetstream="domain: edge")
+    run(run(deployment.jetstream("edge")).add_stream(name="LOCAL", subjects=["all.*"], max_age=3600))
+    source = StreamSource("LOCAL", external=ExternalStream("$JS.edge.API"))
+    run(add_stream(deployment, "ALL", flowing=["new"], sources=[source]))
+    attached = deployment.attach()
+    until(lambda: [(f.rule, f.name) for f in attached.look().troubles] == [("stored twice", "ALL")], 60, 0.3)
+
+
+def test_an_election_is_a_note():
+    with Lab.up(3, watch=False) as lab:
+        go("stream add ORDERS --subjects orders --replicas 3 --max-msgs 10 --defaults")
+        until(lambda: run(lab.survey.poll()).counts.get("streams") and lab.survey.round.complete)
+        assert not run(lab.survey.poll()).findings
+        go("stream cluster step-down ORDERS -f")
+        (finding,) = until(lambda: run(lab.survey.poll()).findings)
+        assert (finding.rule, finding.level) == ("leader changes", "note")
+
+
+def test_an_import_of_what_is_no_longer_exported(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with Lab.up(auth="jwt", watch=False) as lab:
+        for command in (
+            "account add SHOP",
+            "account add BILLING",
+            "account exports add orders 'orders.>' SHOP",
+            "account imports add orders 'orders.>' BILLING --source SHOP",
+            "account exports rm 'orders.>' SHOP -f",
+            "account push SHOP",
+            "account push BILLING",
+            "user add joe BILLING",
+            "user credential joe.creds joe BILLING",
+        ):
+            go(f"auth {command}")
+        go("sub news --creds joe.creds")
+        (finding,) = until(lambda: run(lab.survey.poll()).troubles)
+        assert (finding.rule, finding.name) == ("import broken", "BILLING")
