@@ -173,7 +173,7 @@ def test_a_mirror_whose_origin_is_not_there(shop, monkeypatch):
     go("stream add ORDERS --subjects orders --defaults -f")
     go("stream add GOOD --mirror ORDERS --defaults -f")
     go("stream add LOST --mirror ORDRES --defaults -f")
-    assert until(lambda: found(there)) == {("origin lost", "LOST")}
+    until(lambda: found(there) == {("origin lost", "LOST")})  # GOOD needs a moment for its first contact
     pictures.check(overview, there.view("overview").state)
 
 

@@ -47,12 +47,16 @@ def test_configurations(saved: Callable[[str], Path]) -> None:
 
 def test_logins(saved: Callable[[str], Path]) -> None:
     seed = nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER).decode()
-    text = login_files.written("a.b-_.c", seed).data
-    assert login_files.credentials(saved(text)).data == text
+    text = (
+        "-----BEGIN NATS USER JWT-----\na.b-_.c\n------END NATS USER JWT------\n\n"
+        f"-----BEGIN USER NKEY SEED-----\n{seed}\n------END USER NKEY SEED------\n"
+    )
+    credentials = login_files.from_flags({"creds": saved(text)}, in_url=False)
+    assert (credentials.jwt, credentials.seed) == ("a.b-_.c", seed)
     assert login_files.jwt(saved(text)) == "a.b-_.c"
-    assert login_files.seed(saved(seed)) == seed
+    assert login_files.from_flags({"nkey": saved(seed)}, in_url=False).seed == seed
     with pytest.raises(ClientError, match="holds no nkey seed"):
-        login_files.seed(saved("x"))
+        login_files.from_flags({"nkey": saved("x")}, in_url=False)
 
 
 def test_tapes(saved: Callable[[str], Path], tmp_path: Path) -> None:
