@@ -1,44 +1,21 @@
 """External servers from configuration text, for topologies that `Foreign` does not have."""
 
-import asyncio
 import contextlib
 import socket
 import subprocess
 from pathlib import Path
 
-import nats
-
-import natslab
-from natslab.loop import run
-from natslab.servers.clients.workload import Workload
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.foreign import PASSWORD, VIEWER, WATCHER, go, quiet, until
+from tests.kit.foreign import PASSWORD, VIEWER, WATCHER, ExternalServers, until
 
 
-class Deployment:
+class Deployment(ExternalServers):
     """Plain nats-servers on loopback, with the users app and viewer (SHOP), admin and watcher (SYS)."""
 
     def __init__(self, folder: Path):
-        self.folder = folder
-        self.processes = {}
-        self.clients = []
+        super().__init__(folder, pause=0.02)
         self._ports = {}
-        self._workload = Workload(0.02)
-        self.repeat = self._workload.repeat  # call it on natslab's loop
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        go("natslab detach")
-        run(self._close())
-        for name in self.processes:
-            self.kill(name)
-
-    async def _close(self):
-        await self._workload.stop()
-        await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
 
     def address(self, name, listener="client"):
         """HOST:PORT of one of a server's listeners, which need not be running yet."""
@@ -94,26 +71,6 @@ class Deployment:
         routes = (f'"nats://route:{PASSWORD}@{self.address(other, "route")}"' for other in others)
         return f"""cluster {{name: {cluster}, listen: "{self.address(name, "route")}"
             authorization {{user: route, password: {PASSWORD}}}, routes: [{", ".join(routes)}]}}\n"""
-
-    def kill(self, name):
-        self.processes[name].kill()
-        self.processes[name].wait()
-
-    def log(self, name="e1"):
-        return (self.folder / f"{name}.log").read_text(errors="replace")
-
-    def url(self, user="app", name="e1"):
-        return f"nats://{f'{user}:{PASSWORD}@' if user else ''}{self.address(name)}"
-
-    def attach(self, user="viewer", system="watcher", on="e1", **more):
-        return natslab.attach(
-            self.url(user, on), system=system and self.url(system, on), **{"name": "shop", **more}
-        )
-
-    async def connect(self, name="client", on="e1", user="app", **options):
-        """A client, on natslab's loop."""
-        self.clients.append(await nats.connect(self.url(user, on), name=name, error_cb=quiet, **options))
-        return self.clients[-1]
 
     async def jetstream(self, on="e1", **options):
         return (await self.connect(on=on)).jetstream(**options)

@@ -39,20 +39,60 @@ def until(condition, timeout=30.0, pause=0.05):
     return found
 
 
-class Foreign:
+class ExternalServers:
+    """Server processes and clients that end together. A subclass starts the servers and has `address`."""
+
+    def __init__(self, folder: Path, pause: float):
+        self.folder = folder
+        self.processes = {}
+        self.clients = []
+        self._workload = Workload(pause)
+        self.repeat = self._workload.repeat  # call it on natslab's loop
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        go("natslab detach")
+        run(self._close())
+        for name in self.processes:
+            self.kill(name)
+
+    async def _close(self):
+        await self._workload.stop()
+        await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
+
+    def kill(self, name):
+        self.processes[name].kill()
+        self.processes[name].wait()
+
+    def log(self, name="e1"):
+        return (self.folder / f"{name}.log").read_text(errors="replace")
+
+    def url(self, user="app", name="e1"):
+        return f"nats://{f'{user}:{PASSWORD}@' if user else ''}{self.address(name)}"
+
+    def attach(self, user="viewer", system="watcher", on="e1", **more):
+        return natslab.attach(
+            self.url(user, on), system=system and self.url(system, on), **{"name": "shop", **more}
+        )
+
+    async def connect(self, name="client", on="e1", user="app", **options):
+        """A client, on natslab's loop."""
+        self.clients.append(await nats.connect(self.url(user, on), name=name, error_cb=quiet, **options))
+        return self.clients[-1]
+
+
+class Foreign(ExternalServers):
     """Servers e1, e2, ... with the users app and viewer (SHOP), admin and watcher (SYS).
 
     `conf` is added to each configuration, `users` to SHOP. NATSLAB_FOREIGN_SERVER names another program.
     """
 
     def __init__(self, folder: Path, servers=1, conf="", users="", jetstream=True, program=None):
-        self.folder = folder
+        super().__init__(folder, pause=0.05)
         self.program = program or os.environ.get("NATSLAB_FOREIGN_SERVER") or binary.find()
         self.ports = {f"e{n + 1}": free_port() for n in range(servers)}
-        self.processes = {}
-        self.clients = []
-        self._workload = Workload(0.05)
-        self.repeat = self._workload.repeat  # call it on natslab's loop
         routes = {name: f"127.0.0.1:{free_port()}" for name in self.ports}
         for name, port in self.ports.items():
             others = ", ".join(f'"nats://route:{PASSWORD}@{at}"' for at in routes.values())
@@ -80,36 +120,11 @@ class Foreign:
             undo.pop_all()
         return self
 
-    def __exit__(self, *_):
-        go("natslab detach")
-        run(self._close())
-        for name in self.processes:
-            self.kill(name)
-
-    async def _close(self):
-        await self._workload.stop()
-        await asyncio.gather(*(client.close() for client in self.clients), return_exceptions=True)
-
     def start(self, *names):
         for name in names:
             (self.folder / f"{name}.log").write_text("")
             self.processes[name] = subprocess.Popen([self.program, "-c", self.folder / f"{name}.conf"])
         until(lambda: all("Server is ready" in self.log(name) for name in names), pause=0.01)
 
-    def kill(self, name):
-        self.processes[name].kill()
-        self.processes[name].wait()
-
-    def log(self, name="e1"):
-        return (self.folder / f"{name}.log").read_text(errors="replace")
-
-    def url(self, user="app", name="e1"):
-        return f"nats://{f'{user}:{PASSWORD}@' if user else ''}127.0.0.1:{self.ports[name]}"
-
-    def attach(self, user="viewer", system="watcher", **more):
-        return natslab.attach(self.url(user), system=system and self.url(system), **{"name": "shop", **more})
-
-    async def connect(self, name, on="e1", **options):
-        """A client of SHOP, on natslab's loop."""
-        self.clients.append(await nats.connect(self.url("app", on), name=name, error_cb=quiet, **options))
-        return self.clients[-1]
+    def address(self, name):
+        return f"127.0.0.1:{self.ports[name]}"
