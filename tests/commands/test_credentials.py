@@ -221,6 +221,11 @@ def test_the_recorded_command_has_no_credentials(flags):
     assert SEED not in line and line.startswith("nats pub a ann@example.org -") and line.endswith("--count 2")
 
 
+def test_a_token_in_the_target_of_attach_is_not_recorded():
+    assert "s3cret" not in parse("natslab attach s3cret@127.0.0.1:4222").line
+    assert parse("pub metrics ann@example.org").line.endswith("ann@example.org")
+
+
 def test_misplaced_secrets_are_not_printed(server):
     assert SEED not in repr(go(f"context add shop -s {server.address} --nkey {SEED}"))
     error = refusal(f"rtt -s {server.address} --socks-proxy socks5://127.0.0.1:{server.port}/s3cret@host")

@@ -55,7 +55,10 @@ _ELECTION = 12.0  # seconds; measured 3 to 11
 _VALUE = r"""('[^']*'|"[^"]*"|\S+)"""
 _SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))" + _VALUE)
 _LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
-_URL_FLAG = re.compile(r"((?<!\S)(?:-s|--server|--system|--socks-proxy)(?:=|\s+))" + _VALUE)
+_URL_FLAG = re.compile(
+    r"((?<!\S)(?:-s|--server|--system|--socks-proxy|^%?natslab\s+(?:attach|doctor|metrics))(?:=|\s+))"
+    + _VALUE
+)
 
 
 def masked(line: str) -> str:
