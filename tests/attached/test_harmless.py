@@ -14,6 +14,7 @@ from natslab.commands.cli.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
 from natslab.servers.clients.workload import ignore
+from natslab.sources.survey.observer import Observer
 from natslab.views._contract import names as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 
@@ -295,3 +296,111 @@ def test_listening_needs_force_where_consumers_cannot_be_seen(tmp_path):
         with pytest.raises(CommandError, match="push consumer"):
             go("sub news")
         go("sub news -f")
+
+
+@pytest.mark.parametrize("system", ["admin", None])
+def test_replies_that_return_over_the_system_accounts_link_are_paged(deployment, system):
+    hub_and_leaf(deployment)
+    run(crowd(deployment, "edge"))
+    attached = deployment.attach("app", system, on="edge")  # its own max_payload is 1 MB
+    assert attached.look().counts["connections"] == 60
+    names = [row.get("name", "") for row in go("account report connections").json()]
+    assert len([name for name in names if name.startswith("device")]) == 60
+    run(crowd(deployment, "hub", 1, 1))  # a round trip, after which the hub has read all replies
+    assert_no_link_closed(deployment)
+
+
+def test_a_login_never_takes_the_permissions_of_a_leafnode_link_for_its_own(deployment):
+    hub_and_leaf(deployment)
+
+    async def identify():
+        client = await deployment.connect(on="hub")
+        observer = Observer(client)
+        await observer.start(system=False)
+        for _ in range(500):  # both servers answer, and the leafnode is rarely the first
+            await observer._identify()
+            assert observer.may("$JS.API.STREAM.LIST")
+
+    run(identify())
+
+
+@pytest.mark.parametrize("system", ["admin", None])
+def test_a_push_consumer_in_another_domain_is_protected(deployment, system):
+    deployment.start("hub", deployment.hub("hub"), jetstream="domain: hub")
+    deployment.start("edge", deployment.leaf("hub", [("app", "SHOP")]), jetstream="domain: edge")
+    at_edge = f"-s {deployment.url('app', 'edge')}"
+    go(f"stream add ORDERS --subjects orders --retention interest --defaults {at_edge}")
+    go(f"consumer add ORDERS billing --target to.billing --ack none --deliver all --defaults {at_edge}")
+    go(f"pub orders tea --count 3 -J {at_edge}")
+    attached = deployment.attach("app", system, on="hub")
+    until(lambda: attached.look() and any(e.get("domains") for e in attached.survey.round.leafnodes.values()))
+    at_hub = f"-s {deployment.url('app', 'hub').replace('127.0.0.1', 'localhost')}"
+    for command in ("sub to.billing", f"sub to.billing {at_hub}", "natslab sample to.billing"):
+        with pytest.raises(CommandError, match="billing"):
+            go(command)
+    go("sub news")
+    go(f"sub news {at_hub}")
+    assert go(f"stream info ORDERS {at_edge}").state.messages == 3
+
+
+def test_a_push_consumer_behind_an_import_with_a_prefix_is_protected(deployment):
+    accounts = f"""BANK {{jetstream: true, users: [{{user: bank, password: {PASSWORD}}}]
+        exports: [{{stream: "to.>"}}]}}"""
+    imports = 'imports: [{stream: {account: BANK, subject: "to.>"}, prefix: bank}]'
+    deployment.start(accounts=accounts, shop=imports)
+    as_bank = f"-s {deployment.url('bank')}"
+    go(f"stream add PAID --subjects paid --defaults {as_bank}")
+    go(f"consumer add PAID billing --target to.billing --ack none --deliver all --defaults {as_bank}")
+    deployment.attach("app")
+    with pytest.raises(CommandError, match="PAID"):
+        go("sub bank.to.billing")
+    go("sub auto.billing")
+
+
+def test_backup_and_gaps_of_a_stream_behind_a_leafnode(deployment, tmp_path):
+    hub_and_leaf(deployment)
+
+    async def fill():
+        js = await deployment.jetstream("edge")
+        await js.add_stream(name="LOG", subjects=["log.*"], max_msgs_per_subject=1)
+        for n in range(8):
+            await js.publish(f"log.{n}", secrets.token_bytes(30_000))
+        for _ in range(15_000):
+            await deployment.clients[-1].publish("log.last")
+        await js.publish("log.last")
+
+    run(fill())
+    deployment.attach("app", None, on="hub", js_domain="edge")
+    assert go(f"stream backup LOG {tmp_path / 'backup'}").json()["messages"] == 9
+    with pytest.raises(ClientError, match="max_payload"):
+        go("stream gaps LOG")
+    assert_no_link_closed(deployment)
+
+
+def test_the_list_of_servers_fits_a_tiny_max_payload(deployment):
+    hub_and_leaf(deployment, "max_payload: 2KB")
+    assert len(go(f"server list -s {deployment.url('admin', 'hub')}").rows) >= 2
+    assert_no_link_closed(deployment)
+
+
+def test_a_filter_finds_its_server_whichever_answers_first(tmp_path):
+    with Foreign(tmp_path, 2, jetstream=False) as shop:
+        at_first = f"-s {shop.url('admin')}"
+        until(lambda: len(go(f"server request variables {at_first}").json()) == 2)
+        for name in shop.ports:
+            assert [a.name for a in go(f"server request connections 1 --name {name} {at_first}")] == [name]
+        assert len(go(f"server request connections 1 {at_first}").json()) == 1
+
+
+def test_the_guard_reads_consumers_through_a_leafnode_with_a_lower_limit(deployment):
+    only_shop = [("app", "SHOP")]
+    listener = f'{{listen: "{deployment.address("middle", "leaf")}", '
+    both_ways = deployment.leaf("hub", only_shop).replace("{", listener, 1)
+    deployment.start("hub", deployment.hub("hub"), jetstream="domain: hub")
+    deployment.start("middle", SMALL_PAYLOAD + both_ways, jetstream=None)
+    deployment.start("edge", deployment.leaf("middle", only_shop), jetstream="domain: edge")
+    run(many_consumers(deployment, "edge", 100))
+    attached = deployment.attach("app", None, on="hub")
+    until(lambda: "edge" in attached.survey.round.servers or not attached.look())
+    go("sub news")
+    assert_no_link_closed(deployment)

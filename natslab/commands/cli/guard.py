@@ -61,35 +61,48 @@ async def _takes_messages(context: Context, attached: Attached) -> str:
     """Return why this subscription or temporary consumer could take messages from a stream, or ""."""
     from natslab.sources.survey import interference
 
-    known, account = await _reports(context, attached)
     values = context.values
     subjects = values.get("subjects") or ()
     if values.get("stream") or (context.path == "nats subscribe" and any(map(values.get, STREAM_FLAGS))):
+        known, account = await _reports(context, attached, all_domains=False)
         return interference.with_retention(known, account, values.get("stream"), subjects)
-    return interference.with_push_consumers(known, account, subjects) if subjects else ""
+    if not subjects:
+        return ""
+    known, account = await _reports(context, attached, all_domains=True)
+    return interference.with_push_consumers(known, account, subjects)
 
 
-async def _reports(context: Context, attached: Attached) -> tuple[Round, str | None]:
-    """Return fresh reports that cover the command's account, and that account if it is known."""
+async def _reports(context: Context, attached: Attached, *, all_domains: bool) -> tuple[Round, str | None]:
+    """Return fresh reports that cover the command's account, and that account if it is known.
+
+    With `all_domains` they have the consumers of every JetStream domain that the account reaches.
+    """
     from natslab.sources.diagnosis.reports import Round
-    from natslab.sources.survey import jetstream
+    from natslab.sources.survey import domains, jetstream
     from natslab.sources.survey.observer import Observer
 
     survey = attached.survey
     sees_all = survey.system is not None and survey.system.may(jetstream.JSZ)
     same_domain = context.common.get("js_domain") == attached.flags.get("js_domain")
     if context.has_attached_login and (sees_all or not context.common.get("js_domain") or same_domain):
-        return await survey.fresh_round(), survey.observers[-1].account
-    if sees_all:
-        return await survey.fresh_round(), None
+        known = await survey.fresh_round()
+        return await survey.with_all_consumers(known) if all_domains else known, survey.observers[-1].account
+    known = await survey.fresh_round() if sees_all else Round()
+    if sees_all and not (all_domains and known.leafnodes):
+        return known, None
     client = await context.open("natslab guard")
     try:
-        observer, known = Observer(client), Round()
+        observer = Observer(client)
         await observer.start(system=False)
-        await jetstream.from_api(observer, context.api(client).prefix, known, Round(), whole=True)
+        if not sees_all:
+            known.domain = context.common.get("js_domain") or observer.info.get("domain", "")
+            await jetstream.from_api(observer, context.api(client).prefix, known, Round(), whole=True)
+        if all_domains:
+            reachable = domains.reachable(survey.round, observer.account)
+            known = await domains.with_all_consumers(observer, known, reachable)
         return known, None
     except ClientError:  # it may not ask who it is
-        return Round(complete=not client._server_info.get("jetstream")), None
+        return known if sees_all else Round(complete=not client._server_info.get("jetstream")), None
     finally:
         await client.close()
 

@@ -119,7 +119,7 @@ def attach(
         with contextlib.ExitStack() as undo:
             undo.push(there)
             if there.survey.account is not None:
-                known = run(there.survey.fresh_round())
+                known = run(there.survey.with_all_consumers(run(there.survey.fresh_round())))
                 if why := interference.with_push_consumers(known, known.account, [traces]):
                     raise CommandError(f"Traces cannot be sampled: {why}.", "Name the dest of msg_trace.")
             run(there.traces.listen(there.survey.account, traces))

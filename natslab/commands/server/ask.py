@@ -101,7 +101,7 @@ async def ask_all(
     if context.elsewhere and what not in SMALL:
         answers = await _paged(context, system, about, what, body, expect)
     else:
-        answers = await _gather(context, system, subject, body, expect, first)
+        answers = await _gather(context, system, subject, body, expect, first, gzip=bool(context.elsewhere))
     if not answers:
         raise Timeout(
             f"No server answered {subject}.",
@@ -119,13 +119,14 @@ async def _paged(
 
     async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
         answers = await _gather(context, client, subject, options, 0, context.timeout, names, gzip=True)
-        return [answer.reply for answer in answers if answer.id]
+        return list({answer.id: answer.reply for answer in answers if answer.id}.values())
 
     subject = f"$SYS.REQ.{scope}.PING"
-    roll = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, expect, context.timeout)
+    # Not only `expect` of them: the first to answer need not be those that a filter selects.
+    roll = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
     servers = [answer.server for answer in roll if answer.id]
     watcher = context.attached.survey.system if context.attached else None
-    varz: dict[str, Json] = {}
+    varz: dict[str, Json] = context.attached.survey.round.varz if context.attached else {}
     several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
     if scope == "SERVER" and several_clusters and (watcher is None or watcher.may(f"{subject}.VARZ")):
         replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
@@ -135,7 +136,7 @@ async def _paged(
     context.notes += [note for note in pager.omitted if note not in context.notes]
     if pager.omitted and not answers:
         raise ClientError(pager.omitted[0])
-    return answers
+    return answers[: expect or None]
 
 
 async def _gather(

@@ -31,6 +31,7 @@ _PAUSE = 0.2  # seconds before a refusal that passes by itself is asked again
 _LIST_PAGE, _SUBJECTS_PAGE = 256, 100_000  # the server's fixed page sizes
 _INFO_SIZE = 2048  # bytes assumed for the info of one stream or consumer
 _CONCURRENT_INFOS = 16
+_SNAPSHOT_CHUNK = 128 * 1024  # the server's default
 
 
 class JetStreamError(ClientError):
@@ -91,8 +92,16 @@ class Api:
 
         Raises JetStreamError when the server refuses, NoResponders when JetStream is not there, Timeout.
         """
-        if body and any(c in body.get("subjects_filter", "") for c in "*>") and self._is_remote:
-            await self._check_subjects_fit(subject, body)
+        if body and self._is_remote:
+            if any(c in body.get("subjects_filter", "") for c in "*>"):
+                await self._check_subjects_fit(subject, body)
+            if body.get("deleted_details"):
+                state = (await self._call(subject, None))["state"]
+                count = state.get("num_deleted", 0)
+                self._check_fits(count, "deleted messages", len(f"{state['last_seq']},"), "Connect")
+            if subject.startswith("STREAM.SNAPSHOT."):
+                chunk_size = min(body.get("chunk_size") or _SNAPSHOT_CHUNK, self.client.max_payload // 2)
+                body = body | {"chunk_size": chunk_size}
         return await self._call(subject, body, timeout)
 
     @property
@@ -106,12 +115,15 @@ class Api:
         tail = await self._call(subject, body | {"offset": max(0, total - 20)})
         sample = tail["state"].get("subjects") or {}
         count = min(total - body.get("offset", 0), _SUBJECTS_PAGE)
-        estimate = 1.25 * count * len(json.dumps(sample)) / max(1, len(sample)) + _INFO_SIZE
-        if estimate > self.client.max_payload:
+        item_size = 1.25 * len(json.dumps(sample)) / max(1, len(sample))
+        self._check_fits(count, "subjects", item_size, "Use a narrower subject filter, or connect")
+
+    def _check_fits(self, count: int, items: str, item_size: float, advice: str) -> None:
+        if count and count * item_size + _INFO_SIZE > self.client.max_payload:
             raise ClientError(
-                f"A list of {count:,} subjects could exceed max_payload ({size(self.client.max_payload)}) "
+                f"A list of {count:,} {items} could exceed max_payload ({size(self.client.max_payload)}) "
                 "and close the leafnode connection to that JetStream domain.",
-                "Use a narrower subject filter, or connect to a server of that domain.",
+                f"{advice} to a server of that domain.",
             )
 
     async def _call(
@@ -238,17 +250,20 @@ async def list_singly(
     subject: str,
     names: Callable[[str], Awaitable[list[str]]],
     info: Callable[[str], Awaitable[dict[str, Any] | None]],
+    max_reply: int | None = None,
 ) -> dict[str, Any] | None:
     """Build the reply to STREAM.LIST or CONSUMER.LIST from one INFO each, if a real page might not fit.
 
     Returns None where the list can be requested as usual. `subject` has no prefix. `names` returns all
-    names under a NAMES subject, and `info` the reply to an INFO subject, or None.
+    names under a NAMES subject, and `info` the reply to an INFO subject, or None. `max_reply` is a
+    limit in bytes besides the client's `max_payload`.
     """
     kind, is_list, stream = subject.partition(".LIST")
-    if not is_list or not is_behind_leafnode(client, prefix) or client.max_payload >= _LIST_PAGE * _INFO_SIZE:
+    limit = min(client.max_payload, max_reply or client.max_payload)
+    if not is_list or not is_behind_leafnode(client, prefix) or limit >= _LIST_PAGE * _INFO_SIZE:
         return None
     every_name = await names(f"{kind}.NAMES{stream}")
-    if len(every_name) * _INFO_SIZE <= client.max_payload:
+    if len(every_name) * _INFO_SIZE <= limit:
         return None
     infos: dict[str, dict[str, Any] | None] = {}
     for start in range(0, len(every_name), _CONCURRENT_INFOS):

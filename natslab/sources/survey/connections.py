@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import deque
 from collections.abc import Iterator
@@ -13,6 +14,7 @@ from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
 from natslab.text import amount, listed
 
+_DOMAIN_API = re.compile(r"\$JS\.([^.*>]+)\.API\.STREAM\.>")
 REMEMBERED = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
 MOST = 4096  # connections of one server
 APART = 8.0  # seconds between two readings of a queue member
@@ -103,7 +105,8 @@ async def connections(observer: Observer, pager: Pager, now: Round, last: Round)
     # A client keeps its inbox when it reconnects, but the server counts from 0.
     now.answered = {inbox: at for inbox, at in last.answered.items() if now.at - at < REMEMBERED}
     for entry in (entry for entry in every if entry.is_leafnode):
-        entry.info.pop("subscriptions_list_detail", None)  # all that is subscribed behind it
+        behind = entry.info.pop("subscriptions_list_detail", None) or []  # all that is subscribed there
+        entry.info["domains"] = sorted({m[1] for sub in behind if (m := _DOMAIN_API.match(sub["subject"]))})
         entry.follows(last.leafnodes.get((entry.server, entry.get("cid"))))
         now.leafnodes[entry.server, entry.get("cid")] = entry
     for entry in filter(_theirs, every):

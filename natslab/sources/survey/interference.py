@@ -16,14 +16,15 @@ def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -
     """Return the push consumers that could deliver to a subscription of `account` on one of `subjects`.
 
     `account` is None where it is not known. Another account's consumer can be reached through an import,
-    which a wildcard subscription does not set off.
+    with or without a prefix, which a wildcard subscription does not set off.
     """
     return [
         key
         for key, entry in known.consumers.items()
         if (target := entry.get("config.deliver_subject"))
         and any(
-            matches(subject, target) if account in (None, key.account) else subject == target
+            (account in (None, key.account) and matches(subject, target))
+            or (account != key.account and f".{subject}".endswith(f".{target}"))
             for subject in subjects
         )
     ]

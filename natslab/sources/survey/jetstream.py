@@ -95,14 +95,19 @@ async def missing(account: Observer, prefix: str, now: Round) -> None:
                 now.missing.setdefault(key, "")
 
 
-async def from_api(account: Observer, prefix: str, now: Round, last: Round, *, whole: bool) -> None:
-    """One account's. Consumers cost a request for each stream: unless `whole`, the streams take turns."""
+async def from_api(
+    account: Observer, prefix: str, now: Round, last: Round, *, whole: bool, max_reply: int | None = None
+) -> None:
+    """One account's. Consumers cost a request for each stream: unless `whole`, the streams take turns.
+
+    `max_reply` is the size in bytes that a list from behind a leafnode should not exceed.
+    """
     subject = f"{prefix}.STREAM.LIST"
     if not account.may(subject):
         now.gaps.append(f"No streams: this login may not ask {subject}.")
         now.complete &= not account.info.get("jetstream")
         return
-    async for page in _pages(account, prefix, "STREAM.LIST"):
+    async for page in _pages(account, prefix, "STREAM.LIST", max_reply=max_reply):
         why = (page.get("error") or {}).get("description", "")
         if "not enabled" in why or not (page or account.info.get("jetstream") or last.streams or now.domain):
             now.gaps.append("No streams: JetStream is not enabled for this account.")
@@ -118,10 +123,12 @@ async def from_api(account: Observer, prefix: str, now: Round, last: Round, *, w
                 del now.streams[key]
                 now.missing[key] = ""
         now.missing |= {Key(account.account, now.domain, name): "" for name in page.get("missing") or []}
-    await _consumers(account, prefix, now, last, whole)
+    await _consumers(account, prefix, now, last, whole, max_reply)
 
 
-async def _consumers(account: Observer, prefix: str, now: Round, last: Round, whole: bool) -> None:
+async def _consumers(
+    account: Observer, prefix: str, now: Round, last: Round, whole: bool, max_reply: int | None
+) -> None:
     having = [key for key, entry in now.streams.items() if entry.get("state.consumer_count")]
     allowed = [key for key in having if account.may(f"{prefix}.CONSUMER.LIST.{key.stream}")]
     if len(allowed) < len(having):
@@ -137,7 +144,7 @@ async def _consumers(account: Observer, prefix: str, now: Round, last: Round, wh
 
     async def of(stream: Key) -> None:
         async with room:
-            async for page in _pages(account, prefix, f"CONSUMER.LIST.{stream.stream}"):
+            async for page in _pages(account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply):
                 if not page or page.get("missing"):
                     _unanswered(now, "Not every consumer answered in time.")
                 for one in page.get("consumers") or []:
@@ -180,7 +187,7 @@ async def count_subjects(account: Observer, prefix: str, now: Round, last: Round
 
 
 async def _pages(
-    account: Observer, prefix: str, subject: str, timeout: float = PATIENCE
+    account: Observer, prefix: str, subject: str, timeout: float = PATIENCE, max_reply: int | None = None
 ) -> AsyncIterator[Json]:
     """The pages of a list; an empty one where no answer came."""
 
@@ -192,7 +199,7 @@ async def _pages(
         reply = await account.ask(f"{prefix}.{subject}") or {}
         return reply if "config" in reply else None
 
-    if whole := await list_singly(account.client, prefix, subject, names, info):
+    if whole := await list_singly(account.client, prefix, subject, names, info, max_reply):
         yield whole
         return
     offset = 0

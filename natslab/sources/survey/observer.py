@@ -87,7 +87,13 @@ class Observer:
             await self.client.subscribe(LAME_DUCKS, cb=heard)
 
     async def _identify(self) -> None:
-        said = (await self.ask(USER_INFO) or {}).get("data") or {}
+        # A server behind a leafnode link answers too, sometimes first, with the permissions of that link.
+        own = self.info.get("server_id", "")
+        replies = await self.gather(USER_INFO, expect=[own], gap=0)
+        said = (
+            next((r.get("data") for r in replies if server_of(r) and r["server"].get("id") == own), None)
+            or {}
+        )
         self.account = str(said.get("account", self.account))
         if said:
             self._permissions = Permissions.read(said.get("permissions"))
@@ -176,7 +182,7 @@ class Observer:
         gap: float = GAP,
         timeout: float = PATIENCE,
     ) -> list[Json]:
-        """Scatter-gather: the answers of the servers in `expect`, and others until there is a `gap`.
+        """Scatter-gather: the answers of the servers in `expect` (names or ids), and others until a `gap`.
 
         None at all where asking is not allowed, nobody listens, or the connection is lost.
         """
@@ -197,7 +203,8 @@ class Observer:
                 if said is None:
                     return answers
                 answers.append(said)
-                awaited.discard(server_of(said))
+                if name := server_of(said):
+                    awaited -= {name, said["server"].get("id")}
         except (TimeoutError, nats.errors.Error):
             return answers
         finally:

@@ -6,12 +6,17 @@ on what a server sends. So the servers that are reached without a leafnode link 
 and every other server is asked on its own, in pages. A part that cannot be paged and may not fit is left
 out, and named in `Pager.omitted`.
 
+Where both an account and the system account span a leafnode link, that account's request comes back over
+the system account's link. Every server then answers it a second time, and that reply crosses the link. So a
+server that answers a roll call twice is paged too, even the one that the client is connected to.
+
 No report states its size in advance. Each is estimated from the number of its items and the sizes below.
 """
 
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import Any, TypeAlias
 
@@ -30,6 +35,8 @@ SMALL = ("VARZ", "STATSZ", "IDZ")
 # Bytes that one item is assumed to take in a gzipped reply: several times what typical ones take.
 CONNECTION, SUBSCRIPTION, ACCOUNT, ASSET, ASSET_WITH_CONFIG = 1536, 256, 128, 256, 512
 _ENVELOPE = 2048
+#: Assumed where replies pass through servers whose limit an account cannot read.
+_UNKNOWN_MAX_PAYLOAD = 128 * 1024
 _PROFILE = 512 * 1024
 _SERVER_PAGE = 1024  # the server's default limit for CONNZ, SUBSZ and the accounts of JSZ
 _MAX_DETAIL_REQUESTS = 256  # for the subscriptions of one server's connections
@@ -72,10 +79,14 @@ class Pager:
         self._send, self._scope, self._may = send, scope, may
         self._info = info
         self._varz = {report.get("server_id"): report for report in (varz or {}).values()}
-        self._servers = list(servers)
+        servers = list(servers)
+        self._servers = list({server["id"]: server for server in servers}.values())
+        echoed = {id for id, replies in Counter(server["id"] for server in servers).items() if replies > 1}
         limits = [report.get("max_payload") for report in (info, *self._varz.values())]
+        if echoed and not self._varz:
+            limits.append(_UNKNOWN_MAX_PAYLOAD)
         self.max_payload: int = min(filter(None, limits), default=1 << 20)
-        self._behind_leafnode = {server["id"] for server in self._servers if not self._is_near(server)}
+        self._behind_leafnode = echoed | {server["id"] for server in servers if not self._is_near(server)}
         self._omitted: dict[str, set[str]] = {}  # description -> server names
 
     @property

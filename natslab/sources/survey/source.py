@@ -20,7 +20,7 @@ from natslab.sources.diagnosis import coverage
 from natslab.sources.diagnosis.reports import Round, Sample
 from natslab.sources.diagnosis.servers import absent
 from natslab.sources.diagnosis.verdict import Verdict
-from natslab.sources.survey import sample
+from natslab.sources.survey import domains, sample
 from natslab.sources.survey.collector import Collector
 from natslab.sources.survey.observer import PATIENCE, Observer
 from natslab.tape.event import Snap
@@ -125,12 +125,20 @@ class Survey:
         await self.poll()
         return self._coming
 
+    async def with_all_consumers(self, known: Round) -> Round:
+        """Return `known` with the account's consumers in the other JetStream domains that it reaches."""
+        if self.account is None:
+            return known
+        reachable = domains.reachable(known, self.account.account)
+        return await domains.with_all_consumers(self.account, known, reachable)
+
     async def sample(self, account: Observer, patterns: Sequence[str], count: int, seconds: float) -> Sample:
         """Take a sample as that login; what it finds is in the overview for ten minutes."""
         known = await self.poll()
         if not known.complete or any(gap.startswith("No streams: this login") for gap in known.gaps):
             raise ClientError(f"It is not known who listens. {' '.join(known.gaps)}", "See: %natslab doctor")
-        taken = await sample.take(account, self.system, self.round, patterns, count, seconds)
+        reports = await self.with_all_consumers(self.round)
+        taken = await sample.take(account, self.system, reports, patterns, count, seconds)
         async with self._one:
             self.round.sample = taken
         await self.poll(whole=False)

@@ -1,0 +1,52 @@
+"""The consumers of other JetStream domains, which deliver to an account's subscribers over leafnode links.
+
+A round has them only if the system account spans those links.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import dataclasses
+
+import nats.errors
+
+from natslab.sources.diagnosis.reports import Round
+from natslab.sources.survey import jetstream
+from natslab.sources.survey.observer import PATIENCE, Observer
+
+#: In a chain of leafnodes, replies pass through servers whose `max_payload` an account cannot read.
+_MAX_REPLY = 32 * 1024
+
+
+def reachable(reports: Round, account: str) -> set[str]:
+    """Return the domains whose API `account` may reach: those of the servers, and behind its leafnodes."""
+    domains = {server.get("domain", "") for server in reports.servers.values()}
+    for leafnode in reports.leafnodes.values():
+        if leafnode.get("account") == account:
+            domains.update(leafnode.info.get("domains", ()))
+    return domains - {""}
+
+
+async def with_all_consumers(observer: Observer, known: Round, domains: set[str]) -> Round:
+    """Return a copy of `known` with the consumers that it lacks of the observer's account in `domains`."""
+    covered = {domain for _, domain, _ in known.accounts} | {known.domain}
+    reports = await asyncio.gather(*(_read(observer, domain) for domain in domains - covered))
+    return dataclasses.replace(
+        known,
+        consumers={key: entry for report in (*reports, known) for key, entry in report.consumers.items()},
+        consumers_hidden=known.consumers_hidden or any(r.consumers_hidden or not r.complete for r in reports),
+    )
+
+
+async def _read(observer: Observer, domain: str) -> Round:
+    report, prefix = Round(domain=domain), f"$JS.{domain}.API"
+    if not all(observer.may(f"{prefix}.STREAM.{request}") for request in ("NAMES", "LIST")):
+        return Round(consumers_hidden=True)
+    try:  # an empty page, since only "no responders" tells a domain out of reach from a slow one
+        await observer.client.request(f"{prefix}.STREAM.NAMES", b'{"offset": 1000000000}', PATIENCE)
+    except nats.errors.NoRespondersError:
+        return report
+    except nats.errors.Error:
+        return Round(complete=False)
+    await jetstream.from_api(observer, prefix, report, Round(), whole=True, max_reply=_MAX_REPLY)
+    return report
