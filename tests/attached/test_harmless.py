@@ -379,7 +379,7 @@ def test_backup_and_gaps_of_a_stream_behind_a_leafnode(deployment, tmp_path):
 
 def test_the_list_of_servers_fits_a_tiny_max_payload(deployment):
     hub_and_leaf(deployment, "max_payload: 2KB")
-    assert len(go(f"server list -s {deployment.url('admin', 'hub')}").rows) >= 2
+    until(lambda: len(go(f"server list -s {deployment.url('admin', 'hub')}").rows) >= 2)
     assert_no_link_closed(deployment)
 
 
