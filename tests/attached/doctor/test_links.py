@@ -129,17 +129,21 @@ async def answers(client, subject):
         return not isinstance(error, nats.errors.NoRespondersError)
 
 
+def add_replicated_stream(shop, **limits):
+    js = run(shop.connect("maker")).jetstream(timeout=1)
+
+    def create():
+        with contextlib.suppress(nats.errors.Error):  # until the meta group has a leader
+            return run(js.add_stream(name="SAFE", num_replicas=3, **limits))
+
+    until(create)
+
+
 def test_replicas_that_are_offline_or_missing(tmp_path, monkeypatch):
     monkeypatch.setattr(replication, "ELECTION", 3.0)
     monkeypatch.setattr(replication, "RESTART", 0.0)
     with Foreign(tmp_path, 3) as shop:
-        js = run(shop.connect("maker")).jetstream(timeout=1)
-
-        def create():
-            with contextlib.suppress(nats.errors.Error):
-                return run(js.add_stream(name="SAFE", num_replicas=3, max_msgs=10))
-
-        until(create)
+        add_replicated_stream(shop, max_msgs=10)
         attached = shop.attach("app", "admin")
         expect(attached)
         conf = tmp_path / "e3.conf"
@@ -200,16 +204,11 @@ def test_a_leafnode_with_the_name_of_its_hub(deployment):
 
 def test_a_replica_that_has_lost_a_block_of_messages(tmp_path):
     with Foreign(tmp_path, 3) as shop:
-        js = run(shop.connect("maker")).jetstream(timeout=1)
-
-        def create():
-            with contextlib.suppress(nats.errors.Error):
-                return run(js.add_stream(name="SAFE", num_replicas=3, max_bytes=110_000))
+        add_replicated_stream(shop, max_bytes=110_000)
 
         async def keep_publishing():
             shop.repeat(lambda: js.publish("SAFE"), 0.2)
 
-        until(create)
         js = run(shop.connect("writer")).jetstream()
         for _ in range(80):
             run(js.publish("SAFE", bytes(1000)))
