@@ -76,7 +76,7 @@ def read(token: str) -> Claims:
         issuer = claims["iss"]
         good = bool(keys.kind_of(issuer)) and keys.verified(issuer, said.encode(), _unpacked(signature))
     except LimitError as error:
-        raise CommandError(f"That JWT cannot be read: {error}.", "Take it anew.") from None
+        raise CommandError(f"That JWT cannot be read: {error}.", "Get a fresh copy of it.") from None
     except (ValueError, KeyError, TypeError):
         good = False
     if not good:

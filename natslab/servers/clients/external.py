@@ -27,7 +27,7 @@ _GREETING_WAIT = 0.5  # seconds; a full server sends its error right behind INFO
 
 @dataclass(frozen=True, repr=False)
 class Credentials:
-    """What a client presents in CONNECT. `seed` belongs to `jwt` if that is set, else it is an nkey's."""
+    """Credentials sent in CONNECT. `seed` belongs to `jwt` if that is set, else it is an nkey's."""
 
     user: str = ""
     password: str = ""

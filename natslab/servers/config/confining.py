@@ -41,7 +41,7 @@ _NEEDS = {
 
 
 class Confined:
-    """What a server whose own configuration is `base` takes of the canonical settings `wanted`.
+    """Return the part of the canonical settings `wanted` that a server configured with `base` takes.
 
     `settings` is the result, `kept` has the keys that stay the lab's, and `notes` a sentence for each other
     change. A port can be opened once, so only the `first` server gets it.

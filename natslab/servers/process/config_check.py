@@ -1,4 +1,4 @@
-"""What nats-server itself reports about a configuration: with `-t`, and in its log."""
+"""nats-server's own errors and warnings about a configuration, from `-t` and from its log."""
 
 from __future__ import annotations
 

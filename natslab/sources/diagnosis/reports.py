@@ -85,24 +85,24 @@ class Entry:
 
     @property
     def client_name(self) -> str:
-        """Of a connection: its name or MQTT client ID, or ""."""
+        """The name or MQTT client ID of a connection, or ""."""
         return str(self.info.get("name") or self.info.get("mqtt_client") or "")
 
     @property
     def is_leafnode(self) -> bool:
-        """Of a connection: whether a leafnode is at its other end."""
+        """Whether a leafnode is at the other end of a connection."""
         return self.info.get("kind") == "Leafnode"
 
     @property
     def filters(self) -> list[str]:
-        """Of a consumer: its filter subjects; empty if it takes the whole stream."""
+        """The filter subjects of a consumer; empty if it takes the whole stream."""
         config = self.config
         filters: list[str] = config.get("filter_subjects") or [config.get("filter_subject")]
         return [] if ">" in filters else [subject for subject in filters if subject]
 
     @property
     def is_filtered_and_read(self) -> bool:
-        """Of a consumer: whether it has a filter, expects acks, and has delivered in the last minute."""
+        """Whether a consumer has a filter, expects acks, and has delivered in the last minute."""
         return bool(
             self.get("delivered.last_active")
             and self.filters
@@ -112,19 +112,19 @@ class Entry:
 
     @property
     def stored_patterns(self) -> list[str]:
-        """Of a stream: patterns for all that it can store; [">"] where its configuration cannot tell."""
+        """Patterns for all subjects that a stream can store; [">"] where its configuration cannot tell."""
         if any(map(self.config.get, ("mirror", "sources", "subject_transform", "allow_msg_schedules"))):
             return [">"]
         return self.config.get("subjects") or [">"]
 
     @property
     def origins(self) -> list[Json]:
-        """Of a stream: the state of its mirror, or of each source."""
+        """The state of a stream's mirror, or of each of its sources."""
         return [*filter(None, [self.info.get("mirror")]), *(self.info.get("sources") or [])]
 
     @property
     def members(self) -> list[str]:
-        """Of a stream or consumer: the servers that hold it."""
+        """The servers that hold a stream or consumer."""
         return [self.server, *(peer["name"] for peer in self.get("cluster.replicas") or [])]
 
 

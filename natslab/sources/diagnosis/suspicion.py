@@ -1,4 +1,4 @@
-"""What a rule yields, and how it names the thing that it is about."""
+"""The result of a rule, and constructors of findings for each kind of resource."""
 
 from __future__ import annotations
 

@@ -90,13 +90,10 @@ class Observer:
         # A server behind a leafnode link answers too, sometimes first, with the permissions of that link.
         own = self.info.get("server_id", "")
         replies = await self.gather(USER_INFO, expect=[own], gap=0)
-        said = (
-            next((r.get("data") for r in replies if server_of(r) and r["server"].get("id") == own), None)
-            or {}
-        )
-        self.account = str(said.get("account", self.account))
-        if said:
-            self._permissions = Permissions.read(said.get("permissions"))
+        reply = next((r for r in replies if server_of(r) and r["server"].get("id") == own), {})
+        if user := reply.get("data"):
+            self.account = str(user.get("account", self.account))
+            self._permissions = Permissions.read(user.get("permissions"))
 
     async def _refused(self) -> bool:
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered

@@ -1,4 +1,4 @@
-"""What the doctor's result covers, and how other views agree with it."""
+"""The coverage of the doctor's result, and its agreement with other views."""
 
 import random
 import string
