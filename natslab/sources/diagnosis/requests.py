@@ -19,12 +19,13 @@ _PUB_ACK = 200  # bytes that one has at most, with an error
 
 def _growing_streams(now: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
     """Streams that have stored messages lately, each with the clients of its account that have sent some."""
+    least = 3 if no_ack else _LEAST  # a publisher that waits for each timeout sends few
     senders: dict[str, list[Entry]] = {}
     for client in now.connections.values():
-        if client.span >= LATELY and client.delta("in_msgs") >= _LEAST:
+        if client.span >= LATELY and client.delta("in_msgs") >= least:
             senders.setdefault(client.get("account"), []).append(client)
     for key, stream in now.streams.items() if senders else ():
-        if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= _LEAST:
+        if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= least:
             yield key, stream, senders.get(key.account, [])
 
 
