@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab import front
-from natslab.authoring import nbval_marks
+from natslab.authoring import kernels, nbval_marks
 from natslab.errors import CommandError
 from natslab.files import LimitError, decoded, load_json, read_bytes, rewriting
 from natslab.learning import notebook_file
@@ -142,6 +142,7 @@ async def _execute(book: Any, folder: Path, timeout: int, at: _Place, scrub: boo
 
     client = NotebookClient(
         book, timeout=timeout, kernel_name="python3", store_widget_state=False,
+        config=kernels.kernel_config(),
         resources={"metadata": {"path": str(folder)}}, extra_arguments=["--IPKernelApp.log_level=40"],
     )  # fmt: skip
 

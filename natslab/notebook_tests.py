@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 import click
 
 from natslab import notebook as books
-from natslab.authoring import nbval_marks
+from natslab.authoring import kernels, nbval_marks
 from natslab.authoring.attempts import attempted
 from natslab.errors import CommandError
 from natslab.files import rewriting, write_atomic
@@ -54,6 +54,9 @@ def run(
         command += ["-p", "no:cacheprovider", "-p", "no:xdist"]
         command.append("--continue-on-collection-errors")  # of one that is broken
         command += ["-p", books.__name__]  # nbval starts sooner
+        command += ["-p", kernels.__name__]
+        # Otherwise pytest compiles natslab again, into files that `pip uninstall` leaves behind.
+        command.append("--assert=plain")
         command += ["--nbval-current-env", "--nbval-cell-timeout", str(timeout)]
         rules = source / "sanitize.cfg"
         if rules.is_file():

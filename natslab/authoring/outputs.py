@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from natslab.authoring import nbval_marks, rules
+from natslab.authoring import kernels, nbval_marks, rules
 from natslab.errors import CommandError
 from natslab.files import rewriting
 from natslab.learning import editions, marks
@@ -41,7 +41,7 @@ def execute(name: str, book: Any, timeout: int) -> None:
             NotebookClient(
                 book, timeout=timeout, kernel_name="python3", store_widget_state=False,
                 resources={"metadata": {"path": folder}}, on_cell_execute=begins,
-                extra_arguments=["--IPKernelApp.log_level=40"],
+                extra_arguments=["--IPKernelApp.log_level=40"], config=kernels.kernel_config(),
             ).execute()  # fmt: skip
         except CellExecutionError as e:
             raise CommandError(f"{at} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None

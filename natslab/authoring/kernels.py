@@ -1,0 +1,39 @@
+"""Connect to the kernels that natslab starts over Unix sockets instead of TCP.
+
+jupyter_client picks five free ports a second before the kernel binds them. A nats-server that starts in the
+meantime can take one, and then the kernel never answers. This module is also a pytest plugin for nbval runs.
+"""
+
+from __future__ import annotations
+
+import os
+import secrets
+import tempfile
+from typing import Any
+
+from traitlets.config import Config
+
+_MAX_SOCKET_PATH = 100  # bytes; macOS allows 104, and jupyter_client appends "-1" to "-5"
+
+
+def _transport_options() -> dict[str, str]:
+    """Return KernelManager options for one kernel, or none if the temporary folder's path is too long."""
+    path = os.path.join(tempfile.gettempdir(), f"kernel-{secrets.token_hex(8)}")
+    return {"transport": "ipc", "ip": path} if len(os.fsencode(path)) <= _MAX_SOCKET_PATH else {}
+
+
+def kernel_config() -> Config:
+    """Return the `config` for one NotebookClient."""
+    return Config({"KernelManager": _transport_options()})
+
+
+def pytest_configure() -> None:
+    """Make Unix sockets the default of this pytest process; nbval has no option for the transport."""
+    from jupyter_client.manager import KernelManager
+
+    initialize = KernelManager.__init__
+
+    def initialize_with_sockets(self: KernelManager, *args: Any, **options: Any) -> None:
+        initialize(self, *args, **(_transport_options() | options))
+
+    KernelManager.__init__ = initialize_with_sockets  # type: ignore[method-assign]
