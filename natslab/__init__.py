@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from natslab.tape import event as events
     from natslab.tape.subject import matches
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"
 former_paths.install()
 __all__ = [
     "AuthRequest", "Cancelled", "ClientError", "CommandError", "Grant",

@@ -19,7 +19,7 @@ from natslab.magics.editor.complete import complete
 from natslab.terminal import settings
 
 _BREAKS = (":", "=", "@")  # where bash begins a new word
-_PATIENCE = "--timeout=500ms"  # of a person who waits for a word
+_PATIENCE = "--timeout=500ms"  # unless NATS_TIMEOUT or the command has another
 
 
 def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) -> list[CompletionItem[str]]:
@@ -97,5 +97,5 @@ class Elsewhere:
     def _names(self, *line: str) -> list[str]:
         result: Any = None
         with contextlib.suppress(NatslabError):
-            result = parse(shlex.join([*self._login, _PATIENCE, *line]), python=False).run()
+            result = parse(shlex.join([_PATIENCE, *self._login, *line]), python=False).run()
         return [] if result is None else [str(name) for name in result.cli_json()]

@@ -483,6 +483,8 @@ class Lab:
     async def _sever(self, client: Client) -> None:
         place, cid = client.server, client.client_id
         if client.loop is loop().asyncio:
+            # Otherwise chance decides whether a message that the previous command published still arrives.
+            await self.hub.sync(1.0, without=self._frozen_servers())
             await client.sever()
         else:
             client.sever_from_outside()
@@ -539,10 +541,12 @@ class Lab:
         self.hub.push()  # clients of the caller's loop cannot write while it waits here
         run(self._settle(timeout))
 
+    def _frozen_servers(self) -> list[str]:
+        return [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
+
     async def _settle(self, timeout: float) -> None:
         end = time.monotonic() + timeout
-        frozen = [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
-        await self.hub.sync(timeout, without=frozen)
+        await self.hub.sync(timeout, without=self._frozen_servers())
         self._reports.flush()
         if await self._traces.settled(max(0.01, end - time.monotonic())):
             self.hub.cool()

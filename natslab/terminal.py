@@ -9,6 +9,7 @@ import os
 import re
 import shlex
 import sys
+import warnings
 from collections.abc import Iterator
 from typing import Any, NoReturn
 
@@ -52,6 +53,8 @@ _HERE = [
 
 def main(words: list[str]) -> NoReturn:
     """Run the line, and end the process as a program of a pipe does."""
+    # Ctrl-C can arrive between creating a coroutine and starting it.
+    warnings.filterwarnings("ignore", "coroutine .* was never awaited", RuntimeWarning)
     try:
         status = do(words)
         if sys.stdout is not None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import unicodedata
 from collections.abc import Iterable, Sequence
@@ -28,15 +29,16 @@ def text_width(text: str, classes: str) -> float:
     names = classes.split()
     size = next((int(c[1:]) for c in names if re.fullmatch(r"t\d\d", c)), 13)
     text = text.replace("\u2068", "").replace("\u2069", "")  # marks of direction: nothing is drawn
+    # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
-        return size * sum(MONO_EM * (2 if _double(c) else 1) for c in text)
-    em = sum(2 * OTHER if _double(c) else _EM.get(c, OTHER) for c in text)
+        return size * math.fsum(MONO_EM * (2 if _double(c) else 1) for c in text)
+    em = math.fsum(2 * OTHER if _double(c) else _EM.get(c, OTHER) for c in text)
     return size * em * SLACK * (BOLD if "w6" in names else 1)
 
 
 def runs_width(runs: Iterable[Run]) -> float:
     """The same for several runs on one line."""
-    return sum(text_width(text, classes) for text, classes in runs)
+    return math.fsum(text_width(text, classes) for text, classes in runs)
 
 
 def _double(c: str) -> bool:

@@ -48,7 +48,8 @@ def strip(player: Player, n: int | None = None) -> Strip:
     at = [(m, m.n or _until(tape, m.t)) for m in film.moments]
     if not at:
         raise CommandError(film.sentence, film.note)
-    at = [(m, n) for m, n in at if n >= tape.first][-MOST:]
+    # A recorded block knows what came before it, but its film must end within it.
+    at = [(m, n) for m, n in at if n >= tape.cut][-MOST:] if at[-1][1] > tape.first else []
     states = [player.at(n) for _, n in at]
     for state in states:
         state.mode, state.selection = "paused", film.selection
@@ -83,7 +84,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
 
 def _until(tape: Tape, t: float) -> int:
     """The last event that is not later than `t`."""
-    low, high = tape.first, tape.head
+    low, high = tape.cut, tape.head
     while low < high:
         middle = (low + high + 1) // 2
         if tape.between(middle - 1, middle)[0].t <= t:

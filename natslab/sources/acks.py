@@ -65,6 +65,7 @@ class _Consumer:
         self.word = ("", math.inf)  # who told it: a leader, and since when it leads
         self.report: dict[str, Any] = {}  # the server's newest
         self.all = False  # an ack answers all before it
+        self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
         self.window = 0.0
         self.acks = 0  # in this window
         self.sent: deque[int] = deque(maxlen=MOST)  # naks and terms that were told: consumer seqs
@@ -82,11 +83,23 @@ class _Consumer:
         self.acks += 1
         return self.acks <= SINGLES
 
+    def apply_to_floor(self, verb: str, seq: int, cseq: int) -> bool:
+        """Move the ack floor as the server does for this answer; return False if the server discards it.
+
+        With ack policy "all", acking a redelivery raises the floor's consumer sequence past the first
+        deliveries of later messages. Those stay pending, and only their next delivery can be answered.
+        """
+        if not self.all or verb == "wpi" or seq <= self.floor[1]:
+            return True
+        if cseq <= self.floor[0]:
+            return False
+        if verb != "nak":
+            self.floor = cseq, seq
+        return True
+
     def rate(self, now: float) -> float:
         """Deliveries and acks a second since the report before, by the server's counters."""
-        done = sum(
-            int((self.report.get(pair) or {}).get("consumer_seq", 0)) for pair in ("delivered", "ack_floor")
-        )
+        done = sum(_sequences(self.report, field)[0] for field in ("delivered", "ack_floor"))
         at, before = self.rated
         self.rated = now, done
         return (done - before) / max(now - at, 0.001)
@@ -173,6 +186,7 @@ class Acks:
         elif self._lapped:
             self._lapped.clear()
         if not one.single(now):
+            self.flush()  # while the deliveries of the waiting acks are still known
             one.hot = True
             self._look((attempt.stream, attempt.consumer))
             await self._turn()
@@ -278,6 +292,7 @@ class Acks:
                 attempt=tries,
                 verb=verb,
                 reason=reason,
+                ignored=not one.apply_to_floor(verb, seq, cseq),
             )
         )
 
@@ -316,6 +331,7 @@ class Acks:
                 client=client,
                 took=self._took.pop((stream, consumer, cseq), 0.0),
                 wire=body.decode(errors="replace")[:WIRE],
+                ignored=not one.apply_to_floor(said["verb"], seq, cseq),
                 **said,
             )
         )
@@ -376,8 +392,10 @@ class Acks:
                 one = self._of(event.stream, event.consumer)
                 if one.hot:
                     continue
+                if event.cseq == 1 and event.how == "observed":
+                    one.floor = (0, 0)  # a reset consumer counts from 1 again, before any report shows it
                 one.attempts.deliver(event.seq, event.cseq, event.attempt, event.t, event.client)
-            elif isinstance(event, Ack):
+            elif isinstance(event, Ack) and not event.ignored:
                 one = self._of(event.stream, event.consumer)
                 one.attempts.answer(event.seq, event.verb, event.t, below=one.all)
                 one.answered = max(one.answered, event.t)
@@ -402,6 +420,10 @@ class Acks:
         one.all = config.get("ack_policy") == "all"
         one.attempts.configure(config)
         one.report = said
+        floor = _sequences(said, "ack_floor")
+        # A report can be older than the newest acks; after a reset the consumer counts from 1 again.
+        recent = self._tape.now() - one.answered < UNDERWAY
+        one.floor = max(one.floor, floor) if recent and _sequences(said, "delivered") >= one.floor else floor
         if not one.made:
             one.made, one.place, one.since = told.made, told.place, told.since
             one.file = self._file(told)
@@ -422,6 +444,7 @@ class Acks:
 
     def _anew(self, one: _Consumer, now: float) -> None:
         """What leads a consumer began to do so at that time."""
+        one.floor = (0, 0)  # the newest acks may be lost; the next report has the floor
         if one.state is not None:
             stored = {seq: at - self._tape.started for seq, (_, at) in one.state.pending.items()}
             one.attempts.restarted(now, stored)
@@ -625,11 +648,15 @@ def _agrees(one: _Consumer, state: State | None) -> bool:
     report = one.report
     if one.file is None or state is None:
         return one.file is None or not (report.get("delivered") or {}).get("consumer_seq")
-    for part, pair in ((state.delivered, "delivered"), (state.floor, "ack_floor")):
-        said = report.get(pair) or {}
-        if part != (said.get("consumer_seq", 0), said.get("stream_seq", 0)):
-            return False
+    if (state.delivered, state.floor) != (_sequences(report, "delivered"), _sequences(report, "ack_floor")):
+        return False
     return bool(len(state.pending) == report.get("num_ack_pending", 0))
+
+
+def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
+    """Return the consumer and stream sequence of "delivered" or "ack_floor" in a consumer's report."""
+    pair = report.get(field) or {}
+    return int(pair.get("consumer_seq", 0)), int(pair.get("stream_seq", 0))
 
 
 def answer(body: bytes) -> dict[str, Any] | None:

@@ -40,9 +40,13 @@ class Attempts:
         self._done: dict[int, Attempt] = {}
         self._heap: list[tuple[float, int]] = []
         self._waits: list[float] | None = None
+        self._early = 0  # the highest sequence that was acked before the ack policy was known
 
     def configure(self, config: dict[str, Any]) -> None:
         """The consumer's configuration in the server's words, at first and when it changed."""
+        early, self._early = self._early, 0
+        if config.get("ack_policy") == "all":
+            self._end_through(early)
         if config.get("ack_policy") == "none":
             waits = [math.inf]
         else:
@@ -72,10 +76,12 @@ class Attempts:
 
     def answer(self, seq: int, verb: str, at: float, *, below: bool = False) -> None:
         """It was answered; `below`: and with it all before it."""
-        if below and verb == "ack":
-            for other in [other for other in self.open if other <= seq]:
-                self._end(other)
-            return
+        if verb in ("ack", "term"):
+            if below:
+                self._end_through(seq)
+                return
+            if self._waits is None:
+                self._early = max(self._early, seq)
         one = self.open.get(seq)
         if one is None:
             return
@@ -113,13 +119,17 @@ class Attempts:
 
     def due(self, now: float) -> list[Attempt]:
         """Those whose wait was over at `now`; each is given once."""
-        out = []
+        out: list[Attempt] = []
         while self._heap and self._heap[0][0] <= now:
             at, seq = heapq.heappop(self._heap)
             one = self.open.get(seq)
-            if one is not None and one.due == at and not one.over:
+            if one is not None and one.due == at and not one.over and not (out and out[-1] is one):
                 out.append(one)
         return out
+
+    def _end_through(self, last: int) -> None:
+        for seq in [seq for seq in self.open if seq <= last]:
+            self._end(seq)
 
     def _end(self, seq: int) -> None:
         self._done[seq] = self.open.pop(seq)

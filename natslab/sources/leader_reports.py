@@ -32,6 +32,7 @@ class Answer(NamedTuple):
 
     streams: list[dict[str, Any]]
     clustered: bool = False
+    requested: float = math.inf  # when the request was sent, tape seconds
 
 
 class Told(NamedTuple):
@@ -43,6 +44,7 @@ class Told(NamedTuple):
     made: str  # when it was created, in the server's words
     said: dict[str, Any]  # what the leader says; of a stream's `consumer_detail` those of that server
     stream: dict[str, Any]  # the stream in the words of the same server
+    requested: float = math.inf  # when that server was asked, tape seconds
 
 
 class Report(NamedTuple):
@@ -166,7 +168,7 @@ class Merger:
         # Who has the only replica leads until there are more: what is chosen then is chosen after this.
         one.leads(server, min(since, now), frozenset({server, *replicas}))
         self._spoke.add(key)
-        return Told(key, server, since, made, said, rows[key[:1]][server])
+        return Told(key, server, since, made, said, rows[key[:1]][server], answers[server].requested)
 
     def _forget(self, key: Key, now: float) -> None:
         one = self._known.pop(key)

@@ -322,7 +322,7 @@ class Monitor:
         if state == "frozen":
             return None
         details: list[dict[str, Any]] = []
-        whats = self._between.due(server)
+        whats, requested = self._between.due(server), self._tape.now()
         connz, varz, accountz, jsz, *links = await asyncio.gather(
             self._ask(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
             self._ask(server, "varz"),
@@ -363,7 +363,7 @@ class Monitor:
             await self._sharing(server, seen)
         # One that has just started does not know yet that it is in a cluster (measured).
         clustered = bool(self._fleet.topology.cluster_of(server)) or "meta_cluster" in jsz
-        return Answer(details, clustered)
+        return Answer(details, clustered, requested)
 
     async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
         try:

@@ -180,8 +180,11 @@ class StreamLedger:
             out.append(Gone(seq, seq, 1, why, how))
         for seq, at in tuple(self._unread.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why == "deleted" and now - at < patience:
-                continue
+            if how == "inferred" and why == "deleted":
+                if now - at < patience:
+                    continue
+                if 0 < _seconds(self.config.get("max_age")) <= RECENT and self._evident(seq) is None:
+                    why = "max_age"  # so short that a message can expire between two reads
             del self._unread[seq]
             out.append(Gone(seq, seq, 1, why, how))
         return merged(sorted(out))

@@ -31,6 +31,7 @@ SINGLES = 2_000  # messages a second and stream that are told one by one
 DROPS = 200  # removals that are told one by one at a time
 PATIENCE = 0.3  # seconds that a removal waits for the request that explains it
 CALM = 2.0  # seconds in which a new leader may still apply what the old one had
+MAX_REPORT_DELAY = 0.4  # seconds after its request that a report is dated at most; the acks view allows 0.5
 
 _STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "num_deleted", "consumer_count")
 _COUNTS = ("num_ack_pending", "num_redelivered", "num_waiting", "num_pending")
@@ -205,8 +206,9 @@ class Streams:
             old = self._news.get(key, 0.0) > self._snapped.get(key, 0.0)
             if self._told.get(key) != data or self._places.get(key) != told.place or old:
                 self._told[key], self._made[key], self._places[key] = data, told.made, told.place
-                self._snapped[key] = self._tape.now()
-                self._snap(told.place, "consumer" if len(key) > 1 else "stream", data)
+                # A report that is read late must not look newer than the deliveries since it was made.
+                at = self._snapped[key] = min(self._tape.now(), told.requested + MAX_REPORT_DELAY)
+                self._snap(told.place, "consumer" if len(key) > 1 else "stream", data, at)
 
     def _never_listed(self) -> None:
         """Tell of streams that took messages and were gone before any report could show them.
@@ -380,7 +382,11 @@ class Streams:
         for store in sorted(stores, key=lambda e: e.seq):
             self._say(store)
         for event in found:
-            done = isinstance(event, Ack) and event.verb in ("ack", "term") and not event.removed
+            done = (
+                isinstance(event, Ack)
+                and event.verb in ("ack", "term")
+                and not (event.removed or event.ignored)
+            )
             said = isinstance(event, Snap) and event.what == "advisory"
             if done or (said and (_removes(event) or _deserts(event))):
                 self._say(event)

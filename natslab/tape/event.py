@@ -242,6 +242,8 @@ class Ack(Base, tag="ack", kw_only=True, omit_defaults=True):
     reason: str = ""  # term: the client's words
     took: float = 0.0  # seconds since the delivery, where the server measured it
     wire: str = ""  # the body as it was sent, e.g. -NAK {"delay":1000000000}; at most 256 characters
+    #: The server discards it: with ack policy "all", its delivery is older than the one acked last.
+    ignored: bool = False
 
     @property
     def removed(self) -> bool:

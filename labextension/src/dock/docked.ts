@@ -58,6 +58,7 @@ export class DockedView extends Widget {
   private refused: Sorry | null = null; // by the kernel, or the browser
   private host = h('div', { class: 'natslab-docked-stage' });
   private note = h('div', { class: 'natslab-docked-sorry', role: 'status' });
+  private noteContent = '';
   private style = h('style');
   private _renamed = new Signal<this, void>(this);
 
@@ -208,11 +209,18 @@ export class DockedView extends Widget {
     if (!sorry) {
       return;
     }
-    const parts: HTMLElement[] = [h('p', { class: 'natslab-docked-what' }, sorry.what), h('p', {}, sorry.next)];
     const offer = this.offer(sorry);
+    // Replacing the button between press and release would lose the click, and the focus.
+    const content = JSON.stringify([sorry, offer?.label]);
+    if (content === this.noteContent) {
+      return;
+    }
+    this.noteContent = content;
+    this.note.dataset.offer = sorry.offer ?? '';
+    const parts: HTMLElement[] = [h('p', { class: 'natslab-docked-what' }, sorry.what), h('p', {}, sorry.next)];
     if (offer) {
       const button = h('button', { type: 'button', class: 'jp-mod-styled jp-mod-accept' }, offer.label);
-      button.addEventListener('click', offer.does);
+      button.addEventListener('click', () => this.offer(sorry)?.does());
       parts.push(button);
     }
     this.note.replaceChildren(...parts);

@@ -49,7 +49,7 @@ function Offer({ sorry, onAttach }: { sorry: Sorry; onAttach?: () => void }) {
     )
   };
   return (
-    <div className="nlp-sorry" data-testid="sorry" role="status">
+    <div className="nlp-sorry" data-testid="sorry" data-offer={sorry.offer} role="status">
       <p className="nlp-what">{sorry.what}</p>
       <p>{sorry.next}</p>
       {sorry.offer && offers[sorry.offer]}{' '}

@@ -300,9 +300,7 @@ async def push(context: Context, account: str | None, operator: str | None, show
         raise _no_resolver(e) from None
     except ValueError:
         found = []
-    if not found:
-        raise _no_resolver(None)
-    # What a server says that is not in operator mode, or looks accounts up elsewhere.
+    # No reply, or that of a server which is not in operator mode or looks accounts up elsewhere.
     if all(one.facts.get("message") == "jwt update skipped" for one in found):
         raise _no_resolver(None)
     rows = [[one.name, one.error or "updated"] for one in sorted(found, key=lambda one: one.name)]

@@ -20,7 +20,7 @@ from natslab.files import MB, read_json
 from natslab.servers.authority import claims, store
 from natslab.servers.authority.lab_operator import LabOperator
 from natslab.servers.authority.store import Account, Holder, Operator
-from natslab.text import available, figure, size
+from natslab.text import available, figure, quoted, size
 
 OPERATOR = flag("--operator", help="of this operator")
 OF_ACCOUNT = click.argument("account", required=False)
@@ -87,6 +87,11 @@ def account_of(operator: str | None, name: str | None) -> Account:
     if len(own := names.keys() - system) != 1:
         raise CommandError("Which account?", available(names))
     return owner.account(own.pop())
+
+
+def forced_flags(operator: str | None) -> str:
+    """Return the flags of a suggested removal. Without --operator it would go to the selected operator."""
+    return "-f" if operator is None else f"--operator {quoted(operator)} -f"
 
 
 class Shown(Facts):

@@ -155,7 +155,8 @@ def rm(context: Context, account: str | None, key: str | None, operator: str | N
         raise CommandError("Which role?", available(_names(owner)))
     role = None if key in owner.plain_keys else owner.role(key)
     described = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
-    line = command("%nats auth account keys rm", owner.name, flags=f"--key {role['key'] if role else key} -f")
+    flags = f"--key {role['key'] if role else key} {common.forced_flags(operator)}"
+    line = command("%nats auth account keys rm", owner.name, flags=flags)
     need_force(force, f"Users of the {described} are no longer accepted.", line)
     owner.nats["signing_keys"].remove(role or key)
     owner.save()

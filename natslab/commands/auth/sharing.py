@@ -8,7 +8,7 @@ import click
 
 from natslab import notices
 from natslab.commands.auth.account import ACCOUNT
-from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, Shown, account_of
+from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, Shown, account_of, forced_flags
 from natslab.commands.cli.context import Context
 from natslab.commands.cli.flags import COUNT, FORCE, JSON, flag, need_force, switch
 from natslab.commands.cli.info import Pairs
@@ -254,14 +254,15 @@ def _listed(account: Account, part: str) -> Rows:
     return Rows(title, columns, rows, known, f"The account {account.name} has no {part}.")
 
 
-def _removed(account: Account, part: str, subject: str, force: bool) -> Text:
+def _removed(operator: str | None, account_name: str | None, part: str, subject: str, force: bool) -> Text:
+    account = account_of(operator, account_name)
     one = _find(account, part, subject)
     need_force(
         force,
         f"This ends what others have of {one_line(subject, 60)}."
         if part == "exports"
         else f"{one_line(subject, 60)} no longer comes.",
-        command(f"%nats auth account {part} rm", subject, account.name, flags="-f"),
+        command(f"%nats auth account {part} rm", subject, account.name, flags=forced_flags(operator)),
     )
     account.nats[part].remove(one)
     account.save()
@@ -315,7 +316,7 @@ def imports(context: Context, account: str | None, operator: str | None) -> Rows
 @FORCE
 def rm_export(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
     """Offer a subject no longer."""
-    return _removed(account_of(operator, account), "exports", subject, force)
+    return _removed(operator, account, "exports", subject, force)
 
 
 @IMPORTS.verb("rm", example="%nats auth account imports rm 'weather.>' OTHER -f", records="")
@@ -325,4 +326,4 @@ def rm_export(context: Context, subject: str, account: str | None, operator: str
 @FORCE
 def rm_import(context: Context, subject: str, account: str | None, operator: str | None, force: bool) -> Text:
     """Take a subject no longer; named as it is called here."""
-    return _removed(account_of(operator, account), "imports", subject, force)
+    return _removed(operator, account, "imports", subject, force)

@@ -220,7 +220,8 @@ def rm(
             f"The lab itself logs in as {user.name}.",
             f"Try it with another user: {command('%nats auth user add', 'joe', owner.name)}",
         )
-    line = command("%nats auth user rm", user.name, owner.name, flags="--revoke -f" if revoke else "-f")
+    flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
+    line = command("%nats auth user rm", user.name, owner.name, flags=flags)
     need_force(force, f"This removes the user {user.name} and its key.", line)
     if revoke:
         owner.section("revocations", {})[user.subject] = int(time.time())

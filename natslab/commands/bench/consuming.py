@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import secrets
+import time
 from collections.abc import AsyncIterator
 from typing import Any
 
@@ -25,6 +27,7 @@ from natslab.text import quoted
 _OWN = "nats-bench"  # the consumer that a run makes for itself
 _IDLE = 10 * 10**9  # ns after which the server removes one that was left behind
 _ACK_WAIT = 30 * 10**9  # ns, the server's default
+_ACK_LAG = 1.0  # seconds to wait for the server to apply the acks that it has received
 _PUBLISH = "%nats bench js pub async foo --create"
 
 _FILTER = many("--filter", help="only messages on these subjects")
@@ -97,6 +100,11 @@ async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measure
             before = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
             meters, _ = await job.measure()
             after = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
+            # The server applies acks from a queue, so its PONG does not confirm them.
+            deadline = time.monotonic() + (_ACK_LAG if acks != "none" else 0)
+            while after["num_ack_pending"] > before["num_ack_pending"] and time.monotonic() < deadline:
+                await asyncio.sleep(0.02)
+                after = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
         beside = None
         if flags.get("nats_py"):
             async with own():

@@ -104,7 +104,7 @@ class Job:
             raise CommandError(
                 "nats-py is measured with a password or a token, and nothing else.", "Leave out --nats-py."
             )
-        self.msgs: int = _planned(flags)
+        self.msgs: int = flags["msgs"] if run == "serve" else _planned(flags)  # a service has no end
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
         self.total = self.msgs if shared else self.msgs * self.clients
         if subject := flags.get("subject"):

@@ -182,7 +182,7 @@ async def view(context: Context, subject: str, stream: str | None) -> Counted:
 
 
 def _added(line: Context, sign: str) -> list[str]:
-    amount = sign + str(line.values["value"]).lstrip("+")
+    amount = _amount(str(line.values["value"]), sign)
     return frame(value_of(line, "subject"), INBOX, [("Nats-Incr", amount)], b"")
 
 

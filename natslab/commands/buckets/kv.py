@@ -207,7 +207,8 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
     async with opened(context, bucket) as kv:
         made = _written(bucket, key, await kv.create(key, data, ttl or 0.0))
         least = int(kv.config.get("subject_delete_marker_ttl") or 0)
-    if ttl and ttl * 1e9 < least:
+    # The server keeps the TTL as it is in a bucket without history.
+    if ttl and ttl * 1e9 < least and kv.config.get("max_msgs_per_subject") != 1:
         made.notes.append(
             f"the key lives {duration(least)}: the server raises a lifetime to the bucket's --marker-ttl."
         )

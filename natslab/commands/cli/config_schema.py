@@ -333,8 +333,6 @@ def _value(value: Any, kind: Any, where: str, what: str) -> Any:
         raise CommandError(f"{where}: {_shape(value)} is too large.", f"At most {kind.most}.")
     if found is not None:
         return found
-    if kind is TEXT and value == "":
-        return ""
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
         raise CommandError(
             f"{where}: {value} are nanoseconds, as in the server's JSON.", f"Write the unit: {value}s"

@@ -179,6 +179,7 @@ class Group(click.Command):
         self.commands: dict[str, Verb | Group] = {}
         self.flags = flags
         self.within = ""  # the group that it is in
+        self.path = name  # the words that select it, e.g. "nats stream cluster"
         self.file = ""  # the module that declares it
         self.example = example
         super().__init__(
@@ -263,6 +264,7 @@ class Group(click.Command):
             name, aliases, help, self.flags, group_flags=group_flags, why=why, shared=shared or self.shared
         )
         made.within = self.name or ""
+        made.path = f"{self.path} {name}"
         made.file = sys._getframe(1).f_globals["__name__"]
         return made
 
@@ -487,8 +489,7 @@ def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> c
 def _unknown(group: Group, name: str) -> CommandError:
     left_out = {one: why for names, why in LEFT_OUT.get(group.name or "", {}).items() for one in names}
     if name in left_out:
-        path = "" if group is NATS else f"{group.name} "
-        return CommandError(f"natslab has no `nats {path}{name}`.", left_out[name], name)
+        return CommandError(f"natslab has no `{group.path} {name}`.", left_out[name], name)
     if group is NATSLAB and name == "isolate":
         return CommandError(
             "There is no verb 'isolate' in natslab.",
@@ -498,19 +499,15 @@ def _unknown(group: Group, name: str) -> CommandError:
     other = NATSLAB if group is NATS else NATS
     if name in other.names():
         return CommandError(
-            f"There is no verb {_quoted(name)} in {_path(group)}.",
+            f"There is no verb {_quoted(name)} in {group.path}.",
             f"Did you mean %{other.name} {name}?",
             name,
         )
     # Short aliases are like almost anything.
     named = [n for n in group.names() if len(n) > 2 or n in group.commands]
     near = difflib.get_close_matches(name, [*named, "help"], 1, 0.65)
-    hint = f"Did you mean {near[0]}?" if near else f"What there is: %{_path(group)} --help"
-    return CommandError(f"There is no verb {_quoted(name)} in {_path(group)}.", hint, name)
-
-
-def _path(group: Group) -> str:
-    return (group.name or "") if group in ROOTS.values() else f"nats {group.name}"
+    hint = f"Did you mean {near[0]}?" if near else f"What there is: %{group.path} --help"
+    return CommandError(f"There is no verb {_quoted(name)} in {group.path}.", hint, name)
 
 
 def _quoted(text: str) -> str:

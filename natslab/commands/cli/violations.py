@@ -95,11 +95,15 @@ async def _error(context: Context, client: Plain, said: str) -> ClientError:
 
 async def _asked(context: Context) -> Permissions | None:
     """The server tells a user its permissions, if they allow the question."""
-    from natslab.sources.survey.observer import USER_INFO
+    from natslab.sources.survey.user_info import USER_INFO, request_user_info
     from natslab.tape.permissions import Permissions
 
     with contextlib.suppress(NatslabError, nats.errors.Error, OSError, ValueError, KeyError, TypeError):
         async with context.client() as client:
-            answer = await client.request(USER_INFO, timeout=0.5)
-            return Permissions.read(load_json(answer.data)["data"]["permissions"])
+
+            async def request() -> dict[str, Any]:
+                return dict(load_json((await client.request(USER_INFO, timeout=0.5)).data))
+
+            reply = await request_user_info(request, client._server_info.get("server_id", ""))
+            return Permissions.read(reply["data"]["permissions"])
     return None

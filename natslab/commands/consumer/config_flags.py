@@ -316,8 +316,6 @@ def oddities(asked: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
     for name, (want, have) in changes(asked, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():
         if not asked.get(name) or name in ("name", "durable_name", "pause_until", "opt_start_time"):
             continue
-        if name == "max_deliver" and want in (0, -1) and have in (0, -1):
-            continue
         kind = CONSUMER.get(name)
         said = f"{name} {shown(want, kind)} was asked for, and the server stored {shown(have, kind)}"
         if name == "ack_wait" and stored.get("backoff"):

@@ -12,10 +12,10 @@ from natslab.commands.cli.protocol_lines import requested
 from natslab.commands.cli.registry import NATS
 from natslab.commands.cli.results import one_line
 from natslab.files import load_json
+from natslab.sources.survey.user_info import USER_INFO, request_user_info
 from natslab.text import size
 
 ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
-_USER_INFO_ATTEMPTS = 5
 
 
 @ACCOUNT.verb(
@@ -29,8 +29,9 @@ _USER_INFO_ATTEMPTS = 5
 async def info(context: Context) -> Facts:
     """Show the account, its permissions, and what it uses of JetStream."""
     async with context.client() as client:
-        user = context.accounts.named(await _user_info(context, client)).get("data") or {}
         said = getattr(client, "_server_info", {})
+        reply = await request_user_info(lambda: _ask(context, client, USER_INFO), said.get("server_id", ""))
+        user = context.accounts.named(reply).get("data") or {}
         prefix = (context.js_api_prefix or "").rstrip(".")
         domain = context.js_domain or context.domain
         api = prefix or (f"$JS.{domain}.API" if domain else "$JS.API")
@@ -74,17 +75,6 @@ async def info(context: Context) -> Facts:
         why = (js.get("error") or {}).get("description", "it is not there") if js else "nobody answers for it"
         sections["JetStream"] = [("Available", f"no: {why}")]
     return Facts(sections, facts)
-
-
-async def _user_info(context: Context, client: Any) -> dict[str, Any]:
-    """Ask again if a server behind a leafnode link answers first: it describes the link, not this user."""
-    own = getattr(client, "_server_info", {}).get("server_id")
-    for _ in range(_USER_INFO_ATTEMPTS):
-        reply = await _ask(context, client, "$SYS.REQ.USER.INFO")
-        server = reply.get("server")
-        if not isinstance(server, dict) or server.get("id") == own:
-            break
-    return reply
 
 
 async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:

@@ -97,7 +97,6 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
 
     h = %nats sub orders.new returns a handle at once: h.messages, h.count, h.wait(), h.stop().
     """
-    _no_body(context, "subscribe")
     of_stream = streams.asked(flags)
     if not subjects and not flags["inbox"] and not of_stream:
         raise CommandError("subscribe needs a subject.", "For example: %nats sub 'orders.>'")
@@ -140,11 +139,6 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
 def _check_group(group: str) -> None:
     if group and (not group.isprintable() or " " in group or len(group) > 200):
         raise CommandError(f"{one_line(group, 60)!r} cannot be a queue group.", "Use a word without blanks.")
-
-
-def _no_body(context: Context, verb: str) -> None:
-    if context.body is not None:
-        raise CommandError(f"{verb} takes no cell body.", f"Write it with one %: %nats {verb} …")
 
 
 @NATS.verb(
@@ -489,7 +483,6 @@ async def trace(
 @switch("--json", "-j", help="show the times as JSON")
 async def rtt(context: Context, iterations: int) -> RoundTrips:
     """Measure round trips to the server; the times are in the result."""
-    _no_body(context, "rtt")
     async with context.client() as client:
         times = [await _round_trip(client, context.timeout) for _ in range(iterations)]
         info = getattr(client, "_server_info", {})
@@ -556,7 +549,6 @@ def _events_wire(line: Context) -> list[str]:
 )
 async def events(context: Context, wait: float | None, **flags: Any) -> Events:
     """Listen to what servers and JetStream tell, and go on: the events gather in the handle."""
-    _no_body(context, "events")
     if flags["since"] is not None and not flags["stream"]:
         raise CommandError("--since is about events that a stream has stored.", "Name it: --stream NAME")
     try:

@@ -95,8 +95,7 @@ class Events(Handle):
 
     async def _on(self, client: Client, subjects: list[str], shown: Callable[[str], str]) -> None:
         async def heard(msg: Msg) -> None:
-            if not self.ended and self._pattern.search(msg.data.decode("utf-8", "replace")):
-                await self._got(Message(shown(msg.subject), msg.data, pattern=msg.subject))
+            await self._read(Message(shown(msg.subject), msg.data, pattern=msg.subject))
 
         before = client.last_error
         for subject in subjects:

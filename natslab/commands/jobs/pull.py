@@ -146,11 +146,15 @@ class Pull:
                 got += ending.got
                 pin = ending.pin = ending.pin or pin
                 # A request may expire while the server still hands out what is there.
-                early = ending.pending > 0 if self.now and got else self._longest < wait
+                # With a short max_expires it may even expire before the first of those messages.
+                if self.now and ending.got:
+                    early, until = ending.pending > 0, time.monotonic() + SHORT
+                else:
+                    early = self._longest < wait
                 cut = ending.status == 408 and early
                 if ending.enough or got >= self.batch or not (ending.status == 200 or cut):
                     return ending
-                left = SHORT if self.now and got else until - time.monotonic()
+                left = SHORT if self.now and ending.got else until - time.monotonic()
                 wait = min(self.wait, max(0.001, left))
         except nats.errors.TimeoutError:
             if got:

@@ -311,7 +311,10 @@ class Pushed(Reader):
     async def start(self, client: Client) -> None:
         """See Reader."""
         await super().start(client)
-        config = (await info(self.api, self.stream, self.consumer))["config"]
+        about = await info(self.api, self.stream, self.consumer)
+        config = about["config"]
+        if self.at_end and about["num_pending"] == 0 and about["num_ack_pending"] == 0:
+            self._over.set()  # no message will come to mark the end
         group = self._group if self._group is not None else config.get("deliver_group", "")
         if config.get("deliver_group", "") != group:
             there = config.get("deliver_group")

@@ -21,6 +21,8 @@ from natslab.errors import CommandError, NatslabError
 from natslab.files import write_atomic
 from natslab.servers.process.disk import folder
 
+_MAX_EARLY_REPLIES = 1000
+
 
 class Subscribed(Handle):
     """The messages of a subscription."""
@@ -32,6 +34,7 @@ class Subscribed(Handle):
         self._flags = flags
         self._program = external_program.Program(flags["translate"]) if flags["translate"] else None
         self._awaited: dict[str, int] = {}
+        self._early_replies: dict[str, Message] = {}  # arrived before --translate had finished their request
         self._began = time.time()
         self._dump: Path | None = flags["dump"]
         if self._dump is not None:
@@ -53,11 +56,14 @@ class Subscribed(Handle):
             prefix = bytes(client._inbox_prefix).decode()
 
             async def answered(msg: Msg) -> None:
+                reply = Message(msg.subject, msg.data, dict(msg.headers or {}), at=time.time())
                 number = self._awaited.pop(msg.subject, None)
                 if number is not None:
-                    self.replies[number] = Message(
-                        msg.subject, msg.data, dict(msg.headers or {}), at=time.time()
-                    )
+                    self.replies[number] = reply
+                elif self._program is not None:
+                    self._early_replies.setdefault(msg.subject, reply)
+                    if len(self._early_replies) > _MAX_EARLY_REPLIES:
+                        del self._early_replies[next(iter(self._early_replies))]
 
             await client.subscribe(f"{prefix}.>", cb=answered)
 
@@ -72,7 +78,9 @@ class Subscribed(Handle):
                 _, message.data = await self._program.run(message.subject, message.data, stdin=message.data)
             except NatslabError as e:
                 self.errors.append(e)
-        if self._flags["match_replies"] and message.reply:
+        if message.reply in self._early_replies:
+            self.replies[self.count + 1] = self._early_replies.pop(message.reply)
+        elif self._flags["match_replies"] and message.reply:
             self._awaited[message.reply] = self.count + 1
         if self._dump is not None:
             self._write(self._dump / f"{self.count + 1}.json", message)

@@ -219,6 +219,7 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
 
 
 async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
+    client = None
     try:
         client = await line.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
         undo.push_async_callback(client.close)
@@ -229,6 +230,8 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
         assert isinstance(client, Guest)
         client.permit = observer.permit
     except Exception as e:
+        if isinstance(client, Guest) and client.refusal:  # e.g. expired just after it was accepted
+            raise client.refusal from None
         said = client_errors.sentence(e, doing="attach", where=line.where, timeout=line.timeout)
         if re.search(r"the lab|%natslab (status|log)", said.hint):  # advice for lines that could use a lab
             raise ClientError(said.what, "Check the address and the login.") from None

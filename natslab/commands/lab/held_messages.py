@@ -115,12 +115,19 @@ async def _answer(
     )
     config = after["config"]
     wait = _wait(config, message.attempt)
-    if verb == "ack" and config["ack_policy"] == "all":
+    cumulative = config["ack_policy"] == "all"
+    floor = before["ack_floor"]
+    if cumulative and verb != "wpi" and seq > floor["stream_seq"] and message.cseq <= floor["consumer_seq"]:
+        result.words = f"{name}: the server discarded the {verb}"
+        result.notes.append(_DISCARDED.format(seq=seq, cseq=message.cseq, floor=floor["consumer_seq"]))
+        return result
+    if cumulative and verb in ("ack", "term"):
         freed = [k for k in lab.held if k[:2] == (stream, consumer) and k[2] < seq]
         for key in freed:
             del lab.held[key]
-        result.notes.append(f"the consumer's ack policy is all: everything up to {seq} is acknowledged.")
-    if before["ack_floor"]["stream_seq"] >= seq or _unchanged(verb, before, after):
+        settled = "up to" if verb == "ack" else "before"
+        result.notes.append(f"the consumer's ack policy is all: everything {settled} {seq} is acknowledged.")
+    if floor["stream_seq"] >= seq or _unchanged(verb, before, after):
         result.words = f"{name}: too late for the {verb}"
         kept = (await api.call(f"STREAM.INFO.{stream}"))["config"].get("retention", "limits") == "limits"
         result.notes.append((_VAIN if kept else _TAKEN).format(seq=seq, stream=one_line(stream)))
@@ -140,6 +147,10 @@ _SAID = {
 }
 _OVER = "acknowledged, given up, or removed from the stream before"
 _VAIN = f"it changed nothing: {{seq}} was not waiting for an answer any more ({_OVER})."
+_DISCARDED = (
+    "with ack policy all, only deliveries after the ack floor (consumer sequence {floor}) can be answered, "
+    "and this one has consumer sequence {cseq}. If {seq} is still pending, answer its next delivery."
+)
 _TAKEN = (
     f"{{seq}} was not waiting for an answer any more ({_OVER}); {{stream}} drops what is "
     "acknowledged, and so it drops {seq} if it still had it."

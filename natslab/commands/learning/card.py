@@ -54,15 +54,12 @@ class Card(Result):
         return self.html(True)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        bundle = {"text/plain": repr(self)}
-        if self.shown_as_json:
-            return bundle
         from natslab.playback.card import MIME
 
         shown = self.widget()._repr_mimebundle_()
         data, meta = shown if isinstance(shown, tuple) else (shown or {}, {})
         page = f'<div class="natslab-result">{self.html(False)}</div>'
-        return {**data, MIME: {"html": self.html(True)}, "text/html": page, **bundle}, meta
+        return {**data, MIME: {"html": self.html(True)}, "text/html": page, "text/plain": repr(self)}, meta
 
 
 def marked_up(text: str) -> str:

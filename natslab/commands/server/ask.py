@@ -29,6 +29,7 @@ from natslab.text import available, listed
 F = TypeVar("F", bound=Callable[..., Any])
 
 _GAP = 0.3  # seconds without a further answer that end the wait
+_EXPECTED_GAP = 1.5  # the same while a known number of answers is incomplete: a busy or distant server
 
 
 #: Why, of most verbs of servers.
@@ -166,7 +167,7 @@ async def _gather(
         while awaited if names else (not expect or len(answers) < expect):
             left = begun + (context.timeout if answers else first) - time.monotonic()
             if answers and not names:
-                left = min(left, _GAP)
+                left = min(left, _EXPECTED_GAP if expect else _GAP)
             if left <= 0:
                 break
             try:

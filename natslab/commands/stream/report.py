@@ -14,6 +14,7 @@ from natslab.commands.cli.context import Context
 from natslab.commands.cli.expression import condition
 from natslab.commands.cli.flags import DURATION, FILE, JSON, NUMBER, Number, flag, switch, together
 from natslab.commands.cli.info import STREAM_INFO, Info, Listing, Names, Pairs, Reported
+from natslab.commands.cli.leadership import Lead
 from natslab.commands.cli.names import is_internal, unshown
 from natslab.commands.cli.protocol_lines import ask
 from natslab.commands.cli.report import bar
@@ -279,7 +280,7 @@ async def _holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set
 def _tests(said: dict[str, Any], taking: set[str] | None) -> Iterator[Callable[[dict[str, Any]], bool]]:
     """One test for each flag that was given; those of the CLI: at most so many, so long or longer."""
     if said["server_name"]:
-        yield lambda s: said["server_name"] in _replicas(s.get("cluster") or {}).replace("*", "").split(", ")
+        yield lambda s: said["server_name"] in Lead.of(s.get("cluster") or {}).peers
     if said["cluster"]:
         yield lambda s: (s.get("cluster") or {}).get("name") == said["cluster"]
     if said["empty"]:

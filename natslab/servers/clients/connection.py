@@ -106,6 +106,31 @@ class Plain(Authenticating):
             raise
         limit_shutdown(self._transport)
 
+    async def _attempt_reconnect(self) -> None:
+        # After two losses in quick succession nats-py resolves one future twice, in its last statement.
+        # asyncio would print that error into whichever cell runs next.
+        with contextlib.suppress(asyncio.InvalidStateError):
+            await super()._attempt_reconnect()
+
+    async def _close(self, status: int, do_cbs: bool = True) -> None:
+        try:
+            await super()._close(status, do_cbs)
+        except OSError:
+            # What was still buffered went nowhere: the connection is broken. nats-py has thrown the
+            # buffer away and stopped half-way; the second time it comes to the end.
+            self._status = NatsClient.DISCONNECTED
+            with contextlib.suppress(OSError):
+                await super()._close(status, do_cbs)
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            if task is None or task.cancelling():
+                raise
+            # Nobody cancelled us: nats-py cancelled its reconnecting while that waited for the end of the
+            # transport, and a future goes with the task that waits for it. The transport has ended.
+            self._transport = None
+            self._status = NatsClient.DISCONNECTED
+            await super()._close(status, do_cbs)
+
     async def _process_pong(self) -> None:
         # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the
         # exception ends its reading for ever (measured); so such a waiter gets one that can be set.
@@ -282,21 +307,6 @@ class Connection(Plain):
 
     async def _close(self, status: int, do_cbs: bool = True) -> None:
         try:
-            await super()._close(status, do_cbs)
-        except OSError:
-            # What was still buffered went nowhere: the connection is broken. nats-py has thrown the
-            # buffer away and stopped half-way; the second time it comes to the end.
-            self._status = NatsClient.DISCONNECTED
-            with contextlib.suppress(OSError):
-                await super()._close(status, do_cbs)
-        except asyncio.CancelledError:
-            task = asyncio.current_task()
-            if task is None or task.cancelling():
-                raise
-            # Nobody cancelled us: nats-py cancelled its reconnecting while that waited for the end of the
-            # transport, and a future goes with the task that waits for it. The transport has ended.
-            self._transport = None
-            self._status = NatsClient.DISCONNECTED
             await super()._close(status, do_cbs)
         finally:
             if self.is_closed:

@@ -256,9 +256,4 @@ def _headers(block: bytes) -> dict[str, str]:
 
 def moment(text: str) -> datetime.datetime:
     """A time as the server writes it (RFC 3339, up to nanoseconds), to the microsecond."""
-    head, dot, rest = text.partition(".")
-    if dot:
-        digits = rest.rstrip("Z").split("+")[0].split("-")[0]
-        zone = rest[len(digits) :]
-        text = f"{head}.{digits[:6]:0<6}{zone}"
-    return datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+    return datetime.datetime.fromisoformat(text)

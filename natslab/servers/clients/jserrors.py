@@ -190,7 +190,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     10072: ("The server cannot write the backup to its disk", "Is the disk full? %natslab log shows why."),
     10073: ("The request names two different stream templates", "Templates are gone: use streams."),
     10074: (
-        "{Place} is to have {replicas} replicas, and there is one server, which can hold one",
+        "{Group} is to have {replicas} replicas, and there is one server, which can hold one",
         "On one server use --replicas 1 (num_replicas: 1 in YAML).",
     ),
     10075: ("No other server can take over the replica", "There must be a server that holds none yet."),
@@ -610,6 +610,7 @@ def _names(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
         "place": place,
         "such": place if stream else "such stream",
         "group": group,
+        "Group": group[0].upper() + group[1:],
         "Place": place[0].upper() + place[1:],
         "stream": stream or "NAME",
         "things": things,

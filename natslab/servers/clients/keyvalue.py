@@ -8,6 +8,7 @@ from typing import Any
 
 from natslab.errors import ClientError, CommandError
 from natslab.servers.clients.direct_get import Kept, Reader
+from natslab.servers.clients.headers import header_size
 from natslab.servers.clients.js_publish import store
 from natslab.servers.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.text import command
@@ -177,10 +178,10 @@ class KeyValue:
         try:
             ack = await store(self.api.client, subject, value, headers, self.api.timeout, self.api.heard)
         except JetStreamError as e:
-            raise self._full(e, len(value)) from None
+            raise self._full(e, len(value), header_size(headers) if headers else 0) from None
         return ack.seq
 
-    def _full(self, error: JetStreamError, size: int) -> JetStreamError:
+    def _full(self, error: JetStreamError, size: int, header_bytes: int) -> JetStreamError:
         if error.code == 10077:
             return _changed(
                 error,
@@ -189,9 +190,11 @@ class KeyValue:
                 "or purge keys.",
             )
         if error.code == 10054:
+            # The server counts the headers towards the limit.
+            headers = f" and its headers {header_bytes:,}" if header_bytes else ""
             return _changed(
                 error,
-                f"The value has {size:,} bytes, and the bucket {self.name} takes "
+                f"The value has {size:,} bytes{headers}, and the bucket {self.name} takes "
                 f"{self.config['max_msg_size']:,}: nothing was written.",
                 f"Raise its limit: {command('%js kv edit', self.name, flags='--max-value-size SIZE')}",
             )

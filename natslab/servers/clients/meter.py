@@ -22,7 +22,7 @@ SUBJECTS = 64  # tallies of one client and way; the rest shares one, called ">"
 class Tally:
     """Messages of one subject or subscription, ever increasing."""
 
-    __slots__ = ("bytes", "count", "first", "key", "queue", "read", "read_bytes", "sid", "subject")
+    __slots__ = ("bytes", "count", "earlier", "first", "key", "queue", "read", "read_bytes", "sid", "subject")
 
     def __init__(self, key: object, subject: str, sid: int, queue: str) -> None:
         self.key = key
@@ -32,6 +32,7 @@ class Tally:
         self.count = 0
         self.bytes = 0
         self.first: tuple[str, ...] = ()
+        self.earlier: tuple[str, ...] = ()  # the samples of the previous report
         self.read = 0
         self.read_bytes = 0
 
@@ -94,12 +95,13 @@ class Meter:
             else:
                 tally = Tally(key, pattern or subject, sid, queue)
             self._tallies[key] = tally
-        tally.count += count
-        tally.bytes += size
         if len(tally.first) < SAMPLES and subject not in tally.first:
             tally.first = (*tally.first, subject)
         elif fast and self.hot:
             self.fast[key] = tally
+        # After the samples: a reader that sees the count must find a sample.
+        tally.count += count
+        tally.bytes += size
 
     def cool(self) -> None:
         """The rush is over: judge the next messages anew."""
@@ -124,7 +126,9 @@ class Meter:
                 continue
             tally.read += count
             tally.read_bytes += size
-            first, tally.first = tally.first, ()
+            # Messages that were counted while the previous report was made have left no sample.
+            first, tally.first = tally.first or tally.earlier, ()
+            tally.earlier = first
             self._sum += count
             out.append(
                 Bulk(

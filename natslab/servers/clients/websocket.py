@@ -85,7 +85,7 @@ class WebSocketClient:
         try:
             while (line := await self._line()) != "PONG":
                 if line.startswith("MSG "):
-                    self._came += [line, await self._line()]
+                    self._came += [line, await self._line(skip=int(line.rpartition(" ")[2]))]
                 elif line.startswith("-ERR"):
                     error = ClientError(f"The server said {line}.", "Its log says more: %natslab log")
                 elif line == "PING":
@@ -111,8 +111,9 @@ class WebSocketClient:
         except WebSocketError:
             raise _closed() from None
 
-    async def _line(self) -> str:
-        while b"\r\n" not in self._buffer:  # a frame may end anywhere
+    async def _line(self, skip: int = 0) -> str:
+        """Read up to the first line end after `skip` bytes: a payload may contain line ends itself."""
+        while (end := self._buffer.find(b"\r\n", skip)) < 0:  # a frame may end anywhere
             try:
                 frame = await asyncio.wait_for(self._socket.read_message(), _WAIT)
             except TimeoutError:
@@ -120,7 +121,7 @@ class WebSocketClient:
             if not isinstance(frame, bytes):
                 raise _closed()
             self._buffer += frame
-        line, _, self._buffer = self._buffer.partition(b"\r\n")
+        line, self._buffer = self._buffer[:end], self._buffer[end + 2 :]
         return line.decode(errors="replace")
 
 

@@ -88,7 +88,8 @@ async def configure(
 async def _apply(fleet: Fleet, server: Server, new: Settings, done: Configured, *, force: bool) -> list[str]:
     """Give one server the overlay `new`, and return the warnings about it that the server logs."""
     log_size = server.log_size()
-    relinks = new.get("cluster") != server.overlay.get("cluster")  # a reload may close the routes
+    # A reload may close the routes, and the meta leader learns of new tags only with the next statistics.
+    affects_peers = any(new.get(key) != server.overlay.get(key) for key in ("cluster", "server_tags"))
     if await _reloads(server, new):
         done.reloaded.append(server.name)
     else:
@@ -104,7 +105,7 @@ async def _apply(fleet: Fleet, server: Server, new: Settings, done: Configured, 
             f"Server {server.name} refused the new configuration: {failure}.", refusals.advice(failure)
         )
     await _logs_in(fleet, server)
-    if (done.restarted or relinks) and all(one.state == "up" for one in fleet.servers.values()):
+    if (done.restarted or affects_peers) and all(peer.state == "up" for peer in fleet.servers.values()):
         await fleet.ready()
     return config_check.logged_warnings(problems)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -11,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import nats.errors
 from nats.aio.msg import Msg
 
-from natslab.errors import ServerError
+from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.text import listed
 
@@ -19,7 +20,9 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
 STEP = 0.01  # seconds between two looks, while nobody else has anything to do
-_INTRODUCED = 2.0  # seconds; measured 0.002
+_INTRODUCED = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
+_ROUTED = 3.0  # seconds; a server dials a lost route again after one
+_REPEAT = 0.2  # seconds
 PATIENCE = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
 
 
@@ -36,6 +39,7 @@ async def ready(fleet: Fleet, waits: Callable[[str], None], patience: float = PA
     while True:
         missing = await _missing_of_meta(fleet) or await _missing_of_leafs(fleet)
         if not missing:
+            await _wait_for_routes(fleet)
             await _introduced(fleet)
             return
         if missing != told:
@@ -62,11 +66,16 @@ async def meta(fleet: Fleet, name: str) -> dict[str, Any]:
     return {}
 
 
-async def _missing_of_meta(fleet: Fleet) -> str:
+def _reachable_members(fleet: Fleet) -> list[str]:
+    """The running cluster members that are not cut off from most others."""
     clustered = [name for names in fleet.topology.clusters.values() for name in names]
     together = reached(middle(fleet), states(fleet), wires(fleet))
-    names = [name for name in running(fleet, clustered) if name in together]
-    if len(clustered) < 2 or not names:
+    return [name for name in running(fleet, clustered) if name in together]
+
+
+async def _missing_of_meta(fleet: Fleet) -> str:
+    names = _reachable_members(fleet)
+    if sum(map(len, fleet.topology.clusters.values())) < 2 or not names:
         return ""  # one alone waits for a second in vain
     leader = (await meta(fleet, names[0])).get("leader", "")
     if leader not in fleet.servers:
@@ -89,13 +98,40 @@ async def _missing_of_meta(fleet: Fleet) -> str:
     return ""
 
 
+async def _wait_for_routes(fleet: Fleet) -> None:
+    """Wait a few seconds at most for the routes between cluster members, which a configuration may prevent.
+
+    The meta group needs only the routes of its leader. Two servers that dial each other at once can close
+    both connections as duplicates, and exchange no messages until they have dialled again.
+    """
+    up = [name for name in _reachable_members(fleet) if fleet.servers[name].state == "up"]
+    end = time.monotonic() + _ROUTED
+    for members in fleet.topology.clusters.values():
+        for a, b in itertools.combinations([name for name in members if name in up], 2):
+            while time.monotonic() < end and await _lacks_route(fleet, a, b):
+                await asyncio.sleep(STEP)
+
+
+async def _lacks_route(fleet: Fleet, a: str, b: str) -> bool:
+    """Whether one of two servers reports no route to the other, although no fault is set on their link."""
+    link = fleet.wiring.find(a, b)
+    if link is not None and link.state != "open":
+        return False
+    with contextlib.suppress(LabError):  # one of them has gone meanwhile
+        for name, other in ((a, b), (b, a)):
+            routes = (await fleet.ask(name, "routez")).get("routes") or []
+            if all(route.get("remote_name") != other for route in routes):
+                return True
+    return False
+
+
 async def _introduced(fleet: Fleet) -> None:
     """Let every server tell the others how much room it has, and wait until the meta leader has heard it.
 
     They do by themselves, now and then; until then the leader gives a server that has just come nothing
     to keep ("peer offline", measured).
     """
-    names = running(fleet, [name for members in fleet.topology.clusters.values() for name in members])
+    names = _reachable_members(fleet)
     if len(names) < 2:
         return
     leader = (await meta(fleet, names[0])).get("leader", names[0])
@@ -112,8 +148,11 @@ async def _introduced(fleet: Fleet) -> None:
         sub = await system.subscribe("$SYS.SERVER.*.STATSZ", cb=hear)
         try:
             async with asyncio.timeout(_INTRODUCED):
-                await system.publish("$SYS.REQ.SERVER.PING.STATSZ", b"")  # no reply: tell everybody
-                await heard.wait()
+                while missing:  # the request is lost while a route reconnects
+                    await system.publish("$SYS.REQ.SERVER.PING.STATSZ", b"")  # no reply: tell everybody
+                    with contextlib.suppress(TimeoutError):
+                        async with asyncio.timeout(_REPEAT):
+                            await heard.wait()
                 await asyncio.sleep(STEP)  # the leader reads it when we do
         finally:
             await sub.unsubscribe()
@@ -133,7 +172,17 @@ async def _missing_of_leafs(fleet: Fleet) -> str:
     late = []
     for name in leafs:
         hubs = running(fleet, list(fleet.topology.hubs[name]))
-        # A leafnode says of itself whether it has its hub.
-        if hubs and not (await fleet.ask(name, "leafz")).get("leafs"):
+        if hubs and not await _exchanged_interest(fleet, name, hubs):
             late.append(name)
     return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
+
+
+async def _exchanged_interest(fleet: Fleet, leaf: str, hubs: list[str]) -> bool:
+    """Whether a leafnode is connected, and both ends have the other's subscriptions.
+
+    These follow the connection by a round trip; until then a request across it finds no responders.
+    """
+    links = (await fleet.ask(leaf, "leafz")).get("leafs") or []
+    for hub in {link["name"] for link in links}.intersection(hubs):
+        links += [link for link in (await fleet.ask(hub, "leafz")).get("leafs") or [] if link["name"] == leaf]
+    return bool(links) and all(link.get("subscriptions") for link in links)

@@ -5,6 +5,10 @@ from __future__ import annotations
 import contextlib
 import random
 import socket
+from collections import deque
+
+#: The ports returned last. They still look free while a caller collects several before it binds any.
+_recent: deque[int] = deque(maxlen=1000)
 
 
 def free_port() -> int:
@@ -14,7 +18,10 @@ def free_port() -> int:
     ports, and listens there a second later.
     """
     for port in iter(lambda: random.randrange(20_000, 32_768), 0):
+        if port in _recent:
+            continue
         with socket.socket() as probe, contextlib.suppress(OSError):
             probe.bind(("127.0.0.1", port))
             break
+    _recent.append(port)
     return port

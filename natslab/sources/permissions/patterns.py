@@ -10,6 +10,7 @@ FAMILY = 10  # so many subjects that differ in one token are meant as one patter
 
 # An id of an inbox, a consumer or a chunk: a NUID (a word that long has few capitals), or hexadecimal.
 _UNIQUE = re.compile(r"(?=.*[a-z])(?=(?:[a-z]*[A-Z0-9]){5})[A-Za-z0-9]{22}(?:[0-9a-f]{4})?|[0-9a-f]{16,}")
+_INBOX_ID = re.compile(r"[A-Za-z0-9]{22}(?:[0-9a-f]{4})?")  # there also a NUID that looks like a word
 _COUNTERS = re.compile(r"^(\$JS\.ACK\..+)(?:\.\d+){5}$")
 _FLOW = re.compile(r"^(\$JS\.FC\..+)\.[^.]+\.[^.]+$")
 _NAMED_BY_SERVER = re.compile(
@@ -23,7 +24,11 @@ def lasting(subject: str, beside: Collection[str] = ()) -> str:
     found = _NAMED_BY_SERVER.fullmatch(subject)
     if found and f"$JS.API.CONSUMER.CREATE.{found[2]}" in beside:  # it made a consumer without a name
         return f"{found[1]}.*{found[3] or ''}"
-    return ".".join("*" if _UNIQUE.fullmatch(token) else token for token in subject.split("."))
+    inbox = subject.startswith("_INBOX")
+    return ".".join(
+        "*" if _UNIQUE.fullmatch(token) or (inbox and _INBOX_ID.fullmatch(token)) else token
+        for token in subject.split(".")
+    )
 
 
 def inbox_of(subject: str) -> str:

@@ -23,10 +23,10 @@ from natslab.errors import ClientError
 from natslab.files import gunzip
 from natslab.sources.survey.labels import ServerLabels
 from natslab.sources.survey.paging import ROLL_CALL, Pager
+from natslab.sources.survey.user_info import USER_INFO, request_user_info
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
 INBOX = "_INBOX.natslab"
-USER_INFO = "$SYS.REQ.USER.INFO"
 LAME_DUCKS = "$SYS.SERVER.*.LAMEDUCK"
 PATIENCE = 2.0  # seconds for an answer that is small
 GAP = 0.15  # seconds of silence after which no unexpected answer is waited for
@@ -87,10 +87,7 @@ class Observer:
             await self.client.subscribe(LAME_DUCKS, cb=heard)
 
     async def _identify(self) -> None:
-        # A server behind a leafnode link answers too, sometimes first, with the permissions of that link.
-        own = self.info.get("server_id", "")
-        replies = await self.gather(USER_INFO, expect=[own], gap=0)
-        reply = next((r for r in replies if server_of(r) and r["server"].get("id") == own), {})
+        reply = await request_user_info(lambda: self.ask(USER_INFO), self.info.get("server_id", ""))
         if user := reply.get("data"):
             self.account = str(user.get("account", self.account))
             self._permissions = Permissions.read(user.get("permissions"))

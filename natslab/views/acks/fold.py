@@ -19,7 +19,7 @@ def fold(state: State, event: Event) -> None:
         if wanted(state, event.stream, event.consumer):
             _deliver(state, event)
     elif isinstance(event, Ack):
-        if wanted(state, event.stream, event.consumer):
+        if wanted(state, event.stream, event.consumer) and not event.ignored:
             _ack(state, event)
     elif isinstance(event, Store):
         if wanted(state, event.stream) and not event.code and not event.error:
@@ -61,7 +61,7 @@ def _stream(state: State, name: str) -> Stream:
 
 def _drop(state: State, event: Drop) -> None:
     stream = state.streams[event.stream]
-    stream.active = event.t
+    stream.active = stream.dropped = event.t
     if event.seq:  # else it is not known which
         lost(stream, event.seq, max(event.seq, event.last))
     if event.why in _ANSWERED or not event.seq:
@@ -95,6 +95,6 @@ def _deliver(state: State, event: Deliver) -> None:
 def _ack(state: State, event: Ack) -> None:
     consumer = home(state, event.stream, event.consumer)
     consumer.changed = max(consumer.changed, event.t)
-    if consumer.ack == "all" and event.verb == "ack":
+    if consumer.ack == "all" and event.verb in ("ack", "term") and not event.removed:
         wide_ack(consumer, event)
     answer(state, consumer, event)

@@ -27,7 +27,9 @@ def stream_report(state: State, event: Snap) -> None:
     if last and first > stream.first:
         lost(stream, stream.first, first - 1)
     if not said.get("num_deleted") and stream.last == last:
-        stream.gaps = []
+        # Removals are read from the files after the counters, so this report may be older than one.
+        outdated = event.t - stream.dropped < LAG
+        stream.gaps = [gap for gap in stream.gaps if outdated and first < gap[0] and gap[1] <= last]
         stream.first = max(stream.first, first) if first else stream.first
     stream.says, stream.says_t = int(said.get("messages", 0)), event.t
 
@@ -126,8 +128,13 @@ def _place(
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
     consumer.floor = floor if fresh or live else max(consumer.floor, floor)
     if floor:
+        stream = state.streams[consumer.stream]
         for cell in consumer.cells.values():
-            if cell.seq <= floor and cell.waits:
+            if cell.seq > floor or not cell.waits:
+                continue
+            if stream.retention == "limits" and cell.seq < stream.first:
+                remove(consumer, cell, t)
+            else:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs = [[max(a, floor + 1), b] for a, b in consumer.runs if b > floor]
 

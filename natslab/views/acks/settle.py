@@ -169,10 +169,14 @@ def wide_ack(consumer: Consumer, event: Ack) -> None:
 
 def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
     """The server does not wait for it any more."""
-    put(consumer, cell, "acked")
+    # Outdated reports can make a term look lost, although it did reach the server.
+    end = (
+        "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
+    )
+    put(consumer, cell, end)
     cell.guessed, cell.t = guessed, max(cell.t, t)
     if cell.last is not None and not cell.last.end:
-        cell.last.end, cell.last.ended = "acked", t
+        cell.last.end, cell.last.ended = end, t
 
 
 def remove(consumer: Consumer, cell: Cell, t: float) -> None:
@@ -220,8 +224,6 @@ def cell_for(state: State, consumer: Consumer, seq: int) -> Cell | None:
 def _join(consumer: Consumer, seq: int) -> None:
     """A pending message that cannot be known singly."""
     runs = consumer.runs
-    if any(a <= seq <= b for a, b in runs):
-        return
     if runs and runs[-1][1] == seq - 1:
         runs[-1][1] = seq
     elif len(runs) < RUNS:

@@ -192,6 +192,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     says: int = -1  # messages, by the server's report
     says_t: float = -1.0
     active: float = 0.0  # tape seconds of the newest event
+    dropped: float = -9.0  # tape seconds of the newest removal
 
     @property
     def messages(self) -> int:
@@ -270,10 +271,14 @@ class State(ViewState, kw_only=True):
 def totals_of(state: State, consumer: Consumer) -> Totals:
     """What the cells say, every message counted once."""
     count = dict.fromkeys((*WAITING, *SETTLED, "exhausted"), 0)
-    again = consumer.again
+    again, given_up = consumer.again, 0
     for cell in consumer.cells.values():
         count[consumer.shown(cell, state.now)] += 1
         again += cell.attempt > 1 and cell.state not in SETTLED
+        given_up += cell.attempt > 1 and cell.state == "exhausted" and cell.t <= consumer.says_t
+    # The server stops counting an exhausted message when a late ack reaches it. With ack policy "all" that
+    # depends on how many others are pending, so only its counter can tell.
+    again -= min(given_up, max(0, again - consumer.says.get("redelivered", again)))
     single = consumer.waiting
     return Totals(
         flight=count["flight"] + consumer.pending - single,

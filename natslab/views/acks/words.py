@@ -122,7 +122,8 @@ def _stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
         given = f"{name} gives {'it' if one else 'them'} up at its next pull."
         attempts = "the only attempt" if cells[0].attempt == 1 else f"all {cells[0].attempt} attempts"
         some = f"{messages_of(seqs)} used {attempts} without an ack"
-        return fitting(f"{some}; {given}", f"{some}."), given
+        sentence = fitting(f"{some}; {given}", f"{some}.")
+        return sentence, "" if sentence.endswith(given) else given
     silent = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
         f"{messages_of(seqs)} {'is' if one else 'are'} due again, but nobody pulls from {name}.",
@@ -289,7 +290,9 @@ def lane_words(state: State, consumer: Consumer, totals: Totals | None = None) -
         f"delivered {amount(consumer.delivered)}",
         f"{amount(totals.ack_pending)}{of} ack pending",
     ]
+    excess = consumer.pending - consumer.limit if consumer.limit > 0 else 0
     for count, word in (
+        (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
         (totals.redelivered, "redelivered"),
         (totals.stored, "stored"),
         (facts.acked_ahead(consumer), "acked above the floor"),

@@ -20,7 +20,7 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Deliver):
         message = _message(state, event.stream, event.seq)
         message.subject = message.subject or event.subject
-    elif isinstance(event, Ack) and event.verb != "wpi" and not event.removed:
+    elif isinstance(event, Ack) and event.verb != "wpi" and not (event.removed or event.ignored):
         _answered(state, event)
     elif isinstance(event, Drop) and event.stream:
         _dropped(state, event)

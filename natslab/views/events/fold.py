@@ -198,7 +198,7 @@ def _conn(state: State, event: Conn) -> None:
 
 
 def _ack(state: State, event: Ack) -> None:
-    if event.verb not in ("nak", "term", "exhausted", "expired") or event.removed:
+    if event.verb not in ("nak", "term", "exhausted", "expired") or event.removed or event.ignored:
         return
     note = event.reason if event.verb == "term" else ""
     if event.verb == "exhausted":

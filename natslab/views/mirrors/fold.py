@@ -158,6 +158,9 @@ def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
         return
     if stream.gone < math.inf:
         stream = state.streams[name] = Stream(name=name)
+        for copy in state.streams.values():
+            if copy.mirror and copy.links[0].origin == name:
+                copy.links[0].skips = copy.last
     if "@" in name:
         for link in (li for s in state.streams.values() for li in s.links if li.external):
             link.origin = _called(state, link.origin, link.external)

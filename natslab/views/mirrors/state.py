@@ -34,6 +34,7 @@ class Link(msgspec.Struct, omit_defaults=True):
     carried: int = 0  # messages that were seen to come through
     pairs: list[tuple[int, int]] = []  # the newest of them: (origin's sequence, copy's)
     cut: float = math.inf  # it copies no more since: promoted, or the source was taken away
+    skips: int = 0  # a mirror's last sequence when its origin was recreated: it continues after that
 
     @property
     def patterns(self) -> list[str]:
@@ -268,6 +269,12 @@ def loops(state: State) -> set[tuple[str, str]]:
     return {(copy, origin) for copy, many in reads.items() for origin in many if leads(origin, copy)}
 
 
+def ahead(state: State, link: Link) -> bool:
+    """Whether a mirror skips new messages, because its recreated origin has not reached its sequence yet."""
+    origin = origin_of(state, link)
+    return origin is not None and origin.known and origin.last < link.skips
+
+
 def trouble(state: State, link: Link) -> str:
     """What keeps the copy from its origin: the server's words, or that it is gone; "" if nothing does."""
     if link.cut < math.inf:
@@ -275,6 +282,8 @@ def trouble(state: State, link: Link) -> str:
     origin = state.streams.get(link.origin) or Stream(name=link.origin)
     if origin.gone < math.inf:
         return "it was deleted"
+    if ahead(state, link):
+        return "it was recreated"
     if link.error:
         return link.error
     if not origin.known and not link.external and link.told and state.now - link.told > 1:

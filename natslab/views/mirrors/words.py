@@ -14,6 +14,7 @@ from natslab.views.mirrors.state import (
     Link,
     State,
     Stream,
+    ahead,
     behind,
     counted,
     links_of,
@@ -120,7 +121,9 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
     if blind:
         place, what = stream_of(state, blind[0].copy).place, _name(blind[0].origin)
         yield f"{place} still reports lag {amount(blind[0].lag)}: it cannot know what came into {what}."
-    if any(trouble(state, li) for li in there):
+    if skipping := next((li for li in there if ahead(state, li)), None):
+        yield f"{_name(skipping.copy)} skips the new messages up to sequence {amount(skipping.skips)}."
+    elif any(trouble(state, li) for li in there):
         far = any(cut_off(state, li) for li in there)
         yield "It goes on by itself when it can." if far else "It goes on by itself when the origin is there."
     bounce = state.bounces[-1] if state.bounces else None
@@ -175,6 +178,8 @@ def standing(state: State, link: Link) -> str:
     if link.cut < math.inf:
         return "copies no more"
     words, late = trouble(state, link), behind(state, link)
+    if words == "it was recreated":
+        return f"skips 1–{amount(link.skips)}"
     if cut_off(state, link):
         return f"{amount(late)} behind, cut off" if late else "cut off"
     if words:

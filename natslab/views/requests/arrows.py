@@ -20,6 +20,7 @@ class Arrows:
         self.lines = lines
         self.x = lines.x
         self.taken: list[Box] = []  # room taken by words beside lifelines
+        self.labels: list[Box] = []  # of the labels on arrows and deadlines
         self.ways: list[tuple[Point, Point]] = []  # the arrows of the request that is drawn
 
     def hop_key(self, band: Band, a: str, b: str) -> str:
@@ -56,6 +57,7 @@ class Arrows:
             over.add(stroke(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
             words = f"deadline: {fit(r.requester, 100, 't12')} gives up"
             texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, words, "t12 ink2 halo")
+            self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(words, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
         self.ways = [((self.x(r, p.line), p.y), (self.x(r, q.line), q.y)) for p, q in ends]
         under.add(*self.work(band, texts))
@@ -135,7 +137,7 @@ class Arrows:
         if a == "ask":
             words = fit(r.subject, self.x(r, "server") - nearest - 22, "mono t11")
             there = self.above((x, y), (to, q.y), middle - text_width(words, "mono t11") / 2)
-            texts.label(f"{key}/words", middle, there, words, "mono t11 ink2 middle halo")
+            texts.add(*self.arrow_label(key, middle, (there, there + 24), words, "mono t11"))
         elif b == "refused":
             texts.label(f"{key}/words", middle, q.y + 15, "503 No Responders", "t11 ink2 middle")
             who, right = fit(self.lines.server, 70, "t12"), x + 16
@@ -144,8 +146,21 @@ class Arrows:
         elif a.startswith("back "):
             words = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
             there = self.above((x, y), (to, q.y), middle + text_width(words, "t11") / 2)
-            texts.label(f"{key}/words", middle, there, words, "t11 ink2 middle halo")
+            # Where replies overtake each other, the sign at the arrow's head still shows the outcome.
+            texts.add(*self.arrow_label(key, middle, (there,), words, "t11"))
         return [stroke(key, (x, y), tip, f"edge {colour} round", width=2.5, arrow=True, title=title)]
+
+    def arrow_label(
+        self, key: str, middle: float, baselines: tuple[float, ...], text: str, font: str
+    ) -> list[Mark]:
+        """Return a label on the first baseline where it covers no other, or nothing if there is none."""
+        half = text_width(text, font) / 2
+        for y in baselines:
+            box = (middle - half, y - 8, middle + half, y + 2)
+            if not hits(box, self.labels):
+                self.labels.append(box)
+                return [label(f"{key}/words", middle, y, text, f"{font} ink2 middle halo")]
+        return []
 
     @staticmethod
     def above(a: Point, b: Point, x: float) -> float:

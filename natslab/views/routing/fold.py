@@ -207,8 +207,10 @@ def _hop(state: State, event: Hop) -> None:
         stream.last += 1
     if is_delivery(event):
         message.deliveries += 1
-        alike = state.asked.get(f"{event.client} {event.sub} {event.queue}", [])
-        if not alike and (state.foreign or len(state.subs) < 1000):
+        asked = f"{event.client} {event.sub} {event.queue}"
+        alike = state.asked.get(asked, [])
+        # A trace can come long after its subscription ended; the client has counted that delivery already.
+        if not alike and asked not in state.forgotten and (state.foreign or len(state.subs) < 1000):
             # A client that is not the lab's own: only the trace knows it.
             guess = Subscription(
                 client=event.client,
@@ -287,6 +289,8 @@ def _forget(state: State) -> None:
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
         if sub.spans[-1][1] < oldest or i >= ENDED:
             _drop(state, sub)
+            if not sub.foreign:
+                state.forgotten = [*state.forgotten[-ENDED:], f"{sub.client} {sub.subject} {sub.queue}"]
 
 
 def _branch(state: State, message: Message) -> None:

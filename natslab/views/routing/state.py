@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 import msgspec
 
@@ -158,6 +159,36 @@ class Stream(msgspec.Struct, omit_defaults=True):
     servers: list[str] = []  # that have it
 
 
+class StreamRanges(dict[str, tuple[int, int]]):
+    """Maps each stream that stored messages of a burst to its last sequence before the burst, and now.
+
+    It also reads like the list of stream names that `Burst.streams` was in the first release.
+    """
+
+    def __getitem__(self, key: str | int | slice) -> Any:
+        return super().__getitem__(key) if isinstance(key, str) else list(self)[key]
+
+    def __eq__(self, other: object) -> bool:
+        return list(self) == other if isinstance(other, list) else super().__eq__(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __add__(self, other: list[str]) -> list[str]:
+        return [*self, *other]
+
+    def __radd__(self, other: list[str]) -> list[str]:
+        return [*other, *self]
+
+    def index(self, name: str) -> int:
+        """Return the position of a stream, as `list.index` does."""
+        return list(self).index(name)
+
+    def count(self, name: str) -> int:
+        """Return 1 if the stream is present and 0 otherwise, as `list.count` does."""
+        return int(name in self)
+
+
 class Burst(msgspec.Struct, omit_defaults=True):
     """Messages that were counted, not traced."""
 
@@ -167,8 +198,12 @@ class Burst(msgspec.Struct, omit_defaults=True):
     subjects: dict[str, int] = {}
     publishers: dict[str, int] = {}
     bulk: bool = False  # too many to trace each
-    streams: dict[str, tuple[int, int]] = {}  # that took copies -> its last sequence before, and now
+    streams: dict[str, tuple[int, int]] = {}  # always a StreamRanges, which msgspec cannot decode itself
     refused: dict[str, str] = {}  # stream -> why it did not take one of them
+
+    def __post_init__(self) -> None:
+        ranges = self.streams if isinstance(self.streams, dict) else dict.fromkeys(self.streams, (0, 0))
+        self.streams = StreamRanges(ranges)
 
     @property
     def subject(self) -> str:
@@ -202,6 +237,7 @@ class State(ViewState, kw_only=True):
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     subs: dict[str, Subscription] = {}
     asked: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
+    forgotten: list[str] = []  # the same, of the lab's own subscriptions that ended and left `subs`
     received: dict[str, int] = {}
     published: int = 0
     rush: float = -10.0  # when messages that are counted in bulk came last

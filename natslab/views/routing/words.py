@@ -25,9 +25,7 @@ def _names(shown: Shown) -> list[str]:
         out.append(name if n == 1 else f"{name} twice" if n == 2 else f"{name} several times")
     for v in sorted((v for v in got if v.sub.queue), key=lambda v: (v.sub.queue, v.sub.client)):
         queue, name = v.sub.queue, v.sub.client
-        if shown.burst is not None and shown.burst.count > 1:
-            out.append(name)
-        elif queue.isalpha() and queue.endswith("s") and not queue.endswith("ss"):
+        if queue.isalpha() and queue.endswith("s") and not queue.endswith("ss"):
             out.append(f"one {queue[:-1]}, {name}")
         else:
             out.append(f"{name} of {queue}")

@@ -356,19 +356,21 @@ def _deliver(stream: Stream, event: Deliver) -> None:
 
 def _ack(stream: Stream, event: Ack) -> None:
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
+    if event.ignored:
+        return
     if event.verb == "wpi":
         if event.seq in reader.hands:
             reader.hands[event.seq].t = event.t
         return
     upto = [event.seq]
-    if reader.ack == "all" and event.verb == "ack":
+    if reader.ack == "all" and event.verb in ("ack", "term"):
         upto = [s for s in reader.hands if s <= event.seq] or upto
         reader.floor = max(reader.floor, event.seq)
     for seq in upto:
         hand = reader.hands.setdefault(seq, Hand(event.client, "out", event.t, event.attempt))
         if hand.state in ("acked", "term"):
             continue
-        hand.state = "acked" if event.verb == "ack" else event.verb
+        hand.state = "acked" if event.verb == "ack" or seq < event.seq else event.verb
         if event.verb in ("ack", "term", "exhausted"):
             reader.out = max(0, reader.out - 1)
     while (reader.floor + 1 in reader.hands) and reader.hands[reader.floor + 1].state in ("acked", "term"):
@@ -512,6 +514,8 @@ def _consumer(reader: Reader, event: Snap) -> None:
 def _pending(reader: Reader, event: Snap) -> None:
     """The consumer's own file says who waits: it also knows of clients that are not the lab's."""
     data = event.data
+    if "floor" not in data:
+        return  # a memory consumer has no file; the event only says that its acks are too fast to list
     floor, delivered = int(data["floor"][1]), int(data["delivered"][1])
     waits = {int(p[0]) for p in data.get("pending") or []}
     tried = {int(r[0]) for r in data.get("redelivered") or []}

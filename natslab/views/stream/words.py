@@ -200,7 +200,8 @@ def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
     for s in streams:
         yield from _origin(s)
     if len(streams) > CARDS:
-        yield f"{len(streams) - CARDS} more are in the table."
+        hidden = len(streams) - CARDS
+        yield f"{hidden} more {'is' if hidden == 1 else 'are'} not shown: %natslab view stream NAME"
 
 
 def _down(state: State, streams: list[Stream]) -> str:

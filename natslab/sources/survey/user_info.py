@@ -1,0 +1,25 @@
+"""Requesting the connected user's account and permissions from the server."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+USER_INFO = "$SYS.REQ.USER.INFO"
+MAX_ATTEMPTS = 10
+
+Json = dict[str, Any]
+
+
+async def request_user_info(request: Callable[[], Awaitable[Json | None]], server_id: str) -> Json:
+    """Call `request`, which requests USER_INFO, until the reply comes from the server with `server_id`.
+
+    A server behind a leafnode link replies too, with the permissions of that link, and only the first reply
+    is delivered. Returns an empty dict if the connected server does not reply.
+    """
+    for _ in range(MAX_ATTEMPTS):
+        reply = await request() or {}
+        server = reply.get("server")
+        if not isinstance(server, dict) or server.get("id") == server_id:
+            return reply
+    return {}
