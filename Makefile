@@ -4,19 +4,16 @@ VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 PYTEST := $(BIN)/python -m pytest -p no:nbval
-# What failed while all cores were busy runs once more, alone; a fault fails twice, and both are printed.
-ALONE = [ $$? = 1 ] && $(PYTEST) --last-failed --last-failed-no-failures none
 # Most tests wait for servers, so two cores carry four of them; a browser needs a core.
 WORKERS ?= 4
 BROWSERS ?= 2
 BROWSER_PART := $(shell find labextension/src labextension/style labextension/schema -type f)
 SERVER_TESTS := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=tests/notebooks
-VIEW_TESTS := $(filter-out %_live.py,$(wildcard tests/views/test_*.py)) tests/playback/test_filmstrip.py
 
 # Kernels start three times as fast from compiled files.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help lab test lint format unit oldest notebooks browser soak bench docs references pictures build clean
+.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak bench docs snapshots pictures build clean
 
 help:  ## this list
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -24,7 +21,11 @@ help:  ## this list
 lab: $(STAMP)  ## JupyterLab on the lessons; PORT=8899 chooses where
 	$(BIN)/natslab lab $(if $(PORT),--port $(PORT))
 
-test: lint unit notebooks browser  ## prove everything: the next four
+test: lint unit notebooks browser  ## everything: lint, unit, notebooks and browser
+	@$(BIN)/python -m tests.plugins.missing_programs
+
+check: lint  ## lint and a few tests of every layer, in under three minutes
+	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' @tests/check.txt
 
 $(STAMP): pyproject.toml hatch_build.py labextension/package-lock.json $(BROWSER_PART)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -41,26 +42,34 @@ lint: $(STAMP)  ## ruff and mypy
 	$(BIN)/mypy
 
 unit: $(STAMP)  ## tests with real servers; T=tests/test_docs.py runs just that
-	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' $(or $(T),$(SERVER_TESTS)) || { $(ALONE) $(or $(T),$(SERVER_TESTS)); }
+	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
 oldest:  ## unit, with the oldest packages that pyproject.toml allows
 	@mkdir -p $(VENV)-oldest
 	@sed -n 's/.*"\([a-zA-Z][a-zA-Z-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml > $(VENV)-oldest/constraints.txt
-	PIP_CONSTRAINT=$(VENV)-oldest/constraints.txt $(MAKE) unit VENV=$(VENV)-oldest
+	PIP_CONSTRAINT=$(VENV)-oldest/constraints.txt $(MAKE) $(VENV)-oldest/.installed VENV=$(VENV)-oldest
+	$(MAKE) unit VENV=$(VENV)-oldest
 
 notebooks: $(STAMP)  ## every lesson: each output is what is stored
-	$(BIN)/natslab test --jobs $(WORKERS) --retry
-	$(PYTEST) -n $(WORKERS) -m 'not soak' tests/notebooks || { $(ALONE) tests/notebooks; }
+	$(PYTEST) -n $(WORKERS) -m 'not soak' tests/notebooks
 
 browser: $(STAMP)  ## tests in JupyterLab and Chromium
-	$(PYTEST) -n $(BROWSERS) --dist loadfile -m 'not soak' tests/browser || { $(ALONE) tests/browser; }
+	$(PYTEST) -n $(BROWSERS) --dist loadfile -m 'not soak' tests/browser
+
+# Every process writes a file of its own. Tracing slows tests down, so the report also follows a failure.
+coverage: export COVERAGE_FILE = $(CURDIR)/build/coverage/data
+coverage: $(STAMP)  ## branch coverage of unit and notebooks, with kernels and child processes; T=... for a part
+	rm -rf build/coverage && mkdir -p build/coverage
+	COVERAGE_PROCESS_START=$(CURDIR)/pyproject.toml $(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' \
+	  --timeout 400 $(or $(T),tests --ignore=tests/browser --ignore=tests/benchmarks); status=$$?; \
+	$(BIN)/coverage combine -q && $(BIN)/coverage html -q -d build/coverage/html && $(BIN)/coverage report && exit $$status
 
 format: $(STAMP)  ## let ruff format the code and mend what it can
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
-soak: $(STAMP)  ## the long versions of the tests, half an hour
-	NATSLAB_SOAK=1 $(PYTEST) -m soak --timeout 900 tests
+soak: $(STAMP)  ## the long versions of the tests
+	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) -m soak --timeout 900 tests
 
 bench: $(STAMP)  ## every benchmark against its aim; see docs/benchmarks.md
 	$(BIN)/python -m tests.benchmarks
@@ -68,9 +77,8 @@ bench: $(STAMP)  ## every benchmark against its aim; see docs/benchmarks.md
 docs: $(STAMP)  ## docs/commands.md from the declarations of the verbs
 	$(BIN)/python -m natslab.commands.reference
 
-references: $(STAMP)  ## store what the views draw in their tests, after a change that is meant
-	rm -f tests/data/references.tsv
-	$(PYTEST) -q -n $(WORKERS) --dist loadfile --references $(VIEW_TESTS)
+snapshots: $(STAMP)  ## update the snapshots after an intended change
+	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
 
 pictures: $(STAMP)  ## run the lessons and store their outputs; take the pictures of the docs
 	$(BIN)/python -m tests.browser.pictures

@@ -3,50 +3,62 @@
 from __future__ import annotations
 
 import os
+import signal
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from hypothesis import HealthCheck, settings
 
 import natslab.notebook  # noqa: F401  before any test imports nbformat, which is slow without it
 from natslab import Lab  # as people do: it says what a click does
+from natslab.authoring.kernels import pytest_configure  # noqa: F401  kernels use Unix sockets
 from natslab.commands.cli.flags import ENVIRONMENT
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from tests.kit.labs import left_as_found
 from tests.kit.streams import Bench
-from tests.views import references
+from tests.kit.waiting import TIMEOUT, wait_until
 
+pytest_plugins = [
+    "tests.plugins.coverage_contexts",
+    "tests.plugins.leaks",
+    "tests.plugins.missing_programs",
+    "tests.plugins.picture_snapshots",
+    "tests.plugins.short_gc_pauses",
+]
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--references", action="store_true", help="store what the views draw as it is now")
-    parser.addoption("--draw", metavar="DIR", help="write every picture that the tests of views draw there")
-
-
-def pytest_unconfigure(config: pytest.Config) -> None:
-    if config.getoption("--references") and not hasattr(config, "workerinput"):
-        lines = references.STORED.read_text(encoding="utf-8").splitlines(keepends=True)
-        newest = {line.partition("\t")[0]: line for line in lines}  # of tests that did not run, the old one
-        references.STORED.write_text("".join(sorted(newest.values())), encoding="utf-8")
+# By default Hypothesis fails a test when one example takes 200 ms, as any may on a busy machine.
+settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+settings.load_profile("untimed")
 
 
 @pytest.fixture(scope="session", autouse=True)
 def own_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Logins and keys are kept in folders of the person: tests have their own."""
     with pytest.MonkeyPatch.context() as patch:
-        for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME"):
+        for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME", "IPYTHONDIR"):
             patch.setenv(variable, str(tmp_path_factory.mktemp(variable.lower())))
         for variable in (*ENVIRONMENT.values(), "NATS_CONTEXT", "NKEYS_PATH", "NSC_HOME"):
             patch.delenv(variable, raising=False)  # they would lead tests to the developer's own servers
         yield
 
 
-@pytest.fixture(autouse=True)
-def reference_pictures(request: pytest.FixtureRequest) -> Iterator[None]:
-    """What a test draws is what it drew before."""
-    yield from references.compare(request)
+@pytest.fixture(scope="session", autouse=True)
+def interruptible_children() -> None:
+    """A background job ignores SIGINT, and so would the programs that tests start and then interrupt."""
+    if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def patient_completion() -> Iterator[None]:
+    """Completion gives up after 0.1 s, which a busy machine may take to answer."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("natslab.magics.editor.complete._BUDGET", 30)
+        yield
 
 
 @pytest.fixture(scope="module")
@@ -98,13 +110,11 @@ def fleet() -> Iterator[Fleet]:
 
 @pytest.fixture
 def wait_for() -> Callable[..., float]:
-    """`wait_for(condition, timeout=5.0)`: poll until it is true; returns the seconds it took."""
+    """`wait_for(condition, timeout=30)`: poll until it is true; returns the seconds it took."""
 
-    def wait(condition: Callable[[], object], timeout: float = 5.0) -> float:
+    def wait(condition: Callable[[], object], timeout: float = TIMEOUT) -> float:
         began = time.monotonic()
-        while not condition():
-            assert time.monotonic() - began < timeout, f"not within {timeout} s"
-            time.sleep(0.005)
+        wait_until(condition, timeout)
         return time.monotonic() - began
 
     return wait

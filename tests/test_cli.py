@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import signal
-import socket
 import subprocess
 import sys
 import time
@@ -23,6 +22,8 @@ from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
 from natslab.notebook import page
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.process.ports import free_port
+from tests.kit.wording import mentions
 
 ROOT = Path(__file__).parents[1]
 NATSLAB = [sys.executable, "-m", "natslab"]
@@ -81,7 +82,7 @@ def test_help_and_version(natslab: Run) -> None:
 def test_doctor(natslab: Run) -> None:
     done = natslab("doctor")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert "a server starts and delivers" in done.stdout and "good" in done.stdout
+    assert mentions(done.stdout, "nats-server", "good")
 
 
 def test_doctor_without_a_server(natslab: Run, env: dict[str, str]) -> None:
@@ -126,7 +127,8 @@ def test_run_of_a_failing_notebook(natslab: Run, tmp_path: Path) -> None:
 
 
 def test_run_of_a_slow_cell(natslab: Run, tmp_path: Path) -> None:
-    notebook(tmp_path / "work" / "slow.ipynb", "import time", "time.sleep(60)")
+    # The first cell is empty: any that runs could exceed the limit on a busy machine.
+    notebook(tmp_path / "work" / "slow.ipynb", "", "import time; time.sleep(60)")
     done = natslab("run", "slow.ipynb", "--timeout", "1")
     assert done.returncode == 1
     assert "code cell 2 took longer than 1 s" in done.stderr
@@ -143,10 +145,11 @@ def test_run_interrupted(env: dict[str, str], tmp_path: Path) -> None:
 
 
 def test_run_of_what_is_no_notebook(natslab: Run, tmp_path: Path) -> None:
-    assert "There is no notebook nope.ipynb" in natslab("run", "nope.ipynb").stderr
+    missing = natslab("run", "nope.ipynb")
+    assert missing.returncode == 1 and mentions(missing.stderr, "nope.ipynb")
     (tmp_path / "work" / "text.ipynb").write_text("hello")
     done = natslab("run", "text.ipynb")
-    assert done.returncode == 1 and "is not a notebook" in done.stderr
+    assert done.returncode == 1 and mentions(done.stderr, "text.ipynb") and "Traceback" not in done.stderr
     notebook(tmp_path / "work" / "good.ipynb", "1")
     done = natslab("run", "good.ipynb", "-o", "nowhere/page.html")
     assert done.returncode == 1 and "cannot be written" in done.stderr
@@ -169,16 +172,14 @@ def test_test(natslab: Run, tmp_path: Path) -> None:
     nbformat.write(made, work / "same.ipynb")  # type: ignore[no-untyped-call]
     done = natslab("test", "same.ipynb")
     assert done.returncode == 1 and "1 failed, 2 passed" in done.stdout
-    assert "There is no notebook" in natslab("test", "nope.ipynb").stderr
+    missing = natslab("test", "nope.ipynb")
+    assert missing.returncode == 1 and mentions(missing.stderr, "nope.ipynb")
 
 
 def test_nats_needs_to_know_where(natslab: Run) -> None:
     done = natslab("nats", "pub", "a", "b")
     assert done.returncode == 1
-    assert done.stderr.splitlines() == [
-        "A terminal has no lab of its own.",
-        "Say where: natslab nats --server nats://127.0.0.1:4222 rtt, or set NATS_URL",
-    ]
+    assert len(done.stderr.splitlines()) == 2 and mentions(done.stderr, "--server", "NATS_URL")
     done = natslab("nats", "pbu", "a")
     assert done.returncode == 1 and "Did you mean pub" in done.stderr
     assert "Usage: natslab nats publish" in natslab("nats", "pub", "--help").stdout
@@ -191,7 +192,7 @@ def test_nats(natslab: Run, fleet: Fleet, env: dict[str, str], tmp_path: Path) -
         env=env, cwd=tmp_path, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
     )  # fmt: skip
     end = time.monotonic() + 30
-    while not any(c.get("subscriptions") for c in run(fleet.ask("n1", "connz", acc="A"))["connections"]):
+    while "orders.>" not in str(run(fleet.ask("n1", "connz", acc="A", subscriptions=True))):
         assert time.monotonic() < end
         time.sleep(0.05)
     assert (
@@ -285,27 +286,25 @@ def test_a_page_has_the_card_of_a_bet_and_not_its_answers() -> None:
 
 
 @pytest.fixture
-def jupyterlab(tmp_path: Path, env: dict[str, str]) -> Iterator[tuple[int, subprocess.Popen[str]]]:
-    pytest.importorskip("jupyterlab")
+def jupyterlab(tmp_path: Path, env: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
     (tmp_path / "work").mkdir()
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        port = server.getsockname()[1]
     process = subprocess.Popen(
-        [*NATSLAB, "lab", "--no-browser", f"--ServerApp.port={port}", "--ServerApp.port_retries=0",
+        [*NATSLAB, "lab", "--no-browser", f"--ServerApp.port={free_port()}",
          "--IdentityProvider.token=secret"],
         cwd=tmp_path / "work", env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
     )  # fmt: skip
-    yield port, process
+    yield process
     process.send_signal(signal.SIGTERM)
     process.communicate(timeout=20)
 
 
-def test_lab_opens_the_lessons(jupyterlab: tuple[int, subprocess.Popen[str]], tmp_path: Path) -> None:
-    port, process = jupyterlab
-
+def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path) -> None:
     def get(path: str) -> Any:
+        # It takes another port if that one is in use by the time it has started.
+        (info,) = (tmp_path / "runtime").glob("jpserver-*.json")
+        port = json.loads(info.read_bytes())["port"]
         url = f"http://127.0.0.1:{port}{path}?token=secret"
-        with urllib.request.urlopen(url, timeout=5) as answer:
+        with urllib.request.urlopen(url, timeout=30) as answer:
             return json.loads(answer.read())
 
     end = time.monotonic() + 60
@@ -313,8 +312,8 @@ def test_lab_opens_the_lessons(jupyterlab: tuple[int, subprocess.Popen[str]], tm
         try:
             names = [entry["name"] for entry in get("/api/contents")["content"]]
             break
-        except OSError:
-            assert time.monotonic() < end and process.poll() is None
+        except (OSError, ValueError):  # not listening yet, or its file is missing or incomplete
+            assert time.monotonic() < end and jupyterlab.poll() is None
             time.sleep(0.1)
     assert "00-meet-the-lab.ipynb" in names
     assert (tmp_path / "work" / "natslab-lessons" / "00-meet-the-lab.ipynb").exists()

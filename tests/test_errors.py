@@ -9,16 +9,17 @@ from IPython.core.interactiveshell import InteractiveShell
 
 from natslab import errors
 from natslab.errors import Cancelled, CommandError, NatslabError
+from tests.kit.shell import ipython
 
 
 def test_the_sentence_and_the_hint() -> None:
-    e = CommandError("There is no verb 'pubb'.", "Did you mean pub?")
-    assert e._render_traceback_() == ["There is no verb 'pubb'.", "Did you mean pub?"]
-    assert str(e) == "There is no verb 'pubb'.\nDid you mean pub?"
+    e = CommandError("Problem.", "Hint.")
+    assert e._render_traceback_() == ["Problem.", "Hint."]
+    assert str(e) == "Problem.\nHint."
 
 
 def test_ipython_shows_two_lines_and_the_cell_fails(capsys: pytest.CaptureFixture[str]) -> None:
-    shell = InteractiveShell.instance()
+    shell = ipython()
     result = shell.run_cell("from natslab.errors import CommandError\nraise CommandError('What.', 'Do.')")
     assert isinstance(result.error_in_exec, CommandError)
     out = capsys.readouterr().out

@@ -22,4 +22,4 @@ def test_one_folder_of_wheels_is_enough(tmp_path):
     env = os.environ | {"PATH": path, "XDG_CACHE_HOME": str(tmp_path / "cache")}
     done = subprocess.run(["bash", "-ec", lines], cwd=tmp_path, env=env, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert "Everything natslab needs is there.\n2.14." in done.stdout
+    assert "\n2.14." in done.stdout

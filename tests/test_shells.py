@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import random
 import shlex
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +15,7 @@ import pytest
 from natslab.commands.cli import shell_words
 from natslab.escaping import shell_word
 from tests.kit.streams import Bench
+from tests.plugins.missing_programs import require
 
 SHELLS = {
     "bash": (["--norc", "-i"], 'eval "$(natslab completion bash)"'),
@@ -27,8 +27,8 @@ NAME = "ORD:a@b=c$(touch${IFS}made)`id`;&|<!!'\"#~?[a]{1,2}%^(id)'"
 
 @pytest.fixture(params=SHELLS)
 def shell(request):
-    if not (shutil.which(request.param) or os.environ.get("CI")):
-        pytest.skip(f"{request.param} is not installed")
+    if request.param != "bash":
+        require(request.param)
     return request.param
 
 
@@ -41,7 +41,8 @@ def environment(shared, tmp_path_factory):
     api(f"CONSUMER.CREATE.{NAME}.c$x", {"stream_name": NAME, "config": {"durable_name": "c$x"}})
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     home = str(tmp_path_factory.mktemp("home"))
-    return {**os.environ, "NATS_URL": shared.url, "PATH": path, "HOME": home, "TERM": "dumb"}
+    server = {"NATS_URL": shared.url, "NATS_TIMEOUT": "30s"}
+    return {**os.environ, **server, "PATH": path, "HOME": home, "TERM": "dumb"}
 
 
 def test_tab_inserts_the_name_as_one_word(shell, environment, tmp_path):

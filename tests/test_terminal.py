@@ -120,18 +120,15 @@ def test_what_comes_is_printed_while_it_waits_for_more(live: Live) -> None:
     assert (listener.communicate(), listener.returncode) == ((b"", b""), 130)
 
 
-def test_a_subscription_outlives_its_server(live: Live) -> None:
+def test_a_subscription_outlives_its_server(live: Live, snapshot) -> None:
     listener = live("again", "--raw", "--count", "1")
     current().server("n1").restart()
-    while "again" not in subscriptions():
-        assert listener.poll() is None
-        time.sleep(0.02)
+    assert listener.stdout is not None and listener.stderr is not None
+    # Disconnected, reconnected. A message that came before the second line would end the program without it.
+    error = listener.stderr.readline() + listener.stderr.readline()
     parse("pub again hello").run()
-    out, error = listener.communicate()
-    assert out == b"hello\n"
-    assert error.decode().splitlines() == [
-        "The connection was lost; what is published meanwhile is not heard.", "Connected again."
-    ]  # fmt: skip
+    assert (listener.stdout.read(), listener.stderr.read()) == (b"hello\n", b"")
+    assert error.decode() == snapshot
 
 
 def test_the_server_is_told_the_true_version(live: Live) -> None:
@@ -184,9 +181,23 @@ def test_a_shell_completes(env: dict[str, str], line: str, found: list[str]) -> 
     parse("consumer add ORDERS shop --pull --defaults").run()
     words = line.format(url=env["NATS_URL"].replace(":", " : ").replace("@", " @ ")).split(" ")
     asked = {"_NATSLAB_COMPLETE": "bash_complete", "COMP_WORDS": "\n".join(words)}
-    asked["COMP_CWORD"] = str(len(words) - 1)
+    asked |= {"COMP_CWORD": str(len(words) - 1), "NATS_TIMEOUT": "30s"}
     done = subprocess.run(NATSLAB[:1], capture_output=True, text=True, env={**env, **asked})
     assert [one.partition(",")[2] for one in done.stdout.split()] == found, done.stderr
+
+
+def test_completion_waits_for_a_slow_server_as_long_as_nats_timeout(env):
+    request = {"_NATSLAB_COMPLETE": "bash_complete", "COMP_WORDS": "natslab nats stream info O"}
+    request |= {"COMP_CWORD": "4", "NATS_TIMEOUT": "30s"}
+    server = current().server("n1")
+    server.freeze()
+    with subprocess.Popen(NATSLAB[:1], stdout=subprocess.PIPE, text=True, env=env | request) as shell:
+        try:
+            with pytest.raises(subprocess.TimeoutExpired):
+                shell.wait(2)
+        finally:
+            server.thaw()
+        assert "ORDERS" in shell.stdout.read()
 
 
 @pytest.mark.parametrize("shell", ["zsh", "fish"])

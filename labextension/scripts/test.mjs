@@ -27,7 +27,7 @@ try {
     logLevel: 'warning'
   });
   const files = names.map(name => join(out, name.replace(/\.ts$/, '.mjs')));
-  ({ status } = spawnSync(process.execPath, ['--enable-source-maps', '--test', '--test-force-exit', ...files], { stdio: 'inherit' }));
+  ({ status } = spawnSync(process.execPath, ['--enable-source-maps', '--test', '--test-reporter=tap', '--test-force-exit', ...files], { stdio: 'inherit' }));
 } finally {
   rmSync(out, { recursive: true, force: true });
 }

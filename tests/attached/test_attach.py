@@ -13,6 +13,8 @@ from natslab import ClientError, CommandError, Lab, LabError
 from natslab.loop import run
 from tests.attached import troubles
 from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.refusals import all_refused, refused
+from tests.kit.wording import mentions
 
 
 def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
@@ -35,17 +37,14 @@ def test_the_servers_own_trace_shows_no_other_subject(tmp_path):
 def test_lines_that_change_something_need_f(shop):
     there = shop.attach("app", "admin")
     for line in ("stream add S --subjects s --defaults", "pub s x -J", "kv add B", "sub s --queue q"):
-        with pytest.raises(CommandError, match="shop is not ours"):
-            go(line)
+        refused(line, CommandError, "shop", "-f")
         go(f"{line} -f")
     for line in ("trace s --deliver", "schema request $JS.API.STREAM.DELETE.S", "stream rm S"):
-        with pytest.raises(CommandError, match="shop is not ours"):
-            go(line)
+        refused(line, CommandError, "shop", "-f")
     assert go("stream info S").json()["state"]["messages"] == 1
     assert "e1" in repr(go("server list"))
-    assert "2 connections" in repr(go("natslab status"))
-    with pytest.raises(LabError, match="not ours"):
-        go("natslab kill e1")
+    assert go("natslab status").json()["cost"]["connections"] == 2
+    refused("natslab kill e1", LabError, "shop")
     (job,) = there.jobs.values()
     go("natslab detach")
     assert job.ended
@@ -67,60 +66,59 @@ def test_beside_a_lab(shop):
         go("stream rm OURS -f")
 
 
-def test_a_context_and_the_environment(shop, monkeypatch, tmp_path):
+def test_a_context_and_the_environment(shop, monkeypatch, tmp_path, snapshot):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     go(f"context add prod --server {shop.url('')} --user viewer --password {PASSWORD}")
-    assert "prod as SYS and SHOP" in repr(
-        go(f"natslab attach prod --system-user watcher --system-password {PASSWORD}")
-    )
-    with pytest.raises(CommandError, match="no context prdo"):
-        go("natslab attach prdo")
+    result = go(f"natslab attach prod --system-user watcher --system-password {PASSWORD}")
+    assert result.json() == {"name": "prod", "accounts": ["SYS", "SHOP"]}
+    assert repr(result) == snapshot
+    refused("natslab attach prdo", CommandError, "prdo", "prod")
     go("context unselect")
     monkeypatch.setenv("NATS_URL", shop.url("watcher"))
-    assert "as SYS." in repr(go("natslab attach"))
+    assert go("natslab attach").json()["accounts"] == ["SYS"]
 
 
 @pytest.mark.parametrize(
-    ("rules", "said"), [('publish: "shop.>"', "may not ask"), ('subscribe: "shop.>"', "may not subscribe")]
+    ("operation", "subject"), [("publish", "$SYS.REQ.USER.INFO"), ("subscribe", "_INBOX.natslab.>")]
 )
-def test_the_first_refusal_is_the_last_request(tmp_path, rules, said):
-    with Foreign(tmp_path, users=f"{{user: narrow, password: {PASSWORD}, permissions: {{{rules}}}}}") as shop:
-        with pytest.raises(ClientError, match=said):
-            shop.attach("narrow")
+def test_the_first_refusal_is_the_last_request(tmp_path, operation, subject):
+    user = f'{{user: narrow, password: {PASSWORD}, permissions: {{{operation}: "shop.>"}}}}'
+    with Foreign(tmp_path, users=user) as shop:
+        refused(f"natslab attach {shop.url('narrow')}", ClientError, subject)
         assert shop.log().count("Violation") == 1
 
 
-def test_logins_that_cannot_work(shop):
-    with pytest.raises(ClientError, match="refused the login") as refused:
-        natslab.attach(shop.url("nobody").removeprefix("nats://"))
-    assert PASSWORD not in str(refused.value)
-    with pytest.raises(ClientError, match="--system is not of the system account"):
-        shop.attach("viewer", "app")
+def test_logins_that_cannot_work(shop, snapshot):
+    text = refused(f"natslab attach {shop.url('nobody').removeprefix('nats://')}", ClientError)
+    assert "authorization violation" in text.lower() and PASSWORD not in text
+    for first, second in (("viewer", "app"), ("watcher", "admin")):
+        command = f"natslab attach {shop.url(first)} --system {shop.url(second)}"
+        assert refused(command, ClientError, "--system") == snapshot(name=first)
     shop.attach(system=None)
-    with pytest.raises(ClientError, match="needs the system account"):
-        go("server list")
-    with pytest.raises(ClientError, match="may not subscribe"):
-        go("natslab sample 'shop.>'")
-    for subject in (">", "*.>", "_INBOX.>", "$JS.EVENT.ADVISORY.>"):
-        with pytest.raises(CommandError, match="other clients' answers"):
-            go(f"natslab sample '{subject}'")
+    assert refused("server list", ClientError, "--system") == snapshot
+    assert refused("natslab sample 'shop.>'", ClientError, "shop.>") == snapshot
+    subjects = {subject: subject for subject in (">", "*.>", "_INBOX.>", "$JS.EVENT.ADVISORY.>")}
+    assert all_refused(CommandError, subjects, "natslab sample '{}'") == snapshot
 
 
 @pytest.mark.parametrize("system", ["watcher", None])
-def test_without_jetstream(tmp_path, system):
+def test_without_jetstream(tmp_path, system, snapshot):
     with Foreign(tmp_path, jetstream=False) as shop:
         seen = shop.attach(system=system).look()
-        assert seen.complete and "JetStream is not enabled" in seen.gaps[0]
+        assert seen.complete and mentions(seen.gaps[0], "JetStream")
+        assert seen.gaps == snapshot
 
 
-def test_a_connection_that_comes_and_goes(shop):
+def test_a_connection_that_comes_and_goes(shop, snapshot):
     there = shop.attach()
     shop.kill("e1")
-    until(lambda: "connection is lost" in str(there.look().gaps))
+    until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
+    assert there.look().gaps == snapshot
     assert go("natslab doctor").exit_status == 1
     shop.start("e1")
     until(lambda: there.look().complete)
-    assert there.view("overview").describe() == "The server is up. Nothing needs you."
+    assert not there.look().findings
+    assert there.view("overview").describe() == snapshot
 
 
 def test_a_saved_tape_has_the_verdict_and_no_secret(shop, tmp_path):
@@ -147,8 +145,7 @@ def test_doctor_in_a_terminal(shop):
 def test_the_guard_knows_the_address_and_listeners_with_effects(shop):
     shop.attach("app")
     for line in (f"pub s x -s {shop.url()}", "sub '>'", "sub s --match-replies", "events --all"):
-        with pytest.raises(CommandError, match="shop is not ours"):
-            go(line)
+        refused(line, CommandError, "shop", "-f")
     go("stream add DRY --subjects s --defaults --dry-run")
     assert "DRY" not in repr(go("stream ls"))
 
@@ -157,8 +154,7 @@ def test_what_a_login_may_not_is_not_sent_until_a_reload_allows_it(shop):
     go(f"kv add K -s {shop.url()}")
     shop.attach()
     for line in ("service ls", "kv watch K", "kv get K a", "stream purge KV_K -f"):
-        with pytest.raises(ClientError, match=r"may not publish to \$[A-Z]"):
-            go(line)
+        assert re.search(r"\$(SRV|JS\.API|KV)\.", refused(line, ClientError))
     assert "SHOP" in repr(go("server report connections --as bob"))
     assert "Violation" not in shop.log()
     conf = shop.folder / "e1.conf"
@@ -178,9 +174,8 @@ def test_errors_name_no_password_and_no_lab(shop):
         f"natslab use {url.replace(PASSWORD, PASSWORD * 9)}",
         "stream ls --user app --password wrong",
     ):
-        with pytest.raises(natslab.NatslabError) as refused:
-            go(line)
-        assert PASSWORD not in str(refused.value) and "the lab" not in str(refused.value)
+        text = refused(line, natslab.NatslabError)
+        assert PASSWORD not in text and not mentions(text, "lab")
 
 
 def test_doctor_reads_the_environment_and_its_lines_go_to_the_same_nats(shop, monkeypatch, tmp_path):

@@ -5,6 +5,7 @@ import contextlib
 import json
 import re
 import secrets
+from concurrent.futures import ThreadPoolExecutor
 
 import nats.micro
 import pytest
@@ -14,9 +15,10 @@ from natslab.commands.cli.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
 from natslab.servers.clients.workload import ignore
-from natslab.sources.survey.observer import Observer
+from natslab.sources.survey.observer import INBOX, Observer
 from natslab.views._contract import names as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.refusals import refused
 
 SMALL_PAYLOAD = "max_payload: 64KB\n"
 
@@ -163,14 +165,19 @@ def test_every_read_only_command_and_view_leaves_a_busy_deployment_as_it_was(
     before = run(snapshot(deployment))
 
     attached = deployment.attach("app", "admin", on="hub")
-    refused = []
-    for command in commands:
+
+    def error_of(command):
         try:
             go(command)
         except NatslabError as error:
-            refused.append((command, error.what))
+            return error
+        return None
+
+    commands.sort(key=lambda command: not command.startswith("audit"))  # the longest begins first
+    with ThreadPoolExecutor(3) as pool:  # they mostly wait for further servers to answer
+        errors = {c: error for c, error in zip(commands, pool.map(error_of, commands), strict=True) if error}
     # These servers have no TLS, and that picture needs a lab.
-    assert [command for command, _ in refused] == ["account tls", "consumer graph ORDERS billing"], refused
+    assert list(errors) == ["account tls", "consumer graph ORDERS billing"], errors
     for command in (
         "sub to.billing",
         "sub 'to.>'",
@@ -293,8 +300,7 @@ def test_listening_needs_force_where_consumers_cannot_be_seen(tmp_path):
     user = f'{{user: blind, password: {PASSWORD}, permissions: {{publish: {{deny: "$JS.API.>"}}}}}}'
     with Foreign(tmp_path, users=user) as shop:
         shop.attach("blind", None)
-        with pytest.raises(CommandError, match="push consumer"):
-            go("sub news")
+        refused("sub news", CommandError, "consumer", "-f")
         go("sub news -f")
 
 
@@ -314,12 +320,11 @@ def test_a_login_never_takes_the_permissions_of_a_leafnode_link_for_its_own(depl
     hub_and_leaf(deployment)
 
     async def identify():
-        client = await deployment.connect(on="hub")
-        observer = Observer(client)
-        await observer.start(system=False)
-        for _ in range(500):  # both servers answer, and the leafnode is rarely the first
-            await observer._identify()
-            assert observer.may("$JS.API.STREAM.LIST")
+        client = await deployment.connect(on="hub", user="viewer", inbox_prefix=INBOX)
+        for _ in range(2000):  # both servers reply, and the leafnode is rarely the first
+            observer = Observer(client)
+            await observer.start(system=False)
+            assert observer.may("$JS.API.STREAM.LIST") and not observer.may("orders.new")
 
     run(identify())
 

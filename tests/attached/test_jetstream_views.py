@@ -13,6 +13,7 @@ from natslab.servers.process.ports import free_port
 from natslab.tape.counters import CONSUMER, STREAM
 from natslab.views._counters import SHEETS
 from tests.kit.foreign import PASSWORD, Foreign, until
+from tests.kit.wording import mentions
 from tests.views.pictures import check
 
 
@@ -55,26 +56,27 @@ async def stock(shop):
 
 
 @pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
-def test_views_say_what_the_server_counts(shop, logins, tmp_path):
+def test_views_say_what_the_server_counts(shop, logins, tmp_path, snapshot):
     js = run(stock(shop))
     until(lambda: run(js.stream_info("COPY")).state.last_seq == 25)
     there = shop.attach(*logins)
     there.look()
     assert list(rows(there, "stream"))[1] == "FULL"
     orders = rows(there, "stream", "ORD*")
-    assert "6 to 25" in orders["ORDERS"] and "100 %" in orders["max_msgs"] and "billing" in orders
+    assert mentions(orders["ORDERS"], 6, 25) and "100 %" in orders["max_msgs"] and "billing" in orders
     acks = rows(there, "acks", "ORDERS")
     assert list(acks)[1:4] == ["stuck", "billing", "prompt"]
-    assert "ack floor 8 · delivered 13" in acks["billing"]
-    assert "12 unprocessed | 5 of 1000 acks pending" in acks["billing"]
-    assert "ack floor 25 · delivered 25 | caught up" in acks["prompt"]
+    assert mentions(acks["billing"], "ack floor 8", "delivered 13", "12 unprocessed", 5, 1000)
+    assert mentions(acks["prompt"], "ack floor 25", "delivered 25")
     assert list(rows(there, "acks", "ORDERS", "billing")) == ["all", "billing"]
-    assert "2 keys · history 3" in rows(there, "kv", "CFG/a")["CFG"]
+    assert mentions(rows(there, "kv", "CFG/a")["CFG"], "2 keys", "history 3")
     copies = rows(there, "mirrors")
-    assert "caught up | origin at 25" in copies["COPY"] and "copies nothing" in copies["ALL"]
+    assert mentions(copies["COPY"], 25)
     assert not rows(there, "raft") and not rows(there, "stream", "TYPO")
     assert "2 messages" in rows(there, "objects")["FILES"]
-    assert "at least 1 given up" in rows(there, "deadletters")["picky"]
+    picky = rows(there, "deadletters")["picky"]
+    assert mentions(picky, 1)
+    assert [acks["billing"], acks["prompt"], copies["COPY"], copies["ALL"], picky] == snapshot
     saved = natslab.open(there.save(tmp_path / "shop.tape"))
     assert all(rows(saved, name) == rows(there, name) for name in SHEETS)
     assert there.export(tmp_path / "shop.html", ["acks"]).exists()
@@ -102,6 +104,7 @@ def test_only_changes_are_told_and_keeping_up_is_none(shop):
     assert "OLD" not in rows(there, "stream") and "SHOP.OLD" in there.view("stream").at(before).streams
 
 
+@pytest.mark.live_pictures
 def test_equal_names_in_two_accounts_stay_apart(tmp_path):
     pay = f"]}}\nPAY {{jetstream: true, users: [{{user: pay, password: {PASSWORD}}}"
     with Foreign(tmp_path, users=pay) as shop:
@@ -113,11 +116,13 @@ def test_equal_names_in_two_accounts_stay_apart(tmp_path):
                 run(js.publish("ORDERS", b""))
         there = shop.attach()
         there.look()
-        assert "2 streams keep 3 messages" in there.view("stream", "ORDERS").describe()
-        assert "ORDERS keeps 2 messages" in there.view("stream", "PAY.ORDERS").describe()
+        assert mentions(there.view("stream", "ORDERS").describe(), 2, 3)
+        assert mentions(there.view("stream", "PAY.ORDERS").describe(), "ORDERS", 2)
+        assert sorted(there.view("stream").state.streams) == ["PAY.ORDERS", "SHOP.ORDERS"]
 
 
-def test_a_mirror_finds_its_namesake_in_another_domain(tmp_path_factory):
+@pytest.mark.live_pictures
+def test_a_mirror_finds_its_namesake_in_another_domain(tmp_path_factory, snapshot):
     def domain(name, leafnodes):
         folder = tmp_path_factory.mktemp(name)
         store = f'jetstream {{domain: {name}, store_dir: "{folder}"}}'
@@ -137,7 +142,9 @@ def test_a_mirror_finds_its_namesake_in_another_domain(tmp_path_factory):
             )
         )
         there = hub.attach()
-        until(lambda: there.look() and "caught up | origin at 1" in str(rows(there, "mirrors")))
+        view = there.view("stream")
+        until(lambda: there.look() and [s.last_seq for s in view.state.streams.values()] == [1, 1])
+        assert rows(there, "mirrors") == snapshot
         assert sorted(there.view("stream").state.streams) == ["SHOP.edge.ORDERS", "SHOP.hub.ORDERS"]
 
 
@@ -150,22 +157,25 @@ def test_many_long_names_stay_legible(shop):
     there = shop.attach()
     there.look()
     for view in ("stream", "acks", "deadletters"):
-        assert "20 not listed" in rows(there, view, name)["all"]
+        assert mentions(rows(there, view, name)["all"], 20)
 
 
-def test_what_is_unseen_is_not_called_empty(shop):
+def test_what_is_unseen_is_not_called_empty(shop, snapshot):
     run(stock(shop))
     there = shop.attach()
     there.look()
     shop.kill("e1")
-    until(lambda: not there.look().complete)
-    assert "6 to 25" in rows(there, "stream")["ORDERS"] and "ack floor 8" in rows(there, "acks")["billing"]
-    assert there.view("acks").describe().startswith("Reports are missing")
-    assert there.view("raft").describe().startswith("There is no report")
+    until(lambda: not any(observer.client.is_connected for observer in there.survey.observers))
+    assert not there.look().complete
+    assert (
+        mentions(rows(there, "stream")["ORDERS"], 6, 25) and "ack floor 8" in rows(there, "acks")["billing"]
+    )
+    assert {name: there.view(name).describe() for name in ("acks", "raft")} == snapshot
 
 
 @pytest.mark.soak
-def test_a_server_of_a_cluster_dies(tmp_path):
+@pytest.mark.live_pictures
+def test_a_server_of_a_cluster_dies(tmp_path, snapshot):
     with Foreign(tmp_path, servers=3) as shop:
         js = run(shop.connect("app")).jetstream(timeout=1)
 
@@ -180,9 +190,9 @@ def test_a_server_of_a_cluster_dies(tmp_path):
 
         leader = until(made).cluster.leader
         there = shop.attach()
-        until(lambda: there.look() and "Each of 3 groups has a leader" in there.view("raft").describe())
-        assert f"{leader} leads | 3 of 3 current" in rows(there, "raft")["SAFE"]
+        until(lambda: there.look() and mentions(rows(there, "raft").get("SAFE"), leader, "3 of 3"))
+        assert not there.look().findings and mentions(there.view("raft").describe(), "3 groups")
         shop.kill("e3")
-        until(lambda: there.look() and "e3 is unheard" in rows(there, "raft")["SAFE"], 60, 1)
-        assert "1 to 1" in rows(there, "stream")["LONE"]
-        assert "no word from a leader" in rows(there, "acks")["lone"]
+        until(lambda: there.look() and mentions(rows(there, "raft")["SAFE"], "e3", "2 of 3"), 60, 1)
+        assert mentions(rows(there, "stream")["LONE"], 1)
+        assert rows(there, "acks")["lone"] == snapshot

@@ -1,10 +1,13 @@
 """Every way to log in, and what each says when it is wrong."""
 
+import asyncio
 import json
 import os
 import signal
 import subprocess
 import sys
+import time
+from pathlib import Path
 
 import nacl.signing
 import nkeys
@@ -13,9 +16,14 @@ import trustme
 
 import natslab
 from natslab import ClientError, Lab
-from natslab.commands.cli import stored_context
+from natslab.commands.cli import login_files, stored_context
+from natslab.servers.authority import claims
+from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.process.ports import free_port
+from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import PASSWORD, Foreign, go, until
+from tests.kit.streams import refusal
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(autouse=True)
@@ -59,8 +67,9 @@ def test_mutual_tls(tmp_path, name):
         if name == "127.0.0.1":
             assert sees(shop.url("viewer"), **flags) == ["SYS", "SHOP"]
         else:
-            with pytest.raises(ClientError, match=r"certificate is not valid for '127\.0\.0\.1"):
+            with pytest.raises(ClientError) as caught:
                 sees(shop.url("viewer"), **flags)
+            assert mentions(caught.value, "TLS", "'127.0.0.1'", "SAN")
 
 
 def test_a_websocket(tmp_path):
@@ -72,18 +81,14 @@ def test_a_websocket(tmp_path):
 
 
 def test_credentials_until_they_expire():
-    def refusal():
-        try:
-            natslab.attach(lab.url, creds="brief.creds").detach()
-        except ClientError as e:
-            return e.what
-
     with Lab.up(auth="jwt") as lab:
         go("auth user add joe A --credential joe.creds")
-        go("auth user credential brief.creds joe A --expire 1s")
         system = lab.fleet.login("sys")["user_credentials"]
         assert sees(lab.url, creds="joe.creds", system_creds=system) == ["SYS", "A"]
-        until(lambda: "expired" in (refusal() or ""))
+        go("auth user credential old.creds joe A --expire 1ms")
+        expiry = claims.read(login_files.jwt(Path("old.creds")))["exp"]
+        until(lambda: time.time() > expiry + 1)
+        assert refusal(f"natslab attach {lab.url} --creds old.creds").reason == "expired"
 
 
 def test_a_domain():
@@ -95,13 +100,14 @@ def test_a_domain():
             assert go(found.line).state.messages == 1
 
 
-def test_a_login_that_is_withdrawn_is_not_tried_for_ever(shop):
+def test_a_login_that_is_withdrawn_is_not_tried_for_ever(shop, snapshot):
     there = shop.attach(system=None)
     shop.kill("e1")
     conf = shop.folder / "e1.conf"
     conf.write_text(conf.read_text().replace(PASSWORD, "another"))
     shop.start("e1")
-    until(lambda: "ended this login" in str(there.look().gaps))
+    until(lambda: there.survey.observers[0].client.is_closed)
+    assert there.look().gaps == snapshot
 
 
 def test_a_lame_duck_hands_over(tmp_path):
@@ -132,3 +138,18 @@ def test_and_with_a_kernel_that_is_killed():
         until(stored_context.names)
         os.kill(kernel.pid, signal.SIGKILL)
     until(lambda: not stored_context.names())
+
+
+def test_credentials_that_expire_while_attaching_are_named(monkeypatch):
+    async def start_late(observer):
+        while not observer.client.refusal:
+            await asyncio.sleep(0.01)
+        raise TimeoutError  # as a PING does that the closed connection never answers
+
+    with Lab.up(auth="jwt", watch=False) as lab:
+        go("auth user add joe A")
+        go("auth user credential brief.creds joe A --expire 2s")
+        monkeypatch.setattr(Observer, "start", start_late)
+        with pytest.raises(LoginRefused) as caught:
+            natslab.attach(lab.url, creds="brief.creds")
+        assert caught.value.reason == "expired"

@@ -8,12 +8,14 @@ import nats.micro
 import pytest
 
 from natslab import labs
-from natslab.errors import NatslabError
+from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
 from natslab.sources.survey import clients, traces
 from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load
 from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until
+from tests.kit.refusals import refused
+from tests.kit.wording import mentions
 from tests.views.pictures import check
 
 VIEWS = ("topology", "events", "routing", "queue", "requests", "journey", "slow", "services")
@@ -94,26 +96,23 @@ def test_counters_of_all_clients(shop, logins):
     assert "Violation" not in shop.log()
 
 
-def test_services_and_who_is_answered(shop):
+def test_services_and_who_is_answered(shop, snapshot):
     async def serve():
         service = await nats.micro.add_service(await shop.connect("pricer"), name="prices", version="1.0.0")
         await service.add_endpoint(name="get", handler=lambda request: request.respond(b"1"))
         for _ in range(3):
-            await shop.clients[-1].request("get")
+            await shop.clients[-1].request("get", timeout=10)
         with pytest.raises(nats.errors.NoRespondersError):
-            await (await shop.connect("legacy")).request("got")
+            await (await shop.connect("legacy")).request("got", timeout=10)
 
     run(serve())
     there = shop.attach()
     there.look()
     assert [[row[1], row[6]] for row in there.view("services").table().rows[:-1]] == [["pricer", "3"]]
-    assert totals(there.view("requests")) == {
-        "Came to the inboxes of 1 client": 3,
-        "pricer": 3,
-        "Sent by 1 client with an empty inbox": 1,
-        "legacy": 1,
-    }
-    assert "2 clients were already at e1" in there.view("events").text()
+    assert list(totals(there.view("requests")).values()) == [3, 3, 1, 1]
+    assert list(totals(there.view("requests")))[1::2] == ["pricer", "legacy"]
+    assert totals(there.view("requests")) == snapshot
+    assert mentions(there.view("events").text(), "2 clients", "e1")
     all_hold(there)
 
 
@@ -124,7 +123,8 @@ def test_a_slow_consumer_is_named_once(shop):
         deaf.sendall(f"CONNECT {login}\r\nSUB ticks word\r\n".encode())
         until(lambda: there.look() and told(there, Sub))
         until(lambda: send(web, "ticks", 10, bytes(500_000)) or "Slow Consumer" in shop.log())
-        until(lambda: there.look() and "deaf was cut off" in there.view("slow").describe())
+        until(lambda: there.look() and "slow" in [getattr(e, "what", "") for e in there.events])
+        assert mentions(there.view("slow").describe(), "deaf")
     head = there.tape.head
     there.look()
     assert "slow" not in [getattr(e, "what", "") for e in there.tape.between(head, there.tape.head)]
@@ -136,12 +136,12 @@ def test_too_many_subscriptions_are_counted(shop):
     there = shop.attach()
     there.look()
     assert len(told(there, Sub)) == clients.EACH
-    assert "7 more subscriptions not followed" in there.view("routing").svg()
+    assert re.search(r">[^<]*\b7 \D*subscriptions", there.view("routing").svg())
     all_hold(there)
 
 
 @pytest.mark.parametrize("shop", [3], indirect=True)
-def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path):
+def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
     web, audit = client(shop, "web"), client(shop, "audit", "orders.>", on="e2")
     client(shop, "far", "orders.new", on="e3")
     there = shop.attach("app", traces="ops.trace")
@@ -154,7 +154,8 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path):
     until(lambda: routing.state.reached("orders.paid") == ["audit"])
     assert told(there, Pub)[-1].headers == [("Authorization", ""), ("traceparent", "")]
     assert not re.search("hush|a{32}", there.tape.save(tmp_path / "tape").read_text())
-    assert "orders.paid reached audit, over two servers" in there.view("journey").describe()
+    assert mentions(there.view("journey").describe(), "orders.paid", "audit")
+    assert there.view("journey").describe() == snapshot
     all_hold(there)
 
     shop.kill("e3")  # who has left since the last report is no loss
@@ -165,9 +166,9 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path):
             and routing.state.last.dry
         )
     )
-    assert "lost" not in there.view("journey").describe()
-    there.look()
-    assert "e3 does not answer" in topology.describe()
+    assert there.view("journey").describe() == snapshot
+    assert [node.name for node in there.look().servers if not node.up] == ["e3"]
+    assert mentions(topology.describe(), "e3")
     assert topology.state.connected == {"e1": ["web"], "e2": ["audit"], "e3": []}
     assert list(topology.state.wires) == ["e1>e2"]
     all_hold(there)
@@ -175,6 +176,7 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path):
 
 def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
     monkeypatch.setattr(traces, "PACE", 0.01)
+    monkeypatch.setattr(traces, "GATHER", 1.5)  # the flood has to begin within the first message's sample
     web, there = client(shop, "web"), shop.attach("app", traces="ops.trace")
     there.look()
     stats = there.survey.account.client.stats
@@ -186,14 +188,10 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("user", "subject", "words"),
-    [
-        ("app", ">", "cannot be"),
-        ("viewer", "ops.trace", "may not subscribe"),
-        ("watcher", "x", "system account"),
-    ],
+    ("user", "subject", "kind"),
+    [("app", ">", CommandError), ("viewer", "ops.trace", ClientError), ("watcher", "x", NatslabError)],
+    ids=["wildcard", "denied", "system"],
 )
-def test_traces_that_cannot_be_had(shop, user, subject, words):
-    with pytest.raises(NatslabError, match=words):
-        go(f"natslab attach {shop.url(user)} --traces '{subject}'")
+def test_traces_that_cannot_be_had(shop, user, subject, kind, snapshot):
+    assert refused(f"natslab attach {shop.url(user)} --traces '{subject}'", kind) == snapshot
     assert labs.attached is None and "Violation" not in shop.log()

@@ -1,6 +1,8 @@
 """Each trouble is found on a plain server, by the read-only users, and its healthy neighbour is not."""
 
 import contextlib
+import html
+import re
 
 import nats.errors
 import pytest
@@ -14,8 +16,10 @@ from natslab.sources.survey import connections
 from natslab.views import overview
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
+from tests.kit.wording import mentions
 from tests.views import pictures
 
+pytestmark = pytest.mark.live_pictures
 LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins", "account only"])
 
 
@@ -25,7 +29,6 @@ def sooner(monkeypatch):
     monkeypatch.setattr(limits, "RATE", 0.5)
     monkeypatch.setattr(limits, "BURST", 0.0)
     monkeypatch.setattr(replication, "SKEW", 0.3)
-    monkeypatch.setattr(pictures, "keep", lambda *_: None)  # real figures differ from run to run
 
 
 def found(there):
@@ -73,7 +76,7 @@ def test_who_talks_past_whom(shop, system):
         ("nobody hears", "shop.clicks"),
     }
     assert found(there) == expected
-    assert "checkout asks there, but inventory waits for shop.reserve.*" in repr(result)
+    assert mentions(repr(result), "checkout", "inventory", "shop.reserve.*")
     pictures.check(overview, there.view("overview").state)
     go("sub shop.clicks")
     assert ("nobody hears", "shop.clicks") not in found(there)
@@ -87,7 +90,7 @@ def test_the_operators_threshold_counts_before_ours(shop, limit, expected):
     assert found(there) == expected
 
 
-def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch):
+def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch, snapshot):
     async def make(client, name, **config):
         with contextlib.suppress(nats.errors.Error):
             return await client.jetstream(timeout=1).add_stream(name=name, max_msgs=10, **config)
@@ -100,14 +103,21 @@ def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch)
         monkeypatch.setattr(servers, "RESTART", 60.0)
         shop.kill("e3")
         assert not found(there)
-        assert "It may be a restart." in there.view("overview").describe()
+        assert there.view("overview").describe() == snapshot
         monkeypatch.setattr(servers, "RESTART", 3.0)
-        said = [("e3", "Does not answer. LONE is out of reach. 1 stream has one copy less.")]
-        until(lambda: [(one.name, one.sentence) for one in there.look().findings] == said)
+
+        def only_finding(attached):
+            """The finding about e3, once it names the lost stream and counts the other one."""
+            findings = attached.look().findings
+            alone = [(f.rule, f.name) for f in findings] == [("server down", "e3")]
+            return alone and mentions(findings[0].sentence, "LONE", 1) and findings[0].sentence
+
+        sentence = until(lambda: only_finding(there))
+        assert sentence == snapshot
         pictures.check(overview, there.view("overview").state)
         for system in ("watcher", None):  # who has never seen it alive
             there = shop.attach(system=system)
-            until(lambda there=there: [(one.name, one.sentence) for one in there.look().findings] == said)
+            until(lambda there=there: only_finding(there) == sentence)
         shop.start("e3")
         until(lambda: not found(there))
 
@@ -141,7 +151,8 @@ def test_a_replica_behind_a_slow_line(monkeypatch):
         workload.repeat(lambda: writer.publish("orders"))  # the lag is this rate times the round trip
 
     def said():
-        return [(one.rule, one.name, one.sentence[:7]) for one in run(lab.survey.poll()).findings]
+        findings = run(lab.survey.poll()).findings
+        return [(f.rule, f.name, re.findall(r"\bn\d\b", f.sentence)[:1]) for f in findings]
 
     with Lab.up(3, watch=False) as lab:
         go("stream add ORDERS --subjects orders --replicas 3 --max-msgs 1000 --defaults")
@@ -153,7 +164,7 @@ def test_a_replica_behind_a_slow_line(monkeypatch):
         try:
             assert not said()
             lab.delay("n2", "n3", 2.0)
-            assert until(said, 60, 0.2) == [("replica lags", "ORDERS", f"{late} lags")]
+            assert until(said, 60, 0.2) == [("replica lags", "ORDERS", [late])]
         finally:
             run(workload.stop())
         lab.heal()
@@ -163,7 +174,9 @@ def test_a_replica_behind_a_slow_line(monkeypatch):
 def test_the_doctors_sentences_are_aligned_left_and_figures_are_not(shop):
     run(troubles.full(shop))
     shop.attach()
-    assert '<td style="text-align:left">Is full' in go("natslab doctor")._repr_mimebundle_()["text/html"]
+    result = go("natslab doctor")
+    sentence = html.escape(result.findings[0].sentence)
+    assert f'<td style="text-align:left">{sentence}' in result._repr_mimebundle_()["text/html"]
     assert "<td>0</td>" in go("stream report")._repr_mimebundle_()["text/html"]
 
 

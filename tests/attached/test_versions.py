@@ -11,6 +11,8 @@ from natslab.loop import run
 from natslab.servers.process import releases
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go
+from tests.kit.refusals import refused
+from tests.kit.wording import mentions
 
 
 def test_2_10_gets_a_verdict_and_no_trace(tmp_path):
@@ -18,11 +20,11 @@ def test_2_10_gets_a_verdict_and_no_trace(tmp_path):
         run(troubles.full(shop))
         seen = shop.attach("app").look()
         assert [one.name for one in seen.findings] == ["EXPORTS"]
-        assert seen.gaps == ["No traces on e1: they need nats-server 2.11."]
+        (gap,) = seen.gaps
+        assert mentions(gap, "e1", "2.11")
         go("stream add S --subjects s --defaults -f")
         for where in ("", f"--server {shop.url()}"):
-            with pytest.raises(ClientError, match="nothing was sent"):
-                go(f"trace s {where}")
+            refused(f"trace s {where}", ClientError, "2.11")
         assert go("stream info S").state.messages == 0
 
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+import natslab
 from natslab import Lab
 from natslab.drawing.scene import NARROW, WIDTH, walk
 from natslab.drawing.svg import to_svg
@@ -15,6 +16,7 @@ from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from tests.attached import troubles
 from tests.kit.foreign import PASSWORD, go, until
+from tests.kit.wording import mentions
 from tests.magics.panels import Comm, a_hub, opened
 
 
@@ -68,7 +70,7 @@ def test_the_panel_is_bounded_begins_with_troubles_and_asks_nothing(shop, hub):
     assert there.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
 
 
-def test_clicks_and_docked_views_keep_to_their_nats(shop, hub):
+def test_clicks_and_docked_views_keep_to_their_nats(shop, hub, snapshot):
     def docked(attached):
         comm = Comm()
         hub.opened_view(comm, {"content": {"data": {"view": "overview", "attached": attached}}})
@@ -84,11 +86,12 @@ def test_clicks_and_docked_views_keep_to_their_nats(shop, hub):
         assert [word for word, _ in complete("natslab", "use ")[0]] == ["lab", "shop"]
         assert panel.ask("run", line="kv add OURS", on=ours)["lab"] == ours
         go("natslab use lab")
-        assert "not ours" in panel.ask("run", line="natslab kill n1", on=theirs)["error"]
+        assert mentions(panel.ask("run", line="natslab kill n1", on=theirs)["error"], "shop")
         go("natslab use shop")
         panel.ask("run", line="natslab detach", on=theirs)
         panel.wait("state", lambda m: len(m["places"]) == 1 and m["buckets"]["total"] == 1)
-        assert "is gone" in panel.ask("run", line="natslab kill n1", on=theirs)["error"]
+        assert panel.ask("run", line="natslab kill n1", on=theirs)["error"] == snapshot
+        assert natslab.current().server("n1").state == "up"
         shop.attach()
         until(lambda: [len(comm.of("fresh")) for comm in beside] == [1, 2])
 

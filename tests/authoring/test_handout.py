@@ -13,6 +13,7 @@ from natslab.commands import parse
 from natslab.learning import course, lessons, progress
 from natslab.learning.editions import GAP
 from tests.authoring.conftest import Typed
+from tests.kit.wording import mentions, stable
 from tests.manual import ROOT
 
 REPLY = Path("w/03-request-reply.ipynb")
@@ -51,39 +52,41 @@ def test_another_choice_takes_away_only_what_is_untouched(typed: Typed) -> None:
 
 
 @pytest.mark.parametrize("name", ["my notes.ipynb", "07-mine.ipynb"])
-def test_a_renamed_lesson_stays_that_lesson(typed: Typed, name: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_renamed_lesson_stays_that_lesson(
+    typed: Typed, name: str, monkeypatch: pytest.MonkeyPatch, snapshot
+) -> None:
     typed("natslab lessons w --only 03")
     renamed = REPLY.rename(REPLY.with_name(name))
     work = work_in(renamed)
     monkeypatch.setenv("JPY_SESSION_NAME", str(renamed))
     assert progress.current_lesson() == REPLY
-    assert typed("natslab lessons w") == "w has 1 lesson.\n" and renamed.read_bytes() == work
-    assert "Lesson 03 is as it was" in str(parse("natslab lesson --start-over").run())
+    assert mentions(typed("natslab lessons w"), "w", 1) and renamed.read_bytes() == work
+    assert stable(parse("natslab lesson --start-over").run()) == snapshot
     assert renamed.read_bytes() == REPLY.read_bytes()
     assert f"Reset: {name}" in typed(f"natslab lessons w --reset '{name}'")
 
 
 @pytest.mark.parametrize(
-    ("line", "said"),
+    ("line", "facts"),
     [
-        ("lessons new --only 00,99", "There is no lesson 99"),
-        ("lessons new --only ''", "There is no lesson"),
-        ("lessons new --reset 15", "More than one"),
-        ("lessons new --add nope.ipynb", "cannot be read"),
-        ("lessons new --add my.ipynb", "no name for a lesson"),
-        ("lessons new --add 60-a.ipynb --add w/60-a.ipynb", "Two lessons are called"),
-        ("lessons new --add 60-a.ipynb --add 60-b.ipynb", "both a bet called a-bet"),
-        ("lessons new --add w/60-a.ipynb", "a learner's copy"),
-        ("lessons . --add 60-a.ipynb", "another folder"),
-        ("lessons my.ipynb/new", "cannot be copied"),
-        ("new 60-a", "there already"),
-        ("new 30-authentication", "has a lesson"),
-        ("new garage", "two digits"),
-        ("new nowhere/60-c", "cannot be written"),
-        ("store nope.ipynb", "cannot be read"),
+        ("lessons new --only 00,99", ["99"]),
+        ("lessons new --only ''", []),
+        ("lessons new --reset 15", ["15"]),
+        ("lessons new --add nope.ipynb", ["nope.ipynb"]),
+        ("lessons new --add my.ipynb", ["my.ipynb"]),
+        ("lessons new --add 60-a.ipynb --add w/60-a.ipynb", ["60-a.ipynb"]),
+        ("lessons new --add 60-a.ipynb --add 60-b.ipynb", ["a-bet"]),
+        ("lessons new --add w/60-a.ipynb", ["60-a.ipynb"]),
+        ("lessons . --add 60-a.ipynb", ["60-a.ipynb"]),
+        ("lessons my.ipynb/new", ["my.ipynb/new"]),
+        ("new 60-a", ["60-a.ipynb"]),
+        ("new 30-authentication", ["30-authentication"]),
+        ("new garage", ["garage"]),
+        ("new nowhere/60-c", ["nowhere/60-c.ipynb"]),
+        ("store nope.ipynb", ["nope.ipynb"]),
     ],
 )
-def test_wrong_input_changes_nothing(typed: Typed, line: str, said: str) -> None:
+def test_wrong_input_changes_nothing(typed: Typed, line: str, facts: list[str], snapshot) -> None:
     def files() -> dict[Path, object]:
         return {path: path.is_file() and path.read_bytes() for path in Path().rglob("*")}
 
@@ -92,7 +95,9 @@ def test_wrong_input_changes_nothing(typed: Typed, line: str, said: str) -> None
     for name in ("60-b.ipynb", "my.ipynb"):
         shutil.copy("60-a.ipynb", name)
     before = files()
-    assert said in typed(f"natslab {line}", 1)
+    error = typed(f"natslab {line}", 1)
+    assert mentions(error, *facts)
+    assert stable(error, r"00, 01, .*\d") == snapshot  # without the list of all lessons
     assert files() == before
 
 

@@ -11,6 +11,7 @@ from natslab import notebook as books
 from natslab.authoring import outputs
 from natslab.learning import progress
 from tests.authoring.conftest import Typed
+from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
 
 PAGE = ROOT / "docs" / "your-own-lesson.md"
@@ -19,7 +20,7 @@ PAGE = ROOT / "docs" / "your-own-lesson.md"
 @pytest.mark.timeout(300)  # four kernels, one after the other
 def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
-    assert "30-authentication.ipynb has this number too" in typed(new)
+    assert mentions(typed(new), "30-authentication.ipynb")
     path = Path("30-parking-garage.ipynb")
     book = books.read(path)
     sources.insert(4, *blocks(PAGE, "markdown"))
@@ -44,7 +45,7 @@ def test_the_worked_lesson(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> Non
     outputs.execute(copy.name, mine, 60)
     hint, solution, counted, over = (str(cell.outputs) for cell in mine.cells[-4:])
     assert "Which word" in hint and "garage.north.*" in solution
-    assert "3 lessons: 1 sure" in counted and "Lesson 30 is as it was" in over
+    assert mentions(counted, "3 lessons", 1) and mentions(over, 30) and "ename" not in over
     assert [note.about for note in progress.read(copy.parent)] == ["Your turn: the guard"]
 
 

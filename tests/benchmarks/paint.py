@@ -100,10 +100,11 @@ def run() -> list[Row]:
     try:
         from playwright.sync_api import sync_playwright
 
-        from tests.browser.jupyter import FLAGS, chromium, close_notebook, open_notebook, running
+        from tests.browser.jupyter import FLAGS, close_notebook, open_notebook, running
+        from tests.plugins.missing_programs import find_chromium
     except ImportError as e:
         return [_left_out(f"{e.name} is not installed")]
-    program = chromium()
+    program = find_chromium()
     if program is None:
         return [_left_out("there is no Chromium here")]
     if not (STATIC / "stage.js").exists():

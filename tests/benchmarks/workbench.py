@@ -54,9 +54,10 @@ def _ours(profile: dict[str, Any]) -> float:
 def _loads() -> list[float]:
     from playwright.sync_api import sync_playwright
 
-    from tests.browser.jupyter import FLAGS, chromium, running
+    from tests.browser.jupyter import FLAGS, running
+    from tests.plugins.missing_programs import find_chromium
 
-    program = chromium()
+    program = find_chromium()
     if program is None:
         return []
     found = []

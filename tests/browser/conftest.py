@@ -2,22 +2,21 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Iterator
 
 import pytest
-from playwright.sync_api import Browser, sync_playwright
+from playwright.sync_api import Browser, expect, sync_playwright
 
-from tests.browser.jupyter import FLAGS, Jupyter, Notebook, chromium, close_notebook, open_notebook, running
+from tests.browser.jupyter import FLAGS, Jupyter, Notebook, close_notebook, open_notebook, running
+from tests.kit.waiting import TIMEOUT
+from tests.plugins.missing_programs import require
+
+expect.set_options(timeout=TIMEOUT * 1000)
 
 
 @pytest.fixture(scope="session")
 def browser() -> Iterator[Browser]:
-    program = chromium()
-    if program is None:
-        if os.environ.get("CI"):
-            pytest.fail("There is no Chromium on this machine. CI installs it: see .ci/run.")
-        pytest.skip("There is no Chromium here: install it, or name it in NATSLAB_CHROMIUM.")
+    program = require("chromium")
     with sync_playwright() as playwright:
         launched = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)
         yield launched

@@ -54,11 +54,6 @@ PUT_AWAY = """async () => {
 }"""
 
 
-def chromium() -> str | None:
-    """The browser: NATSLAB_CHROMIUM, or chromium on the path."""
-    return os.environ.get("NATSLAB_CHROMIUM") or shutil.which("chromium") or shutil.which("chromium-browser")
-
-
 @dataclass
 class Jupyter:
     """A running JupyterLab, or Notebook 7."""
@@ -96,8 +91,8 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
     )
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
-        port = s.getsockname()[1]
-    token, url = secrets.token_hex(16), f"http://127.0.0.1:{port}"
+        port = s.getsockname()[1]  # Jupyter takes another one if this is taken by the time it has started
+    token = secrets.token_hex(16)
     env = {
         **os.environ,
         "PYTHONPATH": os.pathsep.join(p for p in sys.path if p),
@@ -110,7 +105,7 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
     }
     arguments = [
         sys.executable, "-m", app, "--no-browser", "--allow-root",
-        f"--ServerApp.port={port}", "--ServerApp.port_retries=0", f"--IdentityProvider.token={token}",
+        f"--ServerApp.port={port}", f"--IdentityProvider.token={token}",
         f"--ServerApp.root_dir={docs}", "--LabApp.expose_app_in_browser=True",
         "--JupyterNotebookApp.expose_app_in_browser=True",
         "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
@@ -122,9 +117,11 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
         end = time.monotonic() + 60
         while True:
             try:
+                (info,) = (root / "runtime").glob("jpserver-*.json")
+                url = f"http://127.0.0.1:{json.loads(info.read_text())['port']}"
                 urllib.request.urlopen(f"{url}/api?token={token}", timeout=1).read()
                 break
-            except OSError:
+            except (OSError, ValueError):
                 if process.poll() is not None or time.monotonic() > end:
                     said = log.read_text()[-3000:]
                     raise RuntimeError(f"JupyterLab did not start:\n{said}") from None

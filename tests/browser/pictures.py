@@ -15,7 +15,8 @@ from playwright.sync_api import Browser, sync_playwright
 
 from natslab.authoring.outputs import executed
 from tests import manual
-from tests.browser.jupyter import FLAGS, LESSONS, chromium, close_notebook, open_notebook, running
+from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
+from tests.plugins.missing_programs import find_chromium
 
 SCALE = 1.5  # pixels of a PNG for each of the SVG's
 
@@ -110,9 +111,9 @@ def views() -> None:
 
 def main() -> int:
     """Everything, or the lessons whose names begin with one of the arguments."""
-    program = chromium()
+    program = find_chromium()
     if program is None:
-        print("There is no Chromium here: install it, or name it in NATSLAB_CHROMIUM.", file=sys.stderr)
+        print("Install Chromium, or set NATSLAB_CHROMIUM.", file=sys.stderr)
         return 1
     wanted = sys.argv[1:]
     with sync_playwright() as playwright:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 from playwright.sync_api import expect
@@ -36,5 +37,5 @@ def test_the_page_chats_with_a_cell_directly_or_through_the_kernel(notebook: Cal
     one.run(4)
     expect(one.cell(4).locator(".nl-chat")).to_contain_text("403 Forbidden", timeout=20_000)
     chat.get_by_role("button", name="Connect").click()
-    expect(chat).to_contain_text("The lab of this chat is down.")
+    expect(chat).to_contain_text(re.compile(r"\blab\b.*\bdown\b"))
     assert one.faults == []

@@ -93,10 +93,13 @@ def test_the_time_line_goes_back_and_comes_again(routing: Any) -> None:
     stage.focus()
     page.keyboard.press("Space")
     expect(stage).to_have_attribute("data-mode", "paused")
+    slider = stage.get_by_role("slider")
     for _ in range(20):
+        before = slider.get_attribute("aria-valuenow")
         page.keyboard.press("ArrowLeft")
-        with contextlib.suppress(AssertionError):
-            expect(sentence(page)).to_contain_text("orders.new", timeout=500)
+        with contextlib.suppress(AssertionError):  # a busy kernel may end its search without moving
+            expect(slider).not_to_have_attribute("aria-valuenow", before, timeout=5_000)
+        if "orders.new" in sentence(page).text_content():
             break
     expect(sentence(page)).to_contain_text("orders.new")
     expect(stage).to_contain_text("ago")

@@ -1,4 +1,4 @@
-"""The views in marimo, where that is installed: plain Python, no magics, and a click acts."""
+"""The views in marimo: plain Python, no magics, and a click acts."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser, expect
 
-pytestmark = [pytest.mark.browser, pytest.mark.soak]
+pytestmark = pytest.mark.browser
 
 APP = """
 import marimo
@@ -52,7 +52,6 @@ def _():
 
 
 def test_views_in_marimo(browser: Browser, tmp_path: Path) -> None:
-    pytest.importorskip("marimo")
     (tmp_path / "app.py").write_text(APP)
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
@@ -87,7 +86,8 @@ def test_views_in_marimo(browser: Browser, tmp_path: Path) -> None:
         expect(five).to_have_attribute("aria-pressed", "true")
         topology.locator("[data-key='srv/n1/ring']").click()
         topology.get_by_role("menuitem", name="Kill").click()
-        expect(topology.locator("[data-key='sentence']")).to_contain_text("No server is up.")
+        topology.locator("[data-key='srv/n1/ring']").click()
+        expect(topology.get_by_role("menuitem", name="Restart")).to_be_visible()
         assert wrong == []
     finally:
         page.close()

@@ -53,7 +53,7 @@ def test_a_click_kills_a_leader_and_its_election_is_shown_slowly(notebook: Calla
     expect(sentence).to_have_text(re.compile(r"n[23] leads in term \d+; n1 is down\."))
     seen = page.evaluate("window.seen")
     slowly = [text for text in seen if text.startswith("replay: ")]
-    assert any("asks for votes in term" in text for text in slowly), seen
+    assert any(re.search(r"votes?\b.* term", text) for text in slowly), seen
     assert any("leads in term" in text for text in slowly), seen
     expect(stage.locator(".nl-sign")).not_to_have_count(0)
     stage.locator("[data-key='srv/n1']").click()
@@ -71,7 +71,7 @@ def routes(name):
     return sorted({r["remote_name"] for r in reported.get("routes") or []})
 
 end = time.monotonic() + 20
-while (routes("n1"), routes("n2")) != ([], ["n3"]) and time.monotonic() < end:
+while (routes("n1"), routes("n2"), routes("n3")) != ([], ["n3"], ["n2"]) and time.monotonic() < end:
     time.sleep(0.1)
 print("routes", routes("n1"), routes("n2"), routes("n3"))
 """

@@ -4,13 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import secrets
+import time
 
 import pytest
 
-from natslab.classroom import member, protocol, teacher
+from natslab.classroom import member, protocol, ticket
+from natslab.classroom import teacher as teacher_module
+from natslab.classroom.learner import Learner
 from natslab.commands.learning import attendance, bet
+from natslab.learning import bets
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
+from tests.kit.foreign import go, until
+
+BET = "How many copies?\n- 1\n- 5"
 
 
 class Forward:
@@ -57,9 +65,42 @@ def forward():
 def own_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(bet, "_asked", {})
-    for module, pace in ((protocol, "HEARTBEAT"), (teacher, "HEARTBEAT"), (member, "TICK")):
+    for module, pace in ((protocol, "HEARTBEAT"), (teacher_module, "HEARTBEAT"), (member, "TICK")):
         monkeypatch.setattr(module, pace, 0.1)
     yield
     if (own := attendance.current()) is not None:
         run(member.Member.end(own))
     assert attendance.current() is None
+
+
+@pytest.fixture
+def teacher():
+    return go("natslab class open").member
+
+
+@pytest.fixture
+def join(teacher, tmp_path):
+    joined = []
+
+    def one(name, port=teacher.ticket.port, code=teacher.ticket.code):
+        own = ticket.Ticket("127.0.0.1", port, code, secrets.token_hex(), time.time(), name)
+        learner = Learner(tmp_path / own.secret, own, go)
+        run(learner.enter())
+        joined.append(learner)
+        until(lambda: any(person.joined == own.issued for person in teacher.roster.people().values()))
+        return learner
+
+    yield one
+    for learner in joined:
+        learner.path.unlink(missing_ok=True)
+    until(lambda: all(learner.over for learner in joined))
+
+
+@pytest.fixture
+def vote():
+    def send(learner, choice):
+        prediction = bets.read("copies", BET)
+        prediction.say(choice)
+        learner.vote(prediction)
+
+    return send

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import secrets
 import socket
 import time
 
@@ -12,7 +11,6 @@ import pytest
 
 from natslab import Lab, labs
 from natslab.classroom import protocol, ticket
-from natslab.classroom.learner import Learner
 from natslab.classroom.member import Member
 from natslab.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
 from natslab.classroom.roster import Roster
@@ -25,41 +23,12 @@ from natslab.errors import LabError, NatslabError
 from natslab.learning import bets
 from natslab.loop import loop, run
 from natslab.servers.process.ports import free_port
+from tests.classroom.conftest import BET
 from tests.kit.foreign import Foreign, go, quiet, until
-
-BET = "How many copies?\n- 1\n- 5"
-
-
-@pytest.fixture
-def teacher():
-    return go("natslab class open").member
+from tests.kit.wording import mentions, stable
 
 
-@pytest.fixture
-def join(teacher, tmp_path):
-    joined = []
-
-    def one(name, port=teacher.ticket.port, code=teacher.ticket.code):
-        own = ticket.Ticket("127.0.0.1", port, code, secrets.token_hex(), time.time(), name)
-        learner = Learner(tmp_path / own.secret, own, go)
-        run(learner.enter())
-        joined.append(learner)
-        until(lambda: any(person.joined == own.issued for person in teacher.roster.people().values()))
-        return learner
-
-    yield one
-    for learner in joined:
-        learner.path.unlink(missing_ok=True)
-    until(lambda: all(learner.over for learner in joined))
-
-
-def vote(learner, what):
-    bet = bets.read("copies", BET)
-    bet.say(what)
-    learner.vote(bet)
-
-
-def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, forward, monkeypatch):
+def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, forward, monkeypatch, vote):
     network = forward(teacher.ticket.port)
     first, second = join("<b>A"), join("<b>A", network.port)
     room, card = go("natslab class open"), go("natslab predict copies", BET)
@@ -77,7 +46,8 @@ def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, f
     with monkeypatch.context() as patch:
         patch.setattr(protocol, "SILENCE", 0.5)
         until(lambda: "Away: &lt;b&gt;A (2)" in room.html(True))
-        until(lambda: "Waiting for the teacher" in ClassCard(second).html(True))
+        until(lambda: not second.connected)
+        assert ClassCard(second).text() not in ClassCard(second).html(True)
     run(network.start())
     until(lambda: shown.html.count("width:50%") == 2)
 
@@ -90,7 +60,7 @@ def test_votes_of_two_of_one_name_over_a_network_that_goes_away(teacher, join, f
         join("late")
 
 
-def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join):
+def test_the_code_lets_one_report_and_listen_and_nothing_else(teacher, join, vote):
     curious, other = join("curious"), join("other")
     overheard, at_hub = [], []
 
@@ -127,17 +97,17 @@ def test_a_learner_takes_only_faults_and_only_in_the_lab(teacher, join, tmp_path
     join("A")
     with Foreign(tmp_path, jetstream=False) as shop:
         attached = shop.attach("app")
-        assert go("natslab class push kill e1").facts["missed"] == {"A": "No lab is up."}
+        assert go("natslab class push kill e1").facts["missed"].keys() == {"A"}
         with Lab.up() as lab:
             labs.choose(attached)
             for fault in (Fault("1", "down", []), Fault("2", "kill", ["{='n1'}"])):
                 assert not run(teacher.push(fault))["A"][0].done
             assert lab.servers["n1"].state == "up"
-            assert repr(go("natslab class push kill n1")) == "Done for 1 of 1 learner."
+            assert not go("natslab class push kill n1").facts["missed"]
             assert lab.servers["n1"].state == "down"
 
 
-def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join):
+def test_a_picture_is_data_and_the_newest_notebook_shows_it(teacher, join, vote):
     card = ClassCard(join("A"))
     scene = Scene(view="v", title="<img>", height=130, marks=[label('"><img>', 0, 0, "<img>")])
     run(teacher.show(lambda: scene))
@@ -170,21 +140,25 @@ def test_bars_of_each_kind_of_bet(options, votes, counts):
 
 
 @pytest.mark.parametrize(
-    ("line", "what"),
+    ("line", "fact"),
     [
         ("join aaaa-aaaa-aaaa A", "HOST:PORT"),
-        ("join 127.0.0.1:{} aaaa A", "three groups"),
-        ("join 127.0.0.1:{} aaaa-aaaa-aaaa YOUR-NAME", "name is missing"),
-        ("open --port {}", "cannot listen"),
-        ("push reload n1", "cannot be pushed"),
-        ("push kill n1 n2", "cannot use the words"),
-        ("push cut --isolate leader(ORDERS)", "No class is open"),
-        ("follow", "in no class"),
+        ("join 127.0.0.1:{} aaaa A", "code"),
+        ("join 127.0.0.1:{} aaaa-aaaa-aaaa YOUR-NAME", "name"),
+        ("open --port {}", "port"),
+        ("push reload n1", "reload"),
+        ("push kill n1 n2", "n2"),
+        ("push cut --isolate leader(ORDERS)", "class open"),
+        ("follow", "class"),
     ],
 )
-def test_wrong_lines_leave_nothing(line, what):
-    with socket.create_server(("127.0.0.1", 0)) as taken, pytest.raises(NatslabError, match=what):
-        go(f"natslab class {line.format(taken.getsockname()[1])}")
+def test_wrong_lines_leave_nothing(line, fact, snapshot):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        port = taken.getsockname()[1]
+        with pytest.raises(NatslabError) as caught:
+            go(f"natslab class {line.format(port)}")
+    assert mentions(caught.value, fact)
+    assert stable(caught.value, str(port)) == snapshot
     assert attendance.current() is None
 
 

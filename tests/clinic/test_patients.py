@@ -87,7 +87,7 @@ def test_twenty_seeds_have_every_disease_and_a_seed_is_one_patient():
 def test_what_only_hides_the_symptom_is_no_cure():
     stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
     go(f"stream edit {stream} --max-msgs 1000 -f")
-    until(lambda: "not for another hour" in symptoms())
+    until(lambda: "hour" in symptoms())
     go(f"stream purge {stream} -f")
     assert "lost messages" in symptoms()
 

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import datetime
 import shutil
-import subprocess
-import time
-from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
+import trustme
 
-from natslab.errors import NatslabError
+from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.process import binary
-from natslab.servers.process.ports import free_port
-from tests.kit.streams import Bench, refusal
+from natslab.servers.clients.jsapi import JetStreamError
+from tests.kit.refusals import all_refused, refused
+from tests.kit.standalone import Standalone
+from tests.kit.streams import Bench, go
+from tests.kit.wording import mentions
 
 
 def test_a_user_asks_about_its_own_account(lab: Lab, go: Bench) -> None:
@@ -27,19 +27,20 @@ def test_a_user_asks_about_its_own_account(lab: Lab, go: Bench) -> None:
     assert one["statistics"]["acc"] == "A"
 
 
-def test_all_streams_out_and_back(go: Bench, tmp_path: Path) -> None:
+def test_all_streams_out_and_back(go: Bench, tmp_path: Path, snapshot) -> None:
     go("js stream add {S} --subjects {s}.> --defaults")
     go("js stream add {S}M --subjects {s}m.> --storage memory --defaults")
-    go("pub {s}.a x --count 3")
+    go("pub {s}.a x --count 3 -J")
     go("js consumer add {S} c --pull --defaults")
     target = tmp_path / "account"
-    assert "writes" in refusal(go.fill(f"account backup {target}")).what
+    refused(f"account backup {target}", CommandError, "-f", "2 streams")
     assert not target.exists()
     made = go(f"account backup {target} -f")
-    assert go.stream in made.names
-    assert "in memory, and not in the backup" in repr(made)
+    assert made.names == [go.stream]
+    (note,) = made.notes
+    assert mentions(note, f"{go.stream}M", "memory")
     assert (made.exit_status, go(f"account backup {target} -f -w").exit_status) == (0, 1)
-    assert "there already; nothing was restored" in refusal(f"account restore {target}").what
+    assert refused(f"account restore {target}", CommandError, go.stream) == snapshot
     for name in made.names:
         go(f"js stream rm {name} -f")
     assert go(f"account restore {target}").names == made.names
@@ -47,53 +48,59 @@ def test_all_streams_out_and_back(go: Bench, tmp_path: Path) -> None:
     assert go("js consumer ls {S}").names == ["c"]
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("account restore nowhere", "There is no folder nowhere."),
-        ("account restore {empty}", "is empty."),
-        ("account tls", "is without TLS."),
-        ("account report connections --closed-reason (", "no regular expression"),
-    ],
-)
-def test_what_cannot_be(go: Bench, tmp_path: Path, line: str, what: str) -> None:
-    assert what in refusal(line.replace("{empty}", str(tmp_path))).what
+def test_bad_input_is_refused(lab, tmp_path, monkeypatch, snapshot):
+    monkeypatch.chdir(tmp_path)
+    Path("empty").mkdir()
+    table = {
+        "restore nowhere": "nowhere",
+        "restore empty": "empty",
+        "backup out -f": "",
+        "report connections --closed-reason (": "--closed-reason",
+    }
+    assert all_refused(CommandError, table, "account {}") == snapshot
+    assert refused("account tls", ClientError, "TLS") == snapshot
 
 
-@pytest.fixture
-def secured(tmp_path: Path) -> Iterator[int]:
-    """The port of a server with TLS; its certificate ends tomorrow, and `ca.pem` vouches for it."""
-    if shutil.which("openssl") is None:
-        pytest.skip("openssl makes the certificates")
-
-    def openssl(*words: str) -> None:
-        subprocess.run(["openssl", *words], cwd=tmp_path, check=True, capture_output=True)
-
-    new = ["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj"]
-    openssl(*new, "/CN=Test CA", "-keyout", "ca.key", "-out", "ca.pem", "-days", "100")
-    own = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "subjectAltName=IP:127.0.0.1"]
-    openssl(*new, "/CN=n1", *own, "-keyout", "n1.key", "-out", "n1.pem", "-days", "1")
-    port = free_port()
-    (tmp_path / "conf").write_text(f"listen: 127.0.0.1:{port}\ntls {{ cert_file: n1.pem, key_file: n1.key }}")
-    server = subprocess.Popen([binary.find(), "-c", "conf", "-l", "log"], cwd=tmp_path)
-    try:
-        end = time.monotonic() + 10
-        while not (tmp_path / "log").exists() or "Server is ready" not in (tmp_path / "log").read_text():
-            assert time.monotonic() < end
-            time.sleep(0.02)
-        yield port
-    finally:
-        server.kill()
-        server.wait()
+def test_certificates(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    authority = trustme.CA(organization_name="Test", organization_unit_name="CA")
+    tomorrow = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
+    issued = authority.issue_cert("127.0.0.1", common_name="n1", not_after=tomorrow)
+    authority.cert_pem.write_to_path("ca.pem")
+    issued.private_key_and_cert_chain_pem.write_to_path("n1.pem")
+    with Standalone(tmp_path, "tls {cert_file: n1.pem, key_file: n1.pem, timeout: 20}") as server:
+        command = f"account tls -s tls://{server.address}"
+        result = go(f"{command} --tlsca ca.pem")
+        own, root = result.chain
+        assert own["subject"].endswith("CN=n1") and own["issuer"] == root["subject"] == "O=Test, OU=CA"
+        assert own["names"] == ["127.0.0.1"]
+        assert own["pem"].startswith("-----BEGIN CERTIFICATE")
+        (warning,) = result.notes
+        assert mentions(warning, "CN=n1", f"{tomorrow:%Y-%m-%d}")
+        assert (result.exit_status, go(f"{command} --tlsca ca.pem --expire-warn 1h").exit_status) == (1, 0)
+        refused(command, ClientError, "--tlsca")
 
 
-def test_certificates(go: Bench, secured: int, tmp_path: Path) -> None:
-    where = f"-s tls://127.0.0.1:{secured} --tlsca {tmp_path / 'ca.pem'}"
-    found = go(f"account tls {where}")
-    assert [one["subject"] for one in found.chain] == ["CN=n1", "CN=Test CA"]
-    assert found.chain[0]["names"] == ["127.0.0.1"]
-    assert found.chain[0]["pem"].startswith("-----BEGIN CERTIFICATE")
-    assert "CN=n1 ends on" in repr(found)
-    assert (found.exit_status, go(f"account tls {where} --expire-warn 1h").exit_status) == (1, 0)
-    with pytest.raises(NatslabError):
-        go(f"account tls -s tls://127.0.0.1:{secured}")
+def test_a_restore_goes_on_beside_a_damaged_stream(go: Bench, tmp_path: Path) -> None:
+    go.make()
+    go(f"account backup {tmp_path} -f")
+    go("js stream rm {S} -f")
+    shutil.copytree(tmp_path / go.stream, tmp_path / "TWICE")
+    (tmp_path / "TORN").mkdir()
+    result = go(f"account restore {tmp_path}")
+    assert (result.names, result.exit_status) == ([go.stream], 1)
+    assert mentions(result.notes, "TORN", "TWICE")
+    go("js stream rm {S} -f")
+    shutil.rmtree(tmp_path / "TWICE")
+    go("js stream add OTHER --subjects {s}.> --defaults")
+    refused(f"account restore {tmp_path}", CommandError, "TORN")
+    shutil.rmtree(tmp_path / "TORN")
+    refused(f"account restore {tmp_path}", JetStreamError, 10065)
+
+
+def test_a_backup_that_cannot_be_written_or_read(go: Bench, tmp_path: Path) -> None:
+    go.make()
+    (tmp_path / go.stream).write_text("in the way")
+    result = go(f"account backup {tmp_path} -f")
+    assert (result.names, result.exit_status) == ([], 1) and mentions(result.notes, go.stream)
+    refused(f"account restore {tmp_path}", CommandError, go.stream)

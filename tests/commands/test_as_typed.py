@@ -6,6 +6,7 @@ import pytest
 
 from natslab.commands import parse
 from natslab.servers.clients.jserrors import explain
+from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 
 
@@ -25,7 +26,7 @@ def test_minus_one_is_none(go: Bench, flag: str, field: str) -> None:
     assert not made.facts["config"].get(field)
 
 
-def test_an_origin_is_a_name_or_json(go: Bench) -> None:
+def test_an_origin_is_a_name_or_json(go: Bench, snapshot) -> None:
     go.make()
     mirror = go("""stream add {S}M --mirror '{"name": "{S}", "opt_start_seq": 3}' --defaults""")
     assert mirror.facts["config"]["mirror"] == {"name": go.stream, "opt_start_seq": 3}
@@ -33,7 +34,7 @@ def test_an_origin_is_a_name_or_json(go: Bench) -> None:
         """stream add {S}B --source '{S}M, {S}' --source '{"name": "X", "filter_subject": "b"}' --dry-run"""
     )
     assert [one["name"] for one in both.json()["request"]["sources"]] == [f"{go.stream}M", go.stream, "X"]
-    assert "names no stream" in refusal("stream add X --mirror '{}'").what
+    assert_message(refusal("stream add X --mirror '{}'"), snapshot)
 
 
 def test_words_of_a_table_and_units_with_a_blank_are_read(go: Bench) -> None:
@@ -44,27 +45,27 @@ def test_words_of_a_table_and_units_with_a_blank_are_read(go: Bench) -> None:
     assert (config["storage"], config["max_age"], config["max_bytes"]) == ("memory", 5400 * 10**9, 10 << 20)
 
 
-def test_json_with_curly_quotes_is_sent_and_said(go: Bench) -> None:
-    assert "its quotes are curly" in repr(go("pub a '{“id”: 1}'"))
-    assert "curly" not in repr(go("""pub a '{"id": "“1”"}'"""))
+def test_json_with_curly_quotes_is_sent_and_said(go: Bench, snapshot) -> None:
+    assert_message(repr(go("pub a '{“id”: 1}'")), snapshot)
+    assert go("""pub a '{"id": "“1”"}'""").notes == []
 
 
 @pytest.mark.parametrize(
     "line", ["sub a > out.txt", "sub a >out.txt", "sub a | grep b", "sub a 2>&1", "pub a b > c", "rtt && rtt"]
 )
-def test_a_shell_s_marks_are_named(go: Bench, line: str) -> None:
-    assert "no shell" in refusal(line).hint
+def test_a_shell_s_marks_are_named(go: Bench, line: str, snapshot) -> None:
+    assert_message(refusal(line), snapshot)
 
 
 @pytest.mark.parametrize(
     ("line", "hint"),
     [
-        ("natslab up --server nats://127.0.0.1:4222", "%nats --server"),
+        ("natslab up --server x", "%nats --server"),
         ("natslab view routing -s x", "%nats -s"),
         ("pub a b —count 3", "--count"),
         ("natslab up –-servers 3", "--servers"),
-        ("stream add X --subjects x --max-age 1 h", "one word: 10h"),
-        ("stream add X --subjects x --max-bytes 10 MB", "one word: 10MB"),
+        ("stream add X --subjects x --max-age 1 h", "10h"),
+        ("stream add X --subjects x --max-bytes 10 MB", "10MB"),
     ],
 )
 def test_what_was_meant_is_in_the_hint(line: str, hint: str) -> None:
@@ -87,9 +88,9 @@ def test_a_line_says_what_a_name_stood_for(line: str, want: str) -> None:
     assert command.line == want  # type: ignore[union-attr]
 
 
-def test_a_hint_keeps_names_names() -> None:
+def test_a_hint_keeps_names_names(snapshot) -> None:
     """A stream may be called what looks like a flag."""
     hint = explain(10058, "STREAM.CREATE.-f", {}, "taken")[1]
-    assert hint == "Take another name, or change it: %js stream edit -- -f"
+    assert_message(hint, snapshot, "%js stream edit -- -f")
     hint = explain(10054, "STREAM.CREATE.-f", {}, "too large")[1]
-    assert hint == "Send less, or raise it: %js stream edit --max-msg-size 1MB -- -f"
+    assert_message(hint, snapshot, "%js stream edit --max-msg-size 1MB -- -f")

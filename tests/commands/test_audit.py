@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import zipfile
 from pathlib import Path
 from typing import Any
 
@@ -10,17 +11,20 @@ import pytest
 
 from natslab.commands.audit.checks import CHECKS
 from natslab.commands.cli import capture
+from natslab.errors import CommandError, NatslabError
 from natslab.lab import Lab
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import Foreign, until
-from tests.kit.streams import Bench, go, refusal
+from tests.kit.refusals import all_refused, refused
+from tests.kit.streams import Bench, go
+from tests.kit.wording import mentions
 
 
 def test_what_the_servers_say_is_kept(lab: Lab, go: Bench, tmp_path: Path) -> None:
     watched = "--metadata io.nats.monitor.msgs-critical:50"
     go(f"js stream add {{S}} --subjects {{s}}.> --max-msgs 10 --defaults {watched}")
     go("js consumer add {S} c --pull --defaults")
-    go("pub {s}.a x --count 10 --as sue")
+    go("pub {s}.a x --count 10 -J --as sue")
     path = tmp_path / "a.zip"
     made = go(f"audit gather -o {path}")
     assert (made.servers, made.streams >= 1, path.stat().st_mode & 0o777) == (1, True, 0o600)
@@ -120,8 +124,10 @@ def outcomes(
         ("SERVER_008", {"VARZ": {"leaf": {"tls_cert_not_after": "2026-01-20T00:00:00Z"}}}),
     ],
 )
-def test_trouble_of_a_server(tmp_path: Path, code: str, changes: dict[str, Any]) -> None:
+def test_trouble_of_a_server(tmp_path: Path, code: str, changes: dict[str, Any], snapshot) -> None:
     assert outcomes(tmp_path / "a.zip", server("n1"), server("n2", **changes)) == {code}
+    (result,) = (result for result in go(f"audit analyze {tmp_path}/a.zip") if result["examples"])
+    assert [result["outcome_string"], *result["examples"]["examples"]] == snapshot
 
 
 def test_trouble_of_others(tmp_path: Path) -> None:
@@ -149,7 +155,7 @@ def test_other_domains_and_single_servers_are_not_peers(
             answer["server"]["domain"] = domain
     streams = {"n1": stream(100, max_msgs=100), "n2": stream(1)}
     assert outcomes(tmp_path / "a.zip", *servers, streams=streams) == {"JETSTREAM_003"}
-    assert ("S in A of domain hub on n1" in repr(go(f"audit analyze {tmp_path / 'a.zip'}"))) == bool(cluster)
+    assert mentions(repr(go(f"audit analyze {tmp_path / 'a.zip'}")), "hub") == bool(cluster)
 
 
 def test_an_analysis_is_kept(tmp_path: Path) -> None:
@@ -158,28 +164,24 @@ def test_an_analysis_is_kept(tmp_path: Path) -> None:
     assert made.facts["skipped_checks"] == ["SERVER_001"]
     assert json.loads((tmp_path / "a.json").read_text()) == made.json()
     assert repr(go(f"audit analyze --load {tmp_path / 'a.json'}")) == repr(made)
-    assert (
-        "is there already" in refusal(f"audit analyze {tmp_path / 'a.zip'} --save {tmp_path / 'a.json'}").what
-    )
+    refused(f"audit analyze {tmp_path / 'a.zip'} --save {tmp_path / 'a.json'}", CommandError, "a.json", "-f")
     assert len(go("audit checks")) == len(CHECKS) == 21
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("audit analyze", "needs an archive"),
-        ("audit analyze nowhere.zip", "There is no file nowhere.zip."),
-        ("audit analyze {text}", "is no audit archive."),
-        ("audit analyze --load {text}", "is no saved analysis."),
-        ("audit analyze {text} --skip X_001", "There is no check X_001."),
-        ("server report health --archive {text}", "is no audit archive."),
-        ("audit analyze /dev/zero", "/dev/zero is no audit archive."),
-        ("server report health --archive /", "/ cannot be read: Is a directory."),
-    ],
-)
-def test_what_is_no_archive(tmp_path: Path, line: str, what: str) -> None:
-    (tmp_path / "text").write_text("text")
-    assert what in refusal(line.replace("{text}", str(tmp_path / "text"))).what
+def test_what_is_no_archive(tmp_path, monkeypatch, snapshot):
+    monkeypatch.chdir(tmp_path)
+    Path("text").write_text("text")
+    table = {
+        "audit analyze": "--load",
+        "audit analyze nowhere.zip": "nowhere.zip",
+        "audit analyze text": "text",
+        "audit analyze --load text": "text",
+        "audit analyze text --skip X_001": "X_001",
+        "server report health --archive text": "text",
+        "audit analyze /dev/zero": "/dev/zero",
+        "server report health --archive /": "/",
+    }
+    assert all_refused(NatslabError, table) == snapshot
 
 
 @pytest.mark.parametrize("flag", ["", "--no-server-endpoints"])
@@ -200,7 +202,12 @@ def test_gather_keeps_streams_of_two_domains_apart(tmp_path: Path, flag: str) ->
             go(f"stream add S --subjects s --max-msgs 10 --defaults --server {one.url()}")
         go(f"pub s x --count 10 -J --server {edge.url()}")
         until(lambda: len(go(f"server request variables {as_admin}")) == 2)
-        assert go(f"audit gather -o {path} {flag} {as_admin}").streams == 2
+        assert (
+            go(
+                f"audit gather -o {path} {flag} --no-server-profiles --no-account-endpoints {as_admin}"
+            ).streams
+            == 2
+        )
     results = {result["check"]["code"]: result for result in go(f"audit analyze {path}")}
     assert results["JETSTREAM_001"]["outcome_string"] == "PASS"
     assert "domain edge" in results["JETSTREAM_003"]["examples"]["examples"][0]
@@ -211,3 +218,59 @@ def test_servers_of_one_name_in_two_domains_are_not_pages_of_one_answer(tmp_path
     for answer in servers[1].values():
         answer["server"]["domain"] = "edge"
     assert outcomes(tmp_path / "a.zip", *servers) == {"SERVER_007"}
+
+
+def artifacts(path: Path) -> set[str]:
+    with zipfile.ZipFile(path) as archive:
+        manifest = json.loads(archive.read("capture/misc/manifest.json"))
+    return {tag["Value"] for tags in manifest.values() for tag in tags if tag["Name"] == "artifact_type"}
+
+
+def test_each_flag_of_gather_leaves_out_its_part(go: Bench, tmp_path: Path) -> None:
+    go.make()
+    parts = {
+        "server-endpoints": "variables",
+        "server-profiles": "profile",
+        "account-endpoints": "account_info",
+        "streams": "stream_info",
+    }
+    for flag, artifact in parts.items():
+        others = " ".join(f"--no-{other}" for other in parts if other != flag)
+        go(f"audit gather -o {tmp_path}/a.zip {others}")
+        assert artifacts(tmp_path / "a.zip") & set(parts.values()) == {artifact}
+
+
+def test_an_archive_is_filtered_like_a_live_report(go: Bench, tmp_path: Path) -> None:
+    go("sub 'news.*' --as reader")
+    go("pub a b --as writer")
+    go(f"audit gather -o {tmp_path}/a.zip --no-server-profiles")
+    report = f"server report connections --archive {tmp_path}/a.zip"
+    assert [c["name"] for c in go(f"{report} --subject news.eu")] == ["reader"]
+    assert go(f"{report} --username nobody").rows == go(f"{report} --tags ssd").rows == []
+    assert go(f"server account info A --archive {tmp_path}/a.zip").facts["account_name"] == "A"
+
+
+def test_how_an_analysis_is_shown(tmp_path: Path, snapshot) -> None:
+    expiring = {"tls_cert_not_after": "2026-01-03T00:00:00Z", "auth_required": False}
+    replica = stream(1) | {"state": {"last_seq": 1, "num_subjects": 1_000_001}}
+    counters = {"num_ack_pending": 0, "num_waiting": 0, "num_pending": 9, "num_redelivered": 0}
+    metadata = {"io.nats.monitor.unprocessed-critical": "5"}
+    replica["consumer_detail"] = [
+        {"name": name, "config": {"metadata": metadata}, "cluster": {"leader": leader}, **counters}
+        for name, leader in (("led", "n1"), ("followed", "n2"))
+    ]
+    servers = [server(name, VARZ=expiring) for name in ("n1", "n2")]
+    path = tmp_path / "a.zip"
+    failing = outcomes(path, *servers, streams={"n1": replica})
+    assert failing == {"JETSTREAM_002", "JETSTREAM_005", "SERVER_007", "SERVER_008"}
+    others = " ".join(f"--skip {check.code}" for check in CHECKS if check.code not in failing)
+    assert repr(go(f"audit analyze {path} {others} --max-examples 1 --markdown")) == snapshot
+
+
+def test_certificates_are_skipped_where_there_are_none(tmp_path: Path) -> None:
+    outcomes(tmp_path / "a.zip", server("n1"))
+    results = {
+        result["check"]["code"]: result["outcome_string"] for result in go(f"audit analyze {tmp_path}/a.zip")
+    }
+    assert [code for code, outcome in results.items() if outcome != "PASS"] == ["SERVER_008"]
+    assert results["SERVER_008"] == "SKIP"

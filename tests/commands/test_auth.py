@@ -7,16 +7,21 @@ import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import bcrypt
 import pytest
 
 from natslab.commands import parse
-from natslab.errors import CommandError, NatslabError
-from natslab.servers.authority import claims, keys
+from natslab.commands.auth.common import operator_of
+from natslab.errors import ClientError, CommandError
+from natslab.servers.authority import claims, keys, store
 from natslab.servers.authority.store import Operator
+from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import until
+from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import stable
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -58,9 +63,9 @@ def pushed(server: str, account: str = "TEAM") -> None:
 
 def test_a_user_may_do_what_is_signed(server: str) -> None:
     go("auth user add eve TEAM --pub-allow 'orders.>' --sub-allow '_INBOX.>' --credential eve.creds")
-    assert "round trips" in repr(go(f"rtt {server} --creds eve.creds"))
-    assert repr(go(f"pub orders.new hi {server} --creds eve.creds")) == "Published 2 bytes to orders.new"
-    assert "may not publish" in refusal(f"pub bills.new hi {server} --creds eve.creds").what
+    assert go(f"rtt 1 {server} --creds eve.creds").times
+    assert go(f"pub orders.new hi {server} --creds eve.creds").count == 1
+    refused(f"pub bills.new hi {server} --creds eve.creds", ClientError, "publish", "bills.new")
 
 
 def test_a_role_says_what_its_users_may_do(server: str) -> None:
@@ -68,7 +73,9 @@ def test_a_role_says_what_its_users_may_do(server: str) -> None:
     pushed(server)
     go("auth user add s1 TEAM --key sensor --credential s1.creds")
     go(f"pub telemetry.s1.heat 20 {server} --creds s1.creds")
-    assert "may not publish" in refusal(f"pub telemetry.s2.heat 20 {server} --creds s1.creds").what
+    refused(
+        f"pub telemetry.s2.heat 20 {server} --creds s1.creds", ClientError, "publish", "telemetry.s2.heat"
+    )
     assert "sensor" in repr(go("auth user info s1 TEAM"))
 
 
@@ -85,9 +92,8 @@ def test_revoked_and_expired(server: str, wait_for: Callable[..., float]) -> Non
 def _refused(line: str) -> bool:
     try:
         go(line)
-    except NatslabError as e:
-        print(e)
-        return "refused the login" in e.what
+    except ClientError as error:
+        return isinstance(error, LoginRefused) or "authorization violation" in error.what.lower()
     return False
 
 
@@ -105,13 +111,12 @@ def test_a_subject_of_another_account(server: str) -> None:
     assert go("auth account imports ls OTHER").rows == [["w", "stream", "TEAM", "w.>", "weather.>"]]
 
 
-def test_limits_mappings_and_what_a_server_knows(server: str) -> None:
+def test_limits_mappings_and_what_a_server_knows(server: str, snapshot) -> None:
     go("auth account edit TEAM --connections 7 --js-streams 3 --tags Blue")
     go("auth account mappings add TEAM old.name new.name")
-    assert "another version" in repr(go(f"auth account query TEAM {server} --creds admin.creds"))
+    assert go(f"auth account query TEAM {server} --creds admin.creds").notes == snapshot
     pushed(server)
-    known = go(f"auth account query TEAM team.jwt {server} --creds admin.creds")
-    assert "another version" not in repr(known)
+    assert not go(f"auth account query TEAM team.jwt {server} --creds admin.creds").notes
     said = claims.read(Path("team.jwt").read_text())["nats"]
     assert (said["limits"]["conn"], said["limits"]["streams"], said["tags"]) == (7, 3, ["blue"])
     assert said["limits"]["subs"] == -1
@@ -133,11 +138,12 @@ def test_a_backup_brings_all_back(home: Path) -> None:
     token = (stored / "accounts" / "ONE" / "users" / "joe.jwt").read_text()
     for file, key in (("plain.json", ""), ("sealed.txt", "--key me.xk")):
         stored.rename(home / f"gone{len(key)}")
-        assert "sealed" not in file or "no backup" in refusal(f"auth operator restore HOME {file}").what
+        if key:
+            refused(f"auth operator restore HOME {file}", CommandError, file, "--key")
         go(f"auth operator restore HOME {file} {key}")
         assert (stored / "accounts" / "ONE" / "users" / "joe.jwt").read_text() == token
     assert go("auth user ls ONE --operator HOME --names").facts == ["joe"]
-    assert "Which operator?" in refusal("auth account ls").what
+    refused("auth account ls", CommandError, "HOME", "LAB", "auth operator select")
     go("auth operator select LAB")
     assert "TEAM" in go("auth account ls --names").facts
 
@@ -168,50 +174,65 @@ def test_keys(kind: str) -> None:
         assert not keys.verified(keys.public(seed), b"hallo", signature)
 
 
-def test_signed_files(home: Path) -> None:
+def test_signed_files(home: Path, snapshot) -> None:
     Path("order.txt").write_text("7 hats")
     go("auth nkey gen account --output a.nk")
     Path("order.sig").write_text(repr(go("auth nkey sign order.txt a.nk")))
     assert repr(go("auth nkey verify order.txt order.sig a.nk")) == "Verified OK"
     Path("order.txt").write_text("8 hats")
-    assert "was not signed with this key" in refusal("auth nkey verify order.txt order.sig a.nk").what
+    assert refused("auth nkey verify order.txt order.sig a.nk", CommandError, "order.txt") == snapshot
 
 
-def test_a_changed_token_is_refused(home: Path) -> None:
+def test_a_changed_token_is_refused(home: Path, snapshot) -> None:
     path = Operator.all()[0].path
     head, body, signature = path.read_text().split(".")
-    with pytest.raises(CommandError, match="changed after it was signed"):
+    with pytest.raises(CommandError) as caught:
         claims.read(f"{head}.{body[:-2]}AA.{signature}")
+    assert stable(caught.value) == snapshot
 
 
-def test_passwords() -> None:
+def test_passwords(snapshot) -> None:
     hashed = repr(go("server passwd -p 's3cret-s3cret' --cost 4"))
     assert re.fullmatch(r"\$2a\$04\$.{53}", hashed)
-    assert "too short" in refusal("server passwd -p short").what
+    generated = repr(go("server passwd --generate --cost 4")).splitlines()
+    assert bcrypt.checkpw(*(line.split()[-1].encode() for line in generated))
+    table = {"-p short": "5 10", "": "--pass --generate", f"-p {'é' * 37}": "72"}
+    assert all_refused(CommandError, table, "server passwd {}") == snapshot
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("auth operator add LAB", "There is an operator LAB already."),
-        ("auth operator info NIX", "There is no operator NIX."),
-        ("auth account add TEAM --operator LAB", "There is an account TEAM already."),
-        ("auth account add ../x --operator LAB", "'../x' cannot be the name of an account."),
-        ("auth user add u NIX --operator LAB", "The operator LAB has no account NIX."),
-        ("auth user add u TEAM --operator LAB --key nix", "has no key for the role nix"),
-        ("auth user rm nobody TEAM --operator LAB", "The account TEAM has no user nobody."),
-        ("auth account mappings add TEAM a b 101 --operator LAB", "101 is more than 100."),
-        ("auth operator import nix.jwt", "nix.jwt cannot be read as text."),
-        ("auth nkey show srv.txt", "srv.txt cannot be read"),
-    ],
-)
-def test_refused(line: str, what: str) -> None:
-    assert what in refusal(line).what
+def test_refused(snapshot) -> None:
+    table = {
+        "operator add LAB": "LAB",
+        "operator info NIX": "NIX",
+        "account add TEAM --operator LAB": "TEAM",
+        "account add ../x --operator LAB": "../x",
+        "user add u NIX --operator LAB": "LAB NIX",
+        "user add u OTHER --operator LAB --key nix": "OTHER nix",
+        "user rm nobody OTHER --operator LAB": "OTHER nobody",
+        "account mappings add TEAM a b 101 --operator LAB": "101 100",
+        "operator import nix.jwt": "nix.jwt",
+        "nkey show srv.txt": "srv.txt",
+    }
+    texts = all_refused(CommandError, table, "auth {}")
+    # The hints list what other tests of this file have added.
+    assert {command: text.splitlines()[0] for command, text in texts.items()} == snapshot
 
 
 def test_a_lab_without_operator_says_so(home: Path) -> None:
     parse("natslab up").run()
     try:
-        assert "operator mode" in refusal("auth account push TEAM --operator LAB").what
+        refused("auth account push TEAM --operator LAB", CommandError, "--auth jwt")
     finally:
         parse("natslab down").run()
+
+
+def test_a_push_that_a_server_refuses_fails(server: str) -> None:
+    go("auth account add INVALID --operator LAB")
+    account = operator_of("LAB").account("INVALID")
+    account.nats["cluster_traffic"] = "nonsense"
+    account.path.write_text(claims.signed(account.claims, store.seed(account.issuer())))
+    result = go(f"auth account push INVALID --operator LAB --show {server} --creds admin.creds")
+    assert result.exit_status == 1 and result.rows[0][1] != "updated"
+    assert result.notes == [account.token]
+    error = refusal(f"auth account push TEAM --operator LAB {server} --user nobody --password x")
+    assert isinstance(error, ClientError) and "--auth jwt" not in error.hint

@@ -12,11 +12,12 @@ from natslab.commands.stream.backup import DATA, META
 from natslab.errors import CommandError, ServerError
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import Api
+from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 
 
 @pytest.fixture
-def orders(go: Bench, lab: Lab) -> None:
+def orders(go: Bench, lab: Lab, wait_for) -> None:
     """1 000 messages with headers, gaps, and a consumer that has some in flight."""
     go("js stream add ORDERS --subjects 'orders.>' --max-age 1d --metadata a:b")
     go("pub 'orders.{{Count}}' 'order {{Count}}' --count 1000 -H 'No:{{Count}}' -H Region:eu")
@@ -31,8 +32,7 @@ def orders(go: Bench, lab: Lab) -> None:
             if n < 7:
                 await message.ack_sync()
 
-    while go("js stream state ORDERS").messages < 1000:
-        pass
+    wait_for(lambda: go("js stream state ORDERS").messages == 1000)
     lab.do(consume())
     for seq in (5, 6, 500):
         go(f"js stream rmm ORDERS {seq} -f")
@@ -51,20 +51,20 @@ def consumer(lab: Lab) -> dict[str, Any]:
 
 
 @pytest.mark.usefixtures("orders")
-def test_every_message_and_consumer_comes_back(go: Bench, lab: Lab, tmp_path: Path) -> None:
+def test_every_message_and_consumer_comes_back(go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
     before, worker = go("js stream view ORDERS 2000"), consumer(lab)
     config = go("js stream info ORDERS").facts["config"]
     gaps = [(g.first, g.last) for g in go("js stream gaps ORDERS")]
     made = go(f"js stream backup ORDERS {tmp_path / 'b'} --check")
     assert (made.messages, made.consumers, made.stream) == (997, 1, "ORDERS")
-    assert repr(made).startswith("Stream ORDERS was written to ")
+    assert_message(repr(made), snapshot, "ORDERS")
     assert {p.name for p in (tmp_path / "b").iterdir()} == {META, DATA}
     assert json.loads((tmp_path / "b" / META).read_text())["config"]["name"] == "ORDERS"
 
     go("js stream rm ORDERS -f")
     back = go(f"js stream restore {tmp_path / 'b'}")
     assert back.state.messages == 997
-    assert repr(back).startswith("Stream ORDERS was restored from ")
+    assert_message(repr(back), snapshot, "ORDERS")
     after = go("js stream view ORDERS 2000")
     assert len(after) == 997
     assert [m.facts() for m in after] == [m.facts() for m in before]
@@ -89,7 +89,7 @@ def test_small_chunks(go: Bench, tmp_path: Path) -> None:
 
 
 @pytest.mark.usefixtures("orders")
-def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path) -> None:
+def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path, snapshot) -> None:
     target = tmp_path / "b"
     go(f"js stream backup ORDERS {target}")
     go("js stream edit ORDERS --description new")
@@ -99,13 +99,13 @@ def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path) -> None
     go("js stream add OTHER --subjects other")
     error = refusal(f"js stream backup OTHER {target}")
     assert isinstance(error, CommandError)
-    assert "holds a backup of stream ORDERS" in error.what
+    assert_message(error, snapshot, "ORDERS")
     assert {p.name: p.read_bytes() for p in target.iterdir()} == held
     error = refusal(f"js stream restore {target}")
-    assert "Stream ORDERS is there already" in error.what
+    assert_message(error, snapshot, "ORDERS")
     assert go("js stream state ORDERS").messages == 997
     (tmp_path / "file").write_text("mine")
-    assert "is there already" in refusal(f"js stream backup ORDERS {tmp_path / 'file'}").what
+    assert_message(refusal(f"js stream backup ORDERS {tmp_path / 'file'}"), snapshot)
     assert (tmp_path / "file").read_text() == "mine"
     (tmp_path / "empty").mkdir()
     go(f"js stream backup ORDERS {tmp_path / 'empty'}")
@@ -113,7 +113,7 @@ def test_only_an_older_backup_is_written_over(go: Bench, tmp_path: Path) -> None
 
 
 @pytest.mark.usefixtures("orders")
-def test_a_broken_backup(go: Bench, tmp_path: Path) -> None:
+def test_a_broken_backup(go: Bench, tmp_path: Path, snapshot) -> None:
     target = tmp_path / "b"
     go(f"js stream backup ORDERS {target}")
     go("js stream rm ORDERS -f")
@@ -121,25 +121,24 @@ def test_a_broken_backup(go: Bench, tmp_path: Path) -> None:
     for data in (whole[: len(whole) // 2], b"hello", whole[:10] + bytes(50) + whole[60:]):
         (target / DATA).write_bytes(data)
         error = refusal(f"js stream restore {target}")
-        assert "was not restored" in error.what
-        assert "(error 10062)" in error.what
+        assert_message(error, snapshot, 10062, volatile=[r"restore failed: .*(?= \(error)"])
         assert go("js stream ls").names == []
     (target / DATA).write_bytes(b"")
-    assert "stream.tar.s2 is missing or empty" in refusal(f"js stream restore {target}").what
+    assert_message(refusal(f"js stream restore {target}"), snapshot, "stream.tar.s2")
     for text in ("{", "[]", '{"config": 3}', '{"config": {}, "state": {}}'):
         (target / META).write_text(text)
         refusal(f"js stream restore {target}")
     (target / META).unlink()
-    assert "is no backup" in refusal(f"js stream restore {target}").what
-    assert "There is no folder" in refusal(f"js stream restore {tmp_path / 'none'}").what
+    assert_message(refusal(f"js stream restore {target}"), snapshot)
+    assert_message(refusal(f"js stream restore {tmp_path / 'none'}"), snapshot)
     assert go("js stream ls").names == []
 
 
 @pytest.mark.usefixtures("orders")
-def test_other_ways_to_restore(go: Bench, tmp_path: Path) -> None:
+def test_other_ways_to_restore(go: Bench, tmp_path: Path, snapshot) -> None:
     go(f"js stream backup ORDERS {tmp_path / 'b'}")
     go("js stream rm ORDERS -f")
-    assert "one server" in refusal(f"js stream restore {tmp_path / 'b'} --replicas 3").what
+    assert_message(refusal(f"js stream restore {tmp_path / 'b'} --replicas 3"), snapshot)
     (tmp_path / "c.yaml").write_text("description: restored\n")
     back = go(f"js stream restore {tmp_path / 'b'} --replicas 1 --config {tmp_path / 'c.yaml'}")
     assert (back.config.description, back.state.messages) == ("restored", 997)
@@ -157,6 +156,6 @@ def test_a_frozen_server(go: Bench, lab: Lab, tmp_path: Path) -> None:
     assert go("js stream state ORDERS").messages == 997
 
 
-def test_a_stream_that_is_not_there(go: Bench, tmp_path: Path) -> None:
-    assert "There is no stream NOPE" in refusal(f"js stream backup NOPE {tmp_path / 'b'}").what
+def test_a_stream_that_is_not_there(go: Bench, tmp_path: Path, snapshot) -> None:
+    assert_message(refusal(f"js stream backup NOPE {tmp_path / 'b'}"), snapshot, "NOPE")
     assert list(tmp_path.iterdir()) == []

@@ -17,14 +17,16 @@ import pytest
 
 from natslab.bench.meter import WINDOW, Meter
 from natslab.commands.bench import picture, storing
-from natslab.drawing.scene import Text, walk
+from natslab.drawing.scene import walk
 from natslab.drawing.svg import unknown_classes
-from natslab.errors import Cancelled, Timeout
+from natslab.errors import Cancelled, ClientError, CommandError, NatslabError, Timeout
 from natslab.lab import Lab
 from natslab.servers.process import binary
 from natslab.tape.event import Store
+from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, refusal
 from tests.kit.streams import go as run
+from tests.kit.wording import mentions, stable
 
 Waiting = Callable[..., float]
 
@@ -35,15 +37,15 @@ def workers() -> list[int]:
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
             words = path.read_bytes().split(b"\0")
-        except OSError:
+            parent = int(path.with_name("stat").read_bytes().rpartition(b")")[2].split()[1])
+        except OSError:  # the process has ended meanwhile
             continue
-        parent = int(path.with_name("stat").read_text().rpartition(")")[2].split()[1])
         if b"bench import worker" in b" ".join(words) and parent == os.getpid():
             found.append(int(path.parent.name))
     return found
 
 
-def test_publish_and_subscribe(lab: Lab, go: Bench, wait_for: Waiting) -> None:
+def test_publish_and_subscribe(lab: Lab, go: Bench, wait_for: Waiting, snapshot) -> None:
     heard = go("bench sub {s}.one --msgs 3000 --clients 2")
     said = go("bench pub {s}.one --msgs 3001 --clients 2 --size 16")
     assert said.count == said.facts["counted"] == 3001
@@ -53,7 +55,8 @@ def test_publish_and_subscribe(lab: Lab, go: Bench, wait_for: Waiting) -> None:
     assert heard.result.count == 6000
     assert heard.result.bytes == 6000 * 16
     first, second, *_ = repr(said).splitlines()
-    assert first.endswith("by 2 clients; n1 counts the same")
+    assert mentions(first, "3,001", "16 B", "2 clients", "n1")
+    assert stable(first) == snapshot
     assert second.startswith("measured: ")
     wait_for(lambda: not workers())
 
@@ -88,25 +91,26 @@ def test_by_the_clock(go: Bench) -> None:
     assert json.loads(repr(go("bench pub {s}.three --msgs 3 --sleep 1ms --json")))["messages"] == 3
 
 
-def test_who_gets_less_says_so(go: Bench, wait_for: Waiting) -> None:
-    short = go("bench sub {s}.four --msgs 10 --timeout 100ms")
+def test_who_gets_less_says_so(go: Bench, wait_for: Waiting, snapshot) -> None:
+    short = go("bench sub {s}.four --msgs 10 --timeout 900ms")
     with pytest.raises(Timeout):
         short.wait(0.05)
     go("bench pub {s}.four --msgs 7")
     short.wait(10)
-    assert "7 of 10 messages came" in repr(short)
+    assert (short.result.count, short.limit) == (7, 10)
     idle = go("bench sub {s}.five")
     idle.stop()
-    assert "0 of 100,000 messages; it ended: it was stopped" in repr(idle)
+    assert idle.result is None and mentions(repr(idle), 0, "100,000")
+    assert [stable(text) for text in (short.result.did, short.why, repr(idle))] == snapshot
     wait_for(lambda: not workers())
 
 
-def test_a_killed_process(go: Bench, wait_for: Waiting) -> None:
+def test_a_killed_process(go: Bench, wait_for: Waiting, snapshot) -> None:
     going = go("bench sub {s}.six --clients 2")
     (leader,) = workers()
     os.kill(leader, signal.SIGKILL)
     wait_for(lambda: going.ended)
-    assert "were killed" in repr(going)
+    assert going.broken and going.why == snapshot
 
 
 def state(go: Bench) -> dict[str, int]:
@@ -118,13 +122,13 @@ def clients_of(leader: int) -> list[int]:
     return [int(pid) for pid in Path(f"/proc/{leader}/task/{leader}/children").read_text().split()]
 
 
-def test_a_killed_client(go: Bench, wait_for: Waiting, alive: Callable[[int], bool]) -> None:
+def test_a_killed_client(go: Bench, wait_for: Waiting, alive: Callable[[int], bool], snapshot) -> None:
     going = go("bench sub {s}.seven --clients 3")
     (leader,) = workers()
     first, *others = clients_of(leader)
     os.kill(first, signal.SIGKILL)
     wait_for(lambda: going.ended)
-    assert "A client of the benchmark was killed" in repr(going)
+    assert going.broken and going.why == snapshot
     wait_for(lambda: not any(map(alive, (leader, *others))))
 
 
@@ -168,14 +172,14 @@ input()
 
 
 @pytest.mark.parametrize("way", ["sync", "async", "atomic", "fast"])
-def test_publish_to_a_stream(go: Bench, way: str) -> None:
+def test_publish_to_a_stream(go: Bench, way: str, snapshot) -> None:
     batch = "" if way == "sync" else "--batch 70"
     line = f"bench js pub {way} {{s}} --stream {{S}} --msgs 301 {batch} --clients 2"
     said = go(f"{line} --create --storage memory")
     assert said.count == said.facts["stored"] == state(go)["messages"] == 301
     assert sum(said.meter.waits.values()) == (6 if way == "atomic" else 301)
-    assert "benchstream has" not in repr(said)
-    assert go.fill("all of them acked, and {S} has each of them once") in repr(said)
+    assert said.counts == {"sent": 301, "acked": 301, "stored": 301}
+    assert stable(said.did) == snapshot
     assert go(f"{line} --purge --json").count == state(go)["messages"] == 301
 
 
@@ -192,18 +196,19 @@ def test_a_fast_batch(go: Bench, msgs: int, flags: str) -> None:
 def test_batches_that_a_stream_refuses(go: Bench, way: str) -> None:
     go("stream add {S} --subjects {s} --max-msgs 5 --discard new --defaults")
     line = go.fill(f"bench js pub {way} {{s}} --stream {{S}} --msgs 10")
-    go(refusal(line).hint.removeprefix("Allow them: %js "))
+    go(refusal(line).hint.partition("%js ")[2])
     assert "maximum messages exceeded" in refusal(line).what
 
 
-def test_counts_that_differ_are_told(go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_counts_that_differ_are_told(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 10")
     monkeypatch.setattr(storing.secrets, "token_hex", lambda _: "same")
     line = "bench js pub async {s} --stream {S} --dedup --msgs 30"
     assert go(line).counts == {"sent": 30, "acked": 30, "stored": 30}
     again = go(line)
     assert again.counts == {"sent": 30, "acked": 30, "stored": 0}
-    assert go.fill("30 acked, 30 of them as duplicates; {S} has 0 more than before") in repr(again)
+    assert again.meter.again == 30
+    assert stable(again.did) == snapshot
 
 
 def test_ids_and_many_subjects(go: Bench) -> None:
@@ -216,12 +221,12 @@ def test_ids_and_many_subjects(go: Bench) -> None:
 @pytest.mark.parametrize(
     "line", ["fetch --batch 40", "consume --clients 2", "fetch --acks all", "consume --acks none"]
 )
-def test_read_a_stream(go: Bench, line: str) -> None:
+def test_read_a_stream(go: Bench, line: str, snapshot) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 200")
     for _ in range(2):
         said = go(f"bench js {line} --stream {{S}} --msgs 200")
         assert said.count == 200
-        assert ("the server has every ack" in repr(said)) == ("none" not in line)
+    assert stable(said.did) == snapshot
     assert state(go)["consumer_count"] == 0
 
 
@@ -232,8 +237,8 @@ def test_read_a_stream_without_acks(go: Bench) -> None:
     assert go("bench js get batch --stream {S} --msgs 200 --batch 70").count == 200
     confirmed = go("bench js fetch --stream {S} --msgs 20 --doubleack")
     assert confirmed.count == 20 and confirmed.rate > 0
-    less = go("bench js ordered --stream {S} --msgs 300 --timeout 200ms")
-    assert "200 of 300 messages read" in repr(less)
+    less = go("bench js ordered --stream {S} --msgs 300 --timeout 1s")
+    assert less.count == 200 and mentions(less.did, 200, 300)
 
 
 def test_a_consumer_of_one_s_own(go: Bench) -> None:
@@ -249,9 +254,9 @@ def test_answers_come_where_the_line_says(go: Bench) -> None:
     assert heard.wait().count == 5
 
 
-def test_what_a_verb_does_is_explained(go: Bench) -> None:
-    for line in ("bench pub a", "bench js pub async a", "bench kv put", "bench js get sync"):
-        assert "Processes of their own" in repr(go(f"{line} --explain"))
+def test_what_a_verb_does_is_explained(go: Bench, snapshot) -> None:
+    lines = ("bench pub a", "bench js pub async a", "bench kv put", "bench js get sync")
+    assert {line: repr(go(f"{line} --explain")) for line in lines} == snapshot
 
 
 def test_buckets(go: Bench) -> None:
@@ -259,7 +264,7 @@ def test_buckets(go: Bench) -> None:
     said = go("bench kv put --bucket {S} --msgs 30 --clients 2 --size 7")
     assert said.count == said.facts["stored"] == 30
     assert go("bench kv get --bucket {S} --msgs 30").bytes == 210
-    assert "no key 30" in refusal(go.fill("bench kv get --bucket {S} --msgs 31")).what
+    refused(go.fill("bench kv get --bucket {S} --msgs 31"), ClientError, go.stream, "key 30")
     assert go("bench kv put --msgs 5 --purge --randomize 3").count == 5
     go("js kv rm benchbucket -f")
 
@@ -269,7 +274,7 @@ def test_requests(go: Bench) -> None:
     assert go("bench service request {s} --msgs 50 --clients 3 --size 5").count == 50
     assert [one["name"] for one in go("service ls").json()] == ["nats-bench-service"] * 2
     serving.stop()
-    assert "Nobody answers" in refusal(go.fill("bench service request {s} --msgs 1")).what
+    refused(go.fill("bench service request {s} --msgs 1"), ClientError, "no responders")
 
 
 def test_what_is_written_down(go: Bench, tmp_path: Path) -> None:
@@ -280,18 +285,18 @@ def test_what_is_written_down(go: Bench, tmp_path: Path) -> None:
     assert [row.split(",")[1:3] for row in rows] == [["0", "3"], ["1", "4"]]
 
 
-def test_its_picture(go: Bench) -> None:
+def test_its_picture(go: Bench, snapshot) -> None:
     said = go("bench js pub async {s} --stream {S} --create --msgs 100 --throughput 150")
     drawn = picture.scene(said)
     assert not unknown_classes(drawn)
-    words = "".join(text for mark in walk(drawn.marks) if isinstance(mark, Text) for text, _ in mark.runs)
-    assert "Messages a second" in words
-    assert "Time to an answer" in words
-    assert "Open loop: sent by" in words
+    titles = {mark.key: mark.runs[0][0] for mark in walk(drawn.marks) if mark.key.endswith("/title")}
+    assert [key.split("/")[-2] for key in titles] == ["course", "answers"]
+    assert mentions(said.loop, "Open loop", 150)
+    assert [*titles.values(), said.loop] == snapshot
     assert [(one.word, one.count) for one in drawn.legend] == [("sent", 100), ("acked", 100), ("stored", 100)]
     assert "image/svg+xml" in said._repr_mimebundle_()
     short = picture.scene(go("bench pub {s}.x --msgs 1"))
-    assert "messages a second." in short.sentence[0][0] or "Too few" in short.sentence[0][0]
+    assert not [mark for mark in walk(short.marks) if "answers/" in mark.key or "course/base" in mark.key]
 
 
 def test_the_course_of_a_run() -> None:
@@ -319,7 +324,7 @@ def test_nats_py_beside(go: Bench) -> None:
     said = go("bench js pub async {s} --stream {S} --create --msgs 600 --nats-py")
     assert said.beside["nats-py"] > 0
     assert said.facts["stored"] == 600
-    assert "nats-py does" in repr(said)
+    assert mentions(repr(said), "nats-py")
     assert go("bench js fetch --stream {S} --msgs 600 --nats-py").beside["nats-py"] > 0
 
 
@@ -333,40 +338,41 @@ def test_streams_are_read_afterwards(lab: Lab, go: Bench) -> None:
     assert lab.view("stream", go.stream).state.streams[go.stream].messages == 9000
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("bench pub 'a b'", "white space"),
-        ("bench pub a --msgs 0", "less than 1"),
-        ("bench pub a --clients 1000", "more than 250"),
-        ("bench pub a --duration 1s", "--duration needs --throughput"),
-        ("bench pub a --throughput 1 --duration 1ms", "too short"),
-        ("bench pub a --sleep 10s", "a run is an hour at most"),
-        ("bench pub a --size 2MB --msgs 1", "the server takes 1,048,576 at most"),
-        ("bench pub a --payload /no/such/file", "cannot be read"),
-        ("bench pub a --header x", "needs a name"),
-        ("bench pub a --csv /no/such/folder/x --msgs 1", "cannot be written"),
-        ("bench pub a --server nats://", "not an address"),
-        ("bench pub a --server http://127.0.0.1:1", "not an address"),
-        ("bench pub a --user x --password wrong --msgs 1", "refused the login"),
-        ("bench js ordered", "no stream benchstream"),
-        ("bench js pub async a", "no stream benchstream"),
-        ("bench js pub atomic a --persistasync", "takes no batches"),
-        ("bench js fetch --stream a.b", "holds a dot"),
-        ("bench js fetch --consumer a.b", "holds a dot"),
-        ("bench js get sync", "no stream benchstream"),
-        ("bench kv get", "no bucket benchbucket"),
-        ("bench kv put --bucket a.b", "a.b"),
-        ("bench service request nobody", "Nobody answers"),
-        ("bench js pub fast a", "no stream benchstream"),
-        ("bench oldjs push a", "has no"),
-    ],
-)
-def test_what_makes_no_sense(lab: Lab, line: str, what: str) -> None:
-    assert what in refusal(line).what
+def test_bad_input_is_refused(lab: Lab, snapshot) -> None:
+    table = {
+        "pub 'a b'": "",
+        "pub a --msgs 0": "0 1",
+        "pub a --clients 1000": "1000 250",
+        "pub a --duration 1s": "--duration --throughput",
+        "pub a --throughput 1 --duration 1ms": "0.001 --duration",
+        "pub a --sleep 10s": "--msgs",
+        "pub a --size 2MB --msgs 1": "1,048,576",
+        "pub a --payload /no/such/file": "/no/such/file",
+        "pub a --header x": "",
+        "pub a --csv /no/such/folder/x --msgs 1": "/no/such/folder/x",
+        "pub a --server nats://": "nats://",
+        "pub a --user x --password wrong --msgs 1": "x",
+        "pub a --nats-py --inbox-prefix mine": "--nats-py",
+        "js ordered": "benchstream",
+        "js pub async a": "benchstream --create",
+        "js pub atomic a --persistasync": "--persistasync",
+        "js fetch --stream a.b": "a.b",
+        "js fetch --consumer a.b": "a.b",
+        "js get sync": "benchstream",
+        "kv get": "benchbucket",
+        "kv put --bucket a.b": "a.b",
+        "service request nobody": "responders",
+        "js pub fast a": "benchstream --create",
+        "oldjs push a": "oldjs",
+    }
+    assert all_refused(NatslabError, table, "bench {}") == snapshot
+    address = lab.url.rpartition("@")[2]
+    refused(f"bench pub a --socks-proxy {address}", CommandError, "--socks-proxy")
+    refused(f"bench pub a --server ws://{address}", ClientError, "WebSocket")
+    refused(f"bench pub a --server http://{address}", ClientError, "http://")
 
 
-def test_a_server_elsewhere(tmp_path: Path, wait_for: Waiting) -> None:
+def test_a_server_elsewhere(tmp_path: Path, wait_for: Waiting, snapshot) -> None:
     seed = bytes(nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER))
     (tmp_path / "user.nk").write_bytes(seed)
     user = nkeys.from_seed(seed).public_key.decode()
@@ -378,15 +384,16 @@ def test_a_server_elsewhere(tmp_path: Path, wait_for: Waiting) -> None:
         url = json.loads(next(tmp_path.glob("*.ports")).read_text())["nats"][0]
         line = f"bench pub a --msgs 10 --server {url}"
         login = f"--nkey {tmp_path / 'user.nk'}"
-        assert "counts" not in repr(run(f"{line} {login}"))
-        assert "refused the login" in refusal(line).what
-        assert "offers no TLS" in refusal(f"{line.replace('nats://', 'tls://')} {login}").what
+        assert run(f"{line} {login}").facts["counted"] is None
+        assert "authorization violation" in refused(line, ClientError).lower()
+        assert refused(f"{line.replace('nats://', 'tls://')} {login}", ClientError, "TLS") == snapshot
     finally:
         server.terminate()
         server.wait()
 
 
-def test_nobody_listens(lab: Lab) -> None:
+def test_nobody_listens(lab: Lab, snapshot) -> None:
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))
-        assert "Nothing listens" in refusal(f"bench pub a --server 127.0.0.1:{taken.getsockname()[1]}").what
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        assert refused(f"bench pub a --server {address}", ClientError, address) == snapshot

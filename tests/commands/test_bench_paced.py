@@ -12,6 +12,7 @@ from natslab.servers.clients.direct_get import moment
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line
+from tests.kit.wording import mentions, stable
 
 PUBLISHERS = ["sync", "async --batch 50", "atomic --batch 2", "fast --batch 10"]
 
@@ -52,14 +53,11 @@ def test_readers_that_pause_report_their_rate(go: Bench, way: str) -> None:
     assert result.meter.percentile(0.5) < result.seconds * 1e9 / 2
 
 
-def test_a_reader_that_pauses_acks_each_message_at_once(go: Bench, wait_for) -> None:
+def test_a_reader_that_pauses_acks_each_message_at_once(go: Bench) -> None:
     go("bench js pub async {s} --stream {S} --create --msgs 20")
-    go("js consumer add {S} W --pull --defaults")
-    reading = go.later("bench js fetch --stream {S} --consumer W --msgs 20 --sleep 50ms")
-    floors = set()
-    wait_for(lambda: floors.add(go.info("W")["ack_floor"]["consumer_seq"]) or 20 in floors, 30)
-    reading.result()
-    assert len(floors) > 5
+    go("js consumer add {S} W --pull --max-pending 1 --defaults")  # each delivery needs the previous ack
+    assert go("bench js consume --stream {S} --consumer W --msgs 20 --sleep 1ms").count == 20
+    assert go.info("W")["ack_floor"]["consumer_seq"] == 20
 
 
 def test_a_reader_that_pauses_counts_a_batch_that_stays_incomplete(go: Bench) -> None:
@@ -68,24 +66,25 @@ def test_a_reader_that_pauses_counts_a_batch_that_stays_incomplete(go: Bench) ->
 
 
 def test_nats_py_beside_a_paced_run_is_marked_as_unpaced(go: Bench) -> None:
-    assert "full speed" in go("bench pub {s} --msgs 1 --throughput 10 --nats-py").notes[0]
+    (note,) = go("bench pub {s} --msgs 1 --throughput 10 --nats-py").notes
+    assert mentions(note, "nats-py", "--throughput")
 
 
 @pytest.mark.parametrize(("config", "held"), [({"retention": "interest"}, 0), ({"max_msgs": 7}, 7)])
 def test_messages_that_a_stream_dropped_are_not_claimed(
-    go: Bench, config: dict[str, object], held: int
+    go: Bench, config: dict[str, object], held: int, snapshot
 ) -> None:
     go.make(**config)
-    text = repr(go("bench js pub async {s}.a --stream {S} --msgs 20"))
+    text = go("bench js pub async {s}.a --stream {S} --msgs 20").did
     assert go.api("STREAM.INFO.{S}")["state"]["messages"] == held
-    assert f"accepted 20 and now holds {held} messages" in text
+    assert mentions(text, 20, held) and stable(text) == snapshot
 
 
-def test_replaced_values_are_claimed_only_when_all_new_ones_are_kept(go: Bench) -> None:
+def test_replaced_values_are_claimed_only_when_all_new_ones_are_kept(go: Bench, snapshot) -> None:
     go("js kv add {S}")
-    for _ in range(2):
-        assert "has each of them once" in repr(go("bench kv put --bucket {S} --msgs 10"))
-    assert "now holds 10 messages" in repr(go("bench kv put --bucket {S} --msgs 10 --randomize 2"))
+    texts = [go(f"bench kv put --bucket {{S}} --msgs 10 {flags}").did for flags in ("", "", "--randomize 2")]
+    assert texts[0] == texts[1] != texts[2]
+    assert [text.replace(go.stream, "{S}") for text in texts[1:]] == snapshot
 
 
 @pytest.fixture(scope="module")

@@ -9,7 +9,11 @@ from collections.abc import Iterator
 import pytest
 
 from natslab import ClientError, Grant, Lab
+from natslab.errors import NatslabError
+from natslab.servers.logins.refusal import LoginRefused
+from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(autouse=True)
@@ -18,7 +22,7 @@ def down() -> Iterator[None]:
     go("%natslab down")
 
 
-def test_by_default_issued_tokens_get_in_at_every_server_also_after_a_restart() -> None:
+def test_by_default_issued_tokens_get_in_at_every_server_also_after_a_restart(snapshot) -> None:
     lab = Lab.up(2, auth="callout")
     token = lab.callout.issue("ann")
     lab.server("n1").kill()
@@ -28,10 +32,10 @@ def test_by_default_issued_tokens_get_in_at_every_server_also_after_a_restart() 
     lab.server("n2").restart()
     go(f"pub a hi --token {token}")
     lab.callout.revoke(token)
-    assert "no valid token" in refusal(f"pub a hi --token {token}").what
+    assert refused(f"pub a hi --token {token}", LoginRefused, "token") == snapshot
 
 
-def test_a_grant_says_account_and_permissions() -> None:
+def test_a_grant_says_account_and_permissions(snapshot) -> None:
     lab = Lab.up(auth="callout", tls=True)
     lab.add_account("TEAM")
 
@@ -44,9 +48,9 @@ def test_a_grant_says_account_and_permissions() -> None:
     go("pub a.yes hi --token t")
     heard.wait(count=1)
     for line in ("pub a.no hi", "pub b hi", "sub a.yes"):
-        assert "may not" in refusal(f"{line} --token t").what
+        refused(f"{line} --token t", ClientError, "ann", line.split()[1])
     assert {one["user"] for one in go("%natslab callout")} == {"ann"}, "nobody asked about ben"
-    assert "reserved" in refusal("%natslab account add AUTH").what
+    assert refused("%natslab account add AUTH", NatslabError, "AUTH") == snapshot
 
 
 def test_a_client_with_a_token_is_in_the_pictures() -> None:
@@ -61,26 +65,28 @@ def test_a_client_with_a_token_is_in_the_pictures() -> None:
 def test_whatever_goes_wrong_nobody_gets_in_and_the_error_says_why() -> None:
     lab = Lab.up(auth="callout", websocket=True, mqtt=True)
     late = threading.Event()
-    for said, decide in {
-        "KeyError: '****'": lambda request: {}[request.token],
-        "returned bool": lambda request: True,
-        "SystemExit": lambda request: sys.exit(),
-        "no account 'NOPE'": lambda request: Grant("ann", "NOPE"),
-        "a..b": lambda request: Grant("ann", pub_deny=["a..b"]),
-        "did not answer": lambda request: late.wait(),
-        "returned None": lambda request: None,
-    }.items():
+    for reason, fact, decide in (
+        ("failed", "KeyError: '****'", lambda request: {}[request.token]),
+        ("failed", "bool", lambda request: True),
+        ("failed", "SystemExit", lambda request: sys.exit()),
+        ("failed", "NOPE", lambda request: Grant("ann", "NOPE")),
+        ("failed", "a..b", lambda request: Grant("ann", pub_deny=["a..b"])),
+        ("slow", "timeout", lambda request: late.wait()),
+        ("refused", "None", lambda request: None),
+    ):
         lab.callout.use(decide)
-        assert said in refusal("pub a hi --token sesame").what
+        error = refusal("pub a hi --token sesame")
+        assert error.reason == f"callout {reason}" and mentions(error.what, fact)
     late.set()
     assert not lab.server("n1").log(grep="sesame")
-    with pytest.raises(ClientError, match="returned None"):
+    with pytest.raises(ClientError, match="None"):
         lab.do(lab.websocket.connect("page", token="sesame"))
-    with pytest.raises(ClientError, match="returned None"):
+    with pytest.raises(ClientError, match="None"):
         lab.do(lab.mqtt.connect("kettle", token="sesame"))
-    go("%natslab callout stop")
-    with pytest.raises(ClientError, match="callout is down"):
+    assert not go("%natslab callout stop").facts["running"]
+    with pytest.raises(LoginRefused) as caught:
         lab.do(lab.connect("ann", token="sesame"))
+    assert caught.value.reason == "callout down"
     go("js stream add ORDERS --subjects orders --defaults")
 
 

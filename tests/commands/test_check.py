@@ -2,26 +2,37 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 import natslab
 from natslab.commands import parse
 from natslab.commands.cli import shell_words
+from tests.kit.wording import mentions
 
 
-def test_a_lab_that_a_click_has_started_is_not_called_missing(monkeypatch: pytest.MonkeyPatch) -> None:
+def visible(markup: str) -> str:
+    return " ".join(re.sub(r"(?s)<style.*?</style>|<[^>]+>", " ", markup).split())
+
+
+def test_a_lab_that_a_click_has_started_is_not_called_missing(
+    monkeypatch: pytest.MonkeyPatch, snapshot
+) -> None:
     monkeypatch.setattr(shell_words, "_names", lambda: {"look": natslab.current})
     card = parse("natslab check x", "assert look()").run()
-    assert "The lab is not up" in card.html(True) and "Start the lab" in card.html(True)
+    assert "%natslab up" in card.html(True)
     shown = card.widget()
     try:
+        before = shown.html
         shown._pressed(shown, {"line": "%natslab up"}, None)
-        assert "now it is" in shown.html and "Start the lab" not in shown.html
+        assert "%natslab up" not in shown.html
+        assert [visible(before), visible(shown.html)] == snapshot
     finally:
         natslab.current().down()
 
 
-def test_what_a_button_is_refused_is_a_sentence() -> None:
+def test_what_a_button_is_refused_is_a_sentence(snapshot) -> None:
     shown = parse("natslab check x", "assert 1 == 2").run().widget()
     shown._pressed(shown, {"line": "%natslab solution nothing"}, None)
-    assert "was not checked in this kernel yet" in shown.html
+    assert mentions(visible(shown.html), "nothing") and visible(shown.html) == snapshot

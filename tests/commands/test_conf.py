@@ -18,6 +18,8 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.config import syntax
 from tests.kit.foreign import until
+from tests.kit.refusals import refused
+from tests.kit.wording import mentions
 
 
 def conf(body, words=""):
@@ -26,7 +28,7 @@ def conf(body, words=""):
 
 @pytest.fixture
 def n1():
-    with Lab.up() as lab:
+    with Lab.up(watch=False) as lab:
         yield lab.server("n1")
 
 
@@ -63,8 +65,9 @@ def test_it_reads_values_as_the_server_does(n1, monkeypatch, tmp_path):
     assert n1.report("varz")["max_payload"] == 2048
 
 
-def test_cells_add_up_outlive_a_restart_and_are_reset(n1):
-    assert repr(conf("max_payload: 2KB")) == "n1 reloaded the configuration."
+def test_cells_add_up_outlive_a_restart_and_are_reset(n1, snapshot):
+    result = conf("max_payload: 2KB")
+    assert result.json()["reloaded"] == ["n1"] and repr(result) == snapshot
     for password in "first", "second":
         conf(f"accounts {{ A {{ users: [{{user: till, pass: {password}}}] }} }}")
     n1.restart()
@@ -92,43 +95,41 @@ def test_a_file_from_production_stays_on_loopback(n1, tmp_path):
     assert "at-rest" not in n1.conf()
 
 
-@pytest.mark.parametrize(
-    ("body", "said"),
-    [
-        ("max_paylod: 1", "`max_paylod: 1`.*mean max_payload"),
-        ("accounts { A: 5 }", "no map"),
-        ("max_payload: big", "wrong kind"),
-        ("debug: true\naccounts {", "Line 2 .* never closed"),
-        ("server_tags: [“a b”]", "curly"),
-        ("a: $JS.API.>", "quotation marks"),
-        ("a: " + "[" * 2000, "nested"),
-        ("include absent.conf", "no text file"),
-        ("authorization { token: hunter2 }", "several users"),
-        ("accounts { B { imports: [{stream: {account: A, subject: x}}] } }", "export that subject"),
-        ("websocket { port: -1 }", "no_tls"),
-        ("leaf { remotes: [{url: 'nats://u:hunter2@hub.invalid'}] }", "leads to hub.invalid"),
-        ("accounts { B { users: [{user: natslab-sys, password: hunter2}] } }", "natslab itself"),
-        ("accounts { B { users: [{user: sys, password: hunter2}], nonsense: 1 } }", "nonsense"),
-        ("accounts{ B { users: [{user: u, password: $ABSENT}] } }", r"uses \$ABSENT"),
-        ("max_connections: ${LIMIT}", r"Write \$NAME"),
-        ("ping_interval: 5, max_paylod: 1", "mean max_payload"),
-        ("root: operator.jwt", "--auth jwt"),
-    ],
-    ids=lambda value: value[:20],
-)
-def test_a_refusal_is_explained_and_changes_nothing(n1, body, said):
-    before = n1.conf()
-    with pytest.raises(LabError, match=re.compile(said, re.DOTALL)) as refused:
-        conf(body)
-    assert "hunter2" not in str(refused.value)
-    assert n1.conf() == before
-    assert n1.report("varz")["max_payload"] == 1048576
+def test_a_refusal_is_explained_and_changes_nothing(n1, snapshot):
+    before, texts = n1.conf(), {}
+    for body, facts in {
+        "max_paylod: 1": "max_paylod max_payload",
+        "accounts { A: 5 }": "",
+        "max_payload: big": "max_payload",
+        "debug: true\naccounts {": "2",
+        "server_tags: [“a b”]": "",
+        "a: $JS.API.>": "$JS.API.>",
+        "a: " + "[" * 2000: "",
+        "include absent.conf": "absent.conf",
+        "authorization { token: hunter2 }": "",
+        "accounts { B { imports: [{stream: {account: A, subject: x}}] } }": "export",
+        "websocket { port: -1 }": "no_tls",
+        "leaf { remotes: [{url: 'nats://u:hunter2@hub.invalid'}] }": "hub.invalid",
+        "accounts { B { users: [{user: natslab-sys, password: hunter2}] } }": "natslab-sys",
+        "accounts { B { users: [{user: sys, password: hunter2}], nonsense: 1 } }": "nonsense",
+        "accounts{ B { users: [{user: u, password: $ABSENT}] } }": "$ABSENT",
+        "max_connections: ${LIMIT}": "$NAME",
+        "ping_interval: 5, max_paylod: 1": "max_payload",
+        "root: operator.jwt": "--auth jwt",
+    }.items():
+        texts[body[:80]] = refused("natslab conf", LabError, *facts.split(), body=body)
+        assert "hunter2" not in texts[body[:80]]
+        assert n1.conf() == before
+        assert n1.report("varz")["max_payload"] == 1048576
+    # nats-server reads the blocks in random order, and words this conflict after the one that it reads last.
+    token = "authorization { token: hunter2 }"
+    texts[token] = re.sub("a token and .*", "a token and <users>", texts[token])
+    assert texts == snapshot
 
 
 def test_no_stream_in_memory_is_lost_unasked(n1):
     parse("js stream add FAST --subjects a --storage memory --defaults").run()
-    with pytest.raises(LabError, match="FAST only in memory"):
-        conf("max_pending: 2MB")
+    refused("natslab conf", LabError, "FAST", "memory", body="max_pending: 2MB")
     assert n1.report("jsz")["streams"] == 1
     assert conf("max_pending: 2MB", "-f").json()["restarted"] == ["n1"]
 
@@ -138,31 +139,31 @@ def test_all_servers_take_it_or_none():
         conf("max_payload: 2KB")
         conf("max_payload: 1KB", "n2")
         lab.server("n3").kill()
-        with pytest.raises(LabError, match="n3 is down"):
-            conf("max_payload: 4KB")
+        refused("natslab conf", LabError, "n3", "down", body="max_payload: 4KB")
         assert [lab.server(one).report("varz")["max_payload"] for one in ("n1", "n2")] == [2048, 1024]
 
 
 @pytest.mark.parametrize(
-    ("body", "reported"),
+    ("body", "fact"),
     [
         ("ping_interval: 2m", "ping_interval"),
-        ("server_tags: [“a”]", "curly"),
-        ("prof_block_rate: 1", "Block profiling"),
-        ("NO_SYS_ACC: true, net: 0.0.0.0", "host and no_system_account"),
+        ("server_tags: [“a”]", "nats-server"),
+        ("prof_block_rate: 1", "profiling"),
+        ("NO_SYS_ACC: true, net: 0.0.0.0", "no_system_account"),
         ("jetstream { enable: false }", "jetstream.enabled"),
-        ('cluster { name: shop, listen: "127.0.0.1:-1" }', "cluster is set aside"),
-        ("ws { no_tls: true }", "websocket has no effect"),
-        ("accounts{ B{jetstream: on} }", "nats-server itself would refuse"),
-        ("log_size_limit: 1KB", "keeps its own log_size_limit"),
-        ("accounts { $SYS {}, SYS {} }", "$SYS an ordinary one"),
-        ("http_base_path: /nats", "http_base_path has no effect"),
-        ("authorization { permissions { pub: a } }", "only to the users in that block"),
+        ('cluster { name: shop, listen: "127.0.0.1:-1" }', "cluster"),
+        ("ws { no_tls: true }", "websocket"),
+        ("accounts{ B{jetstream: on} }", "nats-server"),
+        ("log_size_limit: 1KB", "log_size_limit"),
+        ("accounts { $SYS {}, SYS {} }", "$SYS"),
+        ("http_base_path: /nats", "http_base_path"),
+        ("authorization { permissions { pub: a } }", "users"),
     ],
+    ids=lambda value: re.match(r"[$\w]+", value)[0],
 )
-def test_a_setting_without_its_plain_effect_is_reported(n1, body, reported):
+def test_a_setting_without_its_plain_effect_is_reported(n1, body, fact, snapshot):
     (note,) = conf(body).notes
-    assert reported in note
+    assert mentions(note, fact) and note == snapshot
     parse("js stream add ORDERS --subjects orders --defaults").run()
 
 
@@ -232,19 +233,19 @@ def test_a_cluster_keeps_what_holds_it_together():
         assert [route["compression"] for route in routes] == ["s2_fast"] * 2
 
 
-def test_the_link_of_a_leafnode_can_be_configured_at_both_ends():
+def test_the_link_of_a_leafnode_can_be_configured_at_both_ends(snapshot):
     with Lab.leafnodes(watch=False) as lab:
         hub, edge = lab.server("hub"), lab.server("edge1")
         (remote,) = lab.fleet.server("edge1").settings["leafnodes"]["remotes"]
         url = re.sub("leaf:\\w+@", "leaf:tea@", remote["urls"][0])
-        with pytest.raises(LabError, match="log in as leaf"):
-            lab.configure("accounts { B { users: [{user: leaf, password: tea}] } }")
+        taken = "accounts { B { users: [{user: leaf, password: tea}] } }"
+        assert refused("natslab conf", LabError, "leaf", body=taken) == snapshot
 
         done = lab.configure("leaf { authorization { timeout: 7, user: u, password: p } }", "hub")
         assert (done.kept, hub.report("varz")["leaf"]["auth_timeout"]) == (["leafnodes.authorization"], 7)
 
         (warning,) = lab.configure("accounts { A { users: [{user: leaf, password: tea}] } }", "hub").warnings
-        assert "old password" in warning
+        assert mentions(warning, "leaf", "password") and warning == snapshot
         remotes = f"leaf {{ remotes: [{{url: '{url}', account: A, deny_exports: [x]}}] }}"
         lab.configure(f"{remotes}, jetstream {{ domain: store }}", "edge1")
         (remote,) = edge.report("varz")["leaf"]["remotes"]

@@ -12,6 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from natslab.commands.cli import config_schema as schema
 from natslab.commands.cli.config_schema import (
     CONSUMER,
     KV,
@@ -29,6 +30,7 @@ from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.text import duration
+from tests.kit.refusals import assert_message, cases, raises
 
 
 @pytest.mark.parametrize(
@@ -66,68 +68,67 @@ def test_what_is_read(text: str, want: dict[str, Any]) -> None:
     assert read_config(text, STREAM, "stream") == want
 
 
-@pytest.mark.parametrize(
-    ("text", "what", "hint"),
+@cases(
+    "text, facts",
     [
-        ("hello", "is a mapping of fields, and this is 'hello'", 'subjects: ["orders.>"]'),
-        ("", "this is nothing", "One field a line"),
-        ("- a", "this is ['a']", "One field a line"),
-        ("a: b: c", "neither YAML nor JSON in line 1", "quotes"),
-        ("max_msgs: 1\n  x: 2", "neither YAML nor JSON in line 2", ""),
-        ('{"max_msgs": 1', "neither YAML nor JSON", ""),
-        ("subjects:\n- *.new", "neither YAML nor JSON", 'begins with * needs quotes: "*.orders"'),
-        ("subjects:\n- >", "subjects holds an empty text", '">"'),
-        ("!!python/object/apply:os.getcwd []", "neither YAML nor JSON", "Only plain values"),
-        ("max_mesages: 3", "no field 'max_mesages'", "Did you mean max_msgs?"),
-        ("MaxMsgs: 3", "no field 'MaxMsgs'", "Did you mean max_msgs?"),
-        ("max-age: 1h", "no field 'max-age'", "Did you mean max_age?"),
-        ("replicas: 3", "no field 'replicas'", "Did you mean num_replicas?"),
-        ("dupe_window: 1m", "no field", "Did you mean duplicate_window?"),
-        ("frobnicate: 1", "no field 'frobnicate'", "There are allow_atomic"),
-        ("placement: {tag: [x]}", "no field 'tag' in placement", "Did you mean tags?"),
-        ("sources: [{name: A}, {nam: B}]", "no field 'nam' in sources[1]", "Did you mean name?"),
-        ("max_msgs: 1\nmax_msgs: 2", "max_msgs is there twice", "Leave one"),
-        ("subjects: orders", "subjects is a list, and 'orders' is none", 'subjects: ["orders.>"]'),
-        ("subjects: [[a]]", "subjects[0] is a text", ""),
-        ("mirror: ORDERS", "mirror is a mapping, and 'ORDERS' is none", "name: ORDERS"),
-        ("max_msgs: many", "max_msgs is a whole number, and 'many' is none", "100"),
-        ("max_msgs: 1.5", "max_msgs is a whole number", ""),
-        ("max_msgs: true", "max_msgs is a whole number", ""),
-        ("max_age: soon", "max_age is a duration, and 'soon' is none", "1h"),
-        ("max_age: 30", "30 are nanoseconds", "Write the unit: 30s"),
-        ("max_bytes: 1XB", "max_bytes is a size", "1MB"),
-        ("sealed: 1", "sealed is true or false", ""),
-        ("retention: forever", "'forever' is no retention: limits, interest or workqueue.", ""),
-        ("storage: off", "one of file, memory, and False is none", ""),
-        ("subjects: &a [*a]", "contains itself", "plain values"),
-        ("[" * 5000, "levels deep", ""),
+        ("hello", "hello", '["orders.>"]'),
+        "",
+        "- a",
+        ("a: b: c", "YAML", "JSON", 1),
+        ("max_msgs: 1\n  x: 2", "YAML", "JSON", 2),
+        ('{"max_msgs": 1', "YAML", "JSON"),
+        ("subjects:\n- *.new", "YAML", "JSON"),
+        ("subjects:\n- >", ">"),
+        ("!!python/object/apply:os.getcwd []", "YAML", "JSON"),
+        ("max_mesages: 3", "max_mesages", "max_msgs"),
+        ("MaxMsgs: 3", "MaxMsgs", "max_msgs"),
+        ("max-age: 1h", "max-age", "max_age"),
+        ("replicas: 3", "replicas", "num_replicas"),
+        ("dupe_window: 1m", "duplicate_window"),
+        ("frobnicate: 1", "frobnicate", "allow_atomic"),
+        ("placement: {tag: [x]}", "tag", "placement", "tags"),
+        ("sources: [{name: A}, {nam: B}]", "nam", "sources[1]", "name"),
+        ("max_msgs: 1\nmax_msgs: 2", "max_msgs"),
+        ("subjects: orders", "orders", '["orders.>"]'),
+        ("subjects: [[a]]", "subjects[0]"),
+        ("mirror: ORDERS", "mirror", "ORDERS"),
+        ("max_msgs: many", "max_msgs", "many", 100),
+        ("max_msgs: 1.5", "max_msgs"),
+        ("max_msgs: true", "max_msgs"),
+        ("max_age: soon", "max_age", "soon", "1h"),
+        ("max_age: 30", 30, "30s"),
+        ("max_bytes: 1XB", "max_bytes", "1MB"),
+        ("sealed: 1", "sealed"),
+        ("retention: forever", "forever", "retention"),
+        "storage: off",
+        "subjects: &a [*a]",
+        "[" * 5000,
     ],
 )
-def test_what_is_refused(text: str, what: str, hint: str) -> None:
+def test_what_is_refused(text: str, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         read_config(text, STREAM, "stream")
-    assert what in caught.value.what
-    assert hint.lower() in caught.value.hint.lower()
+    assert_message(caught.value, snapshot, *facts)
     assert "\n" not in caught.value.what + caught.value.hint
     assert len(caught.value.what) < 300
 
 
-def test_aliases_that_explode_are_no_danger() -> None:
+def test_aliases_that_explode_are_no_danger(snapshot) -> None:
     bomb = "a: &a [x,x,x,x,x,x,x,x,x]\n" + "".join(
         f"{b}: &{b} [{','.join([f'*{a}'] * 9)}]\n" for a, b in zip("abcdefgh", "bcdefghi", strict=True)
     )
-    with pytest.raises(CommandError, match="aliases expanded"):
+    with raises(CommandError, snapshot):
         read_config(bomb, STREAM, "stream")
 
 
-def test_a_file(tmp_path: Path) -> None:
+def test_a_file(tmp_path: Path, snapshot) -> None:
     path = tmp_path / "c.json"
     path.write_text('{"subjects": ["a.b"]}')
     assert read_file(path, STREAM, "stream") == {"subjects": ["a.b"]}
-    with pytest.raises(CommandError, match="cannot be read"):
+    with raises(CommandError, snapshot):
         read_file(tmp_path / "none", STREAM, "stream")
     path.write_bytes(b"\xff\xfe\x00")
-    with pytest.raises(CommandError, match="is no text"):
+    with raises(CommandError, snapshot):
         read_file(path, STREAM, "stream")
 
 
@@ -164,10 +165,16 @@ def value(kind: Any) -> Any:
     if isinstance(kind, Choice):
         return kind.words[0]
     assert isinstance(kind, Kind)
-    return {
-        "a text": "x", "a whole number": 1, "true or false": False, "a duration": 10**9, "a size": 1 << 20,
-        "a time": "2026-01-31T12:00:00Z", "a mapping of texts": {"a": "b"},
-    }[kind.name]  # fmt: skip
+    examples = {
+        schema.TEXT.name: "x",
+        schema.INT.name: 1,
+        schema.BOOL.name: False,
+        schema.DURATION.name: 10**9,
+        schema.SIZE.name: 1 << 20,
+        schema.TIME.name: "2026-01-31T12:00:00Z",
+        schema.WORDS.name: {"a": "b"},
+    }
+    return examples[kind.name]
 
 
 def not_misread(lab: Lab, work: Coroutine[Any, Any, None]) -> None:

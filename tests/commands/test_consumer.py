@@ -11,7 +11,9 @@ from natslab.commands.consumer.config_flags import collide
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import JetStreamError
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions, stable
 
 S = 10**9
 
@@ -23,7 +25,7 @@ def orders(go: Bench) -> None:
 
 
 class TestAdd:
-    def test_flags_and_defaults(self, go: Bench) -> None:
+    def test_flags_and_defaults(self, go: Bench, snapshot) -> None:
         made = go(
             "%js consumer add {S} billing --pull --max-deliver 4 --wait 10s --filter {s}.new --defaults"
         )
@@ -35,7 +37,7 @@ class TestAdd:
         )
         assert config["durable_name"] == "billing"
         assert config["filter_subject"] == f"{go.subject}.new"
-        assert repr(made).startswith(f"Consumer {go.stream} > billing was created\n")
+        assert_message(repr(made), snapshot, go.stream)
         assert "Maximum Deliveries: 4" in repr(made)
         assert made.notes == []
         assert made.num_pending == 0
@@ -79,9 +81,9 @@ class TestAdd:
     def test_where_it_begins(self, go: Bench, said: str, want: str) -> None:
         assert go(f"con add {{S}} c --deliver {said}").config.deliver_policy == want
 
-    def test_a_body_in_yaml_and_flags_beside_it(self, go: Bench) -> None:
+    def test_a_body_in_yaml_and_flags_beside_it(self, go: Bench, snapshot) -> None:
         body = "ack_wait: 2s\nfilter_subjects: ['{s}.a', '{s}.b']\nmax_ack_pending: 3\n"
-        with pytest.raises(CommandError, match="says max_ack_pending: 3, and the line says 4"):
+        with raises(CommandError, snapshot, "max_ack_pending", 3, 4):
             go("%%js consumer add {S} two --max-pending 4", body)
         made = go("%%js consumer add {S} two --max-deliver 5", body)
         assert made.config.filter_subjects == [f"{go.subject}.a", f"{go.subject}.b"]
@@ -95,11 +97,11 @@ class TestAdd:
             go("con info {S} c")
         assert go(f"con add {{S}} --config {path}").config.max_deliver == 3
 
-    def test_validate_makes_nothing(self, go: Bench) -> None:
-        assert repr(go("con add {S} c --validate")) == "The configuration can be used."
+    def test_validate_makes_nothing(self, go: Bench, snapshot) -> None:
+        assert_message(repr(go("con add {S} c --validate")), snapshot)
         assert go("con ls {S}").names == []
 
-    def test_linear_backoff_and_the_ack_wait_it_replaces(self, go: Bench) -> None:
+    def test_linear_backoff_and_the_ack_wait_it_replaces(self, go: Bench, snapshot) -> None:
         made = go(
             "con add {S} c --wait 30s --backoff linear --backoff-steps 3 --backoff-min 1s --backoff-max 4s "
             "--max-deliver 4"
@@ -107,27 +109,23 @@ class TestAdd:
         assert made.config.backoff == [S, 2 * S, 3 * S]
         assert made.config.ack_wait == S
         assert len(made.notes) == 1
-        assert made.notes[0].startswith(
-            "ack_wait 30s was asked for, and the server stored 1s: with a backoff"
-        )
+        assert_message(made.notes[0], snapshot, "ack_wait", "30s", "1s", "backoff")
 
     def test_the_same_in_a_body(self, go: Bench) -> None:
         made = go("%%js consumer add {S} c", "ack_wait: 30s\nbackoff: [1s, 5s]\n")
         assert made.config.ack_wait == S
         assert "stored 1s" in made.notes[0]
 
-    def test_ephemeral(self, go: Bench) -> None:
+    def test_ephemeral(self, go: Bench, snapshot) -> None:
         made = go("con add {S} --ephemeral")
         assert made.name
         assert made.config.durable_name == ""
-        assert made.notes == ["it goes away when nobody uses it for 5s (ephemeral)."]
+        assert_message(made.notes, snapshot, "5s", "ephemeral")
         assert go("con add {S} named --ephemeral").name == "named"
 
-    def test_a_filter_that_matches_nothing(self, go: Bench) -> None:
+    def test_a_filter_that_matches_nothing(self, go: Bench, snapshot) -> None:
         made = go("con add {S} deaf --filter nothing.here")
-        assert made.notes == [
-            f"no message of {go.stream} can match the filter nothing.here: its subjects are {go.subject}.>."
-        ]
+        assert_message(made.notes, snapshot, go.stream, "nothing.here", go.subject)
 
     @pytest.mark.parametrize(
         ("flag", "policy"),
@@ -137,46 +135,45 @@ class TestAdd:
         made = go(f"con add {{S}} c --{flag}-groups a --{flag}-groups b")
         assert (made.config.priority_policy, made.config.priority_groups) == (policy, ["a", "b"])
 
-    @pytest.mark.parametrize(
-        ("line", "what"),
+    @cases(
+        "line, facts",
         [
-            ("con add {S}", "needs a name"),
-            ("con add {S} 'a b'", "cannot be the name of a consumer"),
-            ("con add {S} a.b", "cannot be the name of a consumer"),
-            ("con add {S} c --pull --target x", "exclude each other"),
-            ("con add {S} c --deliver-group g", "for push consumers"),
-            ("con add {S} c --deliver sometimes", "no place in a stream"),
-            ("con add {S} c --filter a..b", "two dots in a row"),
-            ("con add {S} c --filter 'a b'", "white space"),
-            ("con add {S} c --metadata x", "no key and value"),
-            ("con add {S} c --pause soon", "neither a duration nor a time"),
-            ("con add {S} c --pinned-groups a --overflow-groups b", "one priority policy"),
+            "con add {S}",
+            ("con add {S} 'a b'", "a b"),
+            ("con add {S} a.b", "a.b"),
+            ("con add {S} c --pull --target x", "--pull"),
+            "con add {S} c --deliver-group g",
+            ("con add {S} c --deliver sometimes", "--deliver", "sometimes"),
+            ("con add {S} c --filter a..b", "a..b"),
+            ("con add {S} c --filter 'a b'", "a b"),
+            ("con add {S} c --metadata x", "--metadata"),
+            ("con add {S} c --pause soon", "--pause", "soon"),
+            ("con add {S} c --pinned-groups a --overflow-groups b", "--pinned-groups", "--overflow-groups"),
             ("con add {S} c --config none.json", "none.json"),
             ("con add {S} c --ack some", "--ack"),
         ],
     )
-    def test_lines_that_make_no_sense(self, go: Bench, line: str, what: str) -> None:
+    def test_lines_that_make_no_sense(self, go: Bench, line: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go(line)
-        assert what in caught.value.what
+        assert_message(caught.value, snapshot, *facts)
         assert "\n" not in caught.value.what
         assert go("con ls {S}").names == []
 
-    @pytest.mark.parametrize(
-        ("body", "what", "hint"),
+    @cases(
+        "body, facts",
         [
-            ("ackwait: 2s\n", "no field 'ackwait'", "ack_wait"),
-            ("ack_wait: soon\n", "ack_wait is a duration", ""),
-            ("- a\n", "is a mapping of fields", ""),
-            ("a: [\n", "neither YAML nor JSON", ""),
-            ("name: other\n", "the configuration says other", ""),
+            ("ackwait: 2s\n", "ackwait", "ack_wait"),
+            ("ack_wait: soon\n", "ack_wait"),
+            "- a\n",
+            ("a: [\n", "YAML", "JSON"),
+            ("name: other\n", "other"),
         ],
     )
-    def test_bodies_that_make_no_sense(self, go: Bench, body: str, what: str, hint: str) -> None:
+    def test_bodies_that_make_no_sense(self, go: Bench, body: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go("%%js consumer add {S} c", body)
-        assert what in caught.value.what
-        assert hint in caught.value.hint
+        assert_message(caught.value, snapshot, *facts)
 
     @pytest.mark.parametrize(
         ("line", "code"),
@@ -217,32 +214,31 @@ class TestAdd:
 
 
 class TestChange:
-    def test_adding_again_updates_and_shows_the_difference(self, go: Bench) -> None:
+    def test_adding_again_updates_and_shows_the_difference(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4 --backoff linear --backoff-steps 2")
         again = go("con add {S} c --max-deliver 5")
         assert again.diff["max_deliver"] == (4, 5)
         assert again.diff["backoff"][1] is None
-        assert repr(again).startswith(f"Consumer {go.stream} > c was updated\n")
+        assert_message(repr(again), snapshot, go.stream)
         assert "max_deliver: 4 -> 5" in repr(again)
         assert again.config.max_deliver == 5
         same = go("con add {S} c --max-deliver 5")
         assert same.diff == {}
-        assert repr(same) == f"Consumer {go.stream} > c: nothing changed"
+        assert_message(repr(same), snapshot, go.stream)
 
-    def test_a_field_that_cannot_change_refuses_all(self, go: Bench) -> None:
+    def test_a_field_that_cannot_change_refuses_all(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4")
         before = go.info("c")["config"]
         with pytest.raises(JetStreamError) as caught:
             go("con add {S} c --ack all --max-deliver 5")
         assert caught.value.code == 10012
-        assert "ack_policy explicit -> all (cannot change)" in caught.value.what
-        assert "max_deliver 4 -> 5" in caught.value.what
-        assert "max_deliver 4 -> 5 (" not in caught.value.what
+        assert_message(caught.value, snapshot, "ack_policy")
+        assert mentions(caught.value.what, "max_deliver", 4, 5)
         assert go.info("c")["config"] == before
 
-    def test_pull_does_not_become_push(self, go: Bench) -> None:
+    def test_pull_does_not_become_push(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
-        with pytest.raises(JetStreamError, match=r"deliver_subject none -> out \(cannot change\)"):
+        with raises(JetStreamError, snapshot, "deliver_subject", "out"):
             go("con add {S} c --ack explicit --target out")
 
     def test_edit_keeps_the_rest(self, go: Bench) -> None:
@@ -255,12 +251,12 @@ class TestChange:
         assert "a" not in config["metadata"]  # the line says all of it
         assert go("con edit {S} c --max-deliver -1").diff == {"max_deliver": (4, -1)}
 
-    def test_edit_with_a_body_and_a_filter_that_turns_deaf(self, go: Bench) -> None:
+    def test_edit_with_a_body_and_a_filter_that_turns_deaf(self, go: Bench, snapshot) -> None:
         go("con add {S} c --filter {s}.a --max-deliver 4")
         after = go("%%js consumer edit {S} c", "filter_subjects: [x.y]\n")
         assert after.config.filter_subject == "x.y" or after.config.filter_subjects == ["x.y"]
         assert after.config.max_deliver == 4
-        assert "can match the filter x.y" in after.notes[0]
+        assert_message(after.notes[0], snapshot, "x.y")
 
     def test_dry_run(self, go: Bench) -> None:
         go("con add {S} c --max-pending 3")
@@ -274,7 +270,7 @@ class TestChange:
         go("con add {S} c --max-deliver 3")
         assert go.info("c")["paused"] is True
 
-    def test_copy(self, go: Bench) -> None:
+    def test_copy(self, go: Bench, snapshot) -> None:
         go("con add {S} c --max-deliver 4 --filter {s}.a")
         made = go("con cp {S} c d --description copy")
         assert (made.config.max_deliver, made.config.description, made.config.durable_name) == (
@@ -282,7 +278,7 @@ class TestChange:
             "copy",
             "d",
         )
-        with pytest.raises(CommandError, match="already"):
+        with raises(CommandError, snapshot):
             go("con cp {S} c d")
 
     def test_copy_as_the_other_kind(self, go: Bench) -> None:
@@ -306,43 +302,41 @@ class TestChange:
         go("con resume {S} c -f")
         assert "pause_until" not in go.info("c")["config"] and not go.info("c").get("paused")
 
-    def test_rm(self, go: Bench) -> None:
+    def test_rm(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
-        with pytest.raises(CommandError, match="rm would remove consumer c") as caught:
+        with raises(CommandError, snapshot, "c") as caught:
             go("con rm {S} c")
-        assert caught.value.hint == f"Nothing was done. To do it: %js consumer rm {go.stream} c -f"
+        assert mentions(caught.value.hint, go.stream, "-f")
         assert go("con ls {S}").names == ["c"]
-        assert repr(go("con rm {S} c -f")) == f"Consumer {go.stream} > c was removed"
+        assert_message(repr(go("con rm {S} c -f")), snapshot, go.stream, "c")
         assert go("con ls {S}").names == []
 
-    def test_unknown_names_and_the_nearest(self, go: Bench) -> None:
+    def test_unknown_names_and_the_nearest(self, go: Bench, snapshot) -> None:
         with pytest.raises(JetStreamError) as caught:
             go("con info {S} billing")
-        assert caught.value.what == f"{go.stream} has no consumer billing."
-        assert "has no consumers" in caught.value.hint
+        assert_message(caught.value, snapshot, go.stream)
         go("con add {S} billing")
         verbs = ("info", "rm", "edit", "copy", "pause", "resume", "reset", "next", "unpin", "sub", "state")
         more = {"copy": " new", "pause": " 1s", "rm": " -f", "reset": " -f"}
         for line in (f"con {verb} {{S}} biling{more.get(verb, '')}" for verb in verbs):
             with pytest.raises(JetStreamError) as caught:
                 go(line)
-            assert (caught.value.code, caught.value.hint) == (10014, "Did you mean billing?"), line
+            assert caught.value.code == 10014 and mentions(caught.value.hint, "billing"), line
         with pytest.raises(JetStreamError) as caught:
             go(f"con info {go.stream}X billing")
         assert caught.value.code == 10059
-        assert "Did you mean" in caught.value.hint
+        assert_message(caught.value, snapshot)
 
-    def test_the_only_consumer_is_meant(self, go: Bench) -> None:
+    def test_the_only_consumer_is_meant(self, go: Bench, snapshot) -> None:
         go("con add {S} one")
         assert go("con info {S}").name == "one"
         go("con add {S} two")
-        with pytest.raises(CommandError, match="Which consumer") as caught:
+        with raises(CommandError, snapshot):
             go("con info {S}")
-        assert caught.value.hint == "There are one and two."
 
 
 class TestLook:
-    def test_ls_info_state(self, go: Bench) -> None:
+    def test_ls_info_state(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} b --description two")
         go("con add {S} a")
@@ -356,21 +350,11 @@ class TestLook:
         ]  # fmt: skip
         info = go("con info {S} a")
         assert (info.delivered.stream_seq, info.num_ack_pending, info.config.name) == (1, 1, "a")
-        assert repr(go("con state {S} a")) == "\n".join(
-            [
-                f"State for Consumer {go.stream} > a",
-                "",
-                "  Last Delivered Message: Consumer sequence: 1 Stream sequence: 1",
-                "    Acknowledgment Floor: Consumer sequence: 0 Stream sequence: 0",
-                "        Outstanding Acks: 1 out of maximum 1,000",
-                "    Redelivered Messages: 0",
-                "    Unprocessed Messages: 2",
-            ]
-        )
+        assert stable(go("con state {S} a")) == snapshot
         assert json.loads(repr(go("con info {S} a --json")))["name"] == "a"
 
-    def test_nothing_there(self, go: Bench) -> None:
-        assert repr(go("con ls {S}")) == f"{go.stream} has no consumers."
+    def test_nothing_there(self, go: Bench, snapshot) -> None:
+        assert_message(repr(go("con ls {S}")), snapshot, go.stream)
 
     def test_report(self, go: Bench) -> None:
         go.fill_with(2)
@@ -388,7 +372,7 @@ class TestLook:
             ["push", "Push", "None", "", "0", "0", "2", "0", "0", ""],
         ]
 
-    def test_find(self, go: Bench) -> None:
+    def test_find(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} some")
         go("con next {S} some --count 2 --no-ack")
@@ -413,47 +397,48 @@ class TestLook:
         assert found("--pinned") == []
         go("con next {S} pin --group g")
         assert found("--pinned") == ["pin"]
-        assert repr(go("con find {S} --bound")) == f"No consumer of {go.stream} matches."
-        with pytest.raises(CommandError, match="regular expression"):
+        assert_message(repr(go("con find {S} --bound")), snapshot, go.stream)
+        with raises(CommandError, snapshot):
             go("con find {S} --leader '('")
-        with pytest.raises(CommandError, match="there is no x"):
+        with raises(CommandError, snapshot, "x"):
             go("con find {S} --expression x")
 
-    def test_a_cluster_is_needed(self, go: Bench) -> None:
+    def test_a_cluster_is_needed(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         for line in ("con cluster step-down {S} c", "con c elect {S} c"):
-            with pytest.raises(JetStreamError, match=r"Only a cluster can do that.*error 10010") as caught:
+            with raises(JetStreamError, snapshot, 10010) as caught:
                 go(line)
             assert caught.value.code == 10010
-        with pytest.raises(CommandError, match="This consumer has one replica only"):
+        with raises(CommandError, snapshot):
             go("con cluster balance {S}")
 
 
 class TestPauseResetUnpin:
-    def test_pause_and_resume(self, go: Bench) -> None:
+    def test_pause_and_resume(self, go: Bench, snapshot) -> None:
         go.fill_with(1)
         go("con add {S} c")
-        assert repr(go("con pause {S} c 1h")) == f"Consumer {go.stream} > c is paused for 1h"
+        assert_message(repr(go("con pause {S} c 1h")), snapshot, go.stream, "c", "paused", "1h")
         nothing = go("con next {S} c --wait 50ms")
-        assert (len(nothing), nothing.status, nothing.why) == (0, 408, "the consumer is paused (408)")
+        assert (len(nothing), nothing.status) == (0, 408)
+        assert_message(nothing.why, snapshot, 408)
         assert "Paused: true" in repr(go("con info {S} c"))
-        assert repr(go("con resume {S} c")) == f"Consumer {go.stream} > c goes on"
-        assert repr(go("con resume {S} c")) == f"Consumer {go.stream} > c was not paused"
+        assert_message(repr(go("con resume {S} c")), snapshot, go.stream, "c")
+        assert_message(repr(go("con resume {S} c")), snapshot, go.stream, "c", "paused")
         assert go("con next {S} c").seqs == [1]
 
-    def test_a_pause_that_is_over(self, go: Bench) -> None:
+    def test_a_pause_that_is_over(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
-        assert "is over already" in repr(go("con pause {S} c '2020-01-01 00:00:00' --force"))
+        assert_message(repr(go("con pause {S} c '2020-01-01 00:00:00' --force")), snapshot)
         for line in ("con pause {S} c", "con pause {S} c soon"):
             with pytest.raises(CommandError):
                 go(line)
 
-    def test_reset(self, go: Bench) -> None:
+    def test_reset(self, go: Bench, snapshot) -> None:
         go.fill_with(4)
         go("con add {S} c")
         go("con next {S} c --count 2")
         go("con next {S} c --no-ack")
-        with pytest.raises(CommandError, match=r"forget its place \(ack floor 2\) and 1 message waiting"):
+        with raises(CommandError, snapshot, 2, 1):
             go("con reset {S} c")
         after = go("con reset {S} c -f")
         assert after.reset_seq == 3
@@ -462,31 +447,32 @@ class TestPauseResetUnpin:
         go("con reset {S} c --sequence 1 -f")
         assert go("con next {S} c --count 4").seqs == [1, 2, 3, 4]
         far = go("con reset {S} c --sequence 100 -f")
-        assert any("it waits until 100 is there" in n for n in far.notes)
+        assert_message(far.notes, snapshot, 100)
 
-    def test_unpin(self, go: Bench) -> None:
+    def test_unpin(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --pinned-groups jobs --pinned-ttl 1m")
-        assert "was pinned to nobody" in repr(go("con unpin {S} c jobs -f"))
+        assert_message(repr(go("con unpin {S} c jobs -f")), snapshot)
         first = go("con next {S} c --group jobs")
         assert first.pin
         other = go("con next {S} c --group jobs --as bob --wait 50ms")
-        assert (len(other), other.why) == (0, "the group jobs is pinned to another client (408)")
+        assert len(other) == 0
+        assert_message(other.why, snapshot, 408)
         wrong = go("con next {S} c --group jobs --as bob --wait 50ms --id nobody")
         assert (wrong.status, len(wrong)) == (423, 0)
         assert go(f"con next {{S}} c --group jobs --id {first.pin}").seqs == [2]
-        assert "was unpinned" in repr(go("con unpin {S} c"))
+        assert_message(repr(go("con unpin {S} c")), snapshot)
         again = go("con next {S} c --group jobs --as bob")
         assert again.seqs == [3]
         assert again.pin != first.pin
-        with pytest.raises(CommandError, match="has no group x"):
+        with raises(CommandError, snapshot, "x"):
             go("con unpin {S} c x")
         go("con add {S} plain")
-        with pytest.raises(CommandError, match="pins nobody"):
+        with raises(CommandError, snapshot):
             go("con unpin {S} plain")
-        with pytest.raises(ClientError, match="none was named"):
+        with raises(ClientError, snapshot):
             go("con next {S} c")
-        with pytest.raises(ClientError, match="no priority group x"):
+        with raises(ClientError, snapshot, "x"):
             go("con next {S} c --group x")
 
 

@@ -6,9 +6,12 @@ from collections.abc import Callable
 
 import pytest
 
+from natslab.commands.jobs import pull
 from natslab.errors import ClientError, CommandError, NatslabError, ServerError, Timeout
-from natslab.servers.clients.jsapi import JetStreamError
-from tests.kit.streams import Bench
+from natslab.servers.clients.jsapi import Api, JetStreamError
+from natslab.tape.event import Deliver
+from tests.kit.refusals import assert_message, raises
+from tests.kit.streams import Bench, Later
 
 
 @pytest.fixture(autouse=True)
@@ -18,7 +21,7 @@ def orders(go: Bench) -> None:
 
 
 class TestFetch:
-    def test_one_is_acknowledged(self, go: Bench) -> None:
+    def test_one_is_acknowledged(self, go: Bench, snapshot) -> None:
         go("pub {s}.a hello -J -H Region:eu")
         go.fill_with(1)
         go("con add {S} c")
@@ -34,7 +37,7 @@ class TestFetch:
         info = go.info("c")
         assert (info["num_ack_pending"], info["ack_floor"]["stream_seq"]) == (0, 1)
         lead, _, head, row = repr(got).splitlines()
-        assert lead == f"1 message from c on {go.stream}, acknowledged"
+        assert_message(lead, snapshot, 1, go.stream)
         assert head.split() == ["Seq", "Attempt", "Subject", "Message", "Pending"]
         assert row.split() == ["1", "1", f"{go.subject}.a", "hello", "(Region:", "eu)", "1"]
         assert repr(go("con next {S} c --raw")) == "m1"
@@ -46,47 +49,48 @@ class TestFetch:
         go.fill_with(1)
         assert late.result().seqs == [1]
 
-    def test_no_answer_nak_and_term(self, go: Bench) -> None:
+    def test_no_answer_nak_and_term(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c")
         left = go("con next {S} c --no-ack")
         assert (left.seqs, go.info("c")["num_ack_pending"]) == ([1], 1)
-        assert "not answered" in repr(left)
+        assert_message(repr(left).splitlines()[0], snapshot)
         refused = go("con next {S} c --nak")
-        assert "refused (nak): it comes again" in repr(refused)
+        assert_message(repr(refused).splitlines()[0], snapshot, "nak")
         again = go("con next {S} c --term")
         assert (again.seqs, again[0].attempt) == (refused.seqs, 2)
-        assert "terminated: it does not come again" in repr(again)
+        assert_message(repr(again).splitlines()[0], snapshot)
         assert go("con next {S} c").seqs == [3]
         assert go.info("c")["num_ack_pending"] == 1
 
-    def test_many_and_why_no_more(self, go: Bench) -> None:
+    def test_many_and_why_no_more(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c")
         got = go("con next {S} c --count 5")
         assert got.seqs == [1, 2, 3]
-        assert (got.status, got.why) == (404, "nothing more is there (404)")
-        assert repr(got).endswith("\nNote: nothing more is there (404).")
+        assert got.status == 404
+        assert_message(got.why, snapshot, 404)
+        assert got.notes == [f"{got.why}."]
         nothing = go("con next {S} c --wait 50ms")
         assert not nothing
-        assert (nothing.status, nothing.why) == (408, "nothing is there (408)")
-        assert repr(nothing) == f"No message from c on {go.stream}: nothing is there (408)"
+        assert nothing.status == 408
+        assert_message(nothing.why, snapshot, 408)
+        assert_message(repr(nothing), snapshot, go.stream, 408)
         assert nothing.json()["messages"] == []
-        assert go("con next {S} c --wait 0s").why.startswith("nothing is there")
+        assert_message(go("con next {S} c --wait 0s").why, snapshot, volatile=["40[48]"])
 
-    def test_waiting_for_all_of_them(self, go: Bench) -> None:
+    def test_waiting_for_all_of_them(self, go: Bench, wait_for) -> None:
         go.fill_with(1)
         go("con add {S} c")
         later = go.later("con next {S} c --count 3 --wait 5s")
-        while not go.info("c")["num_waiting"]:
-            pass
+        wait_for(lambda: go.info("c")["num_waiting"])
         go.fill_with(2, "b")
         assert later.result().seqs == [1, 2, 3]
 
-    def test_a_filter_that_matches_nothing(self, go: Bench) -> None:
+    def test_a_filter_that_matches_nothing(self, go: Bench, snapshot) -> None:
         go.fill_with(2)
         go("con add {S} c --filter {s}.none")
-        assert go("con next {S} c --wait 50ms").why == "nothing is there (408)"
+        assert_message(go("con next {S} c --wait 50ms").why, snapshot, 408)
 
     def test_two_fetchers_share(self, go: Bench) -> None:
         go.fill_with(6)
@@ -97,14 +101,15 @@ class TestFetch:
         assert one.seqs + two.seqs + three.seqs == [1, 2, 3, 4, 5, 6]
         assert go.info("c")["ack_floor"]["stream_seq"] == 6
 
-    def test_max_ack_pending(self, go: Bench) -> None:
+    def test_max_ack_pending(self, go: Bench, snapshot) -> None:
         go.fill_with(6)
         go("con add {S} c --max-pending 3")
         got = go("con next {S} c --count 5 --no-ack")
         assert got.seqs == [1, 2, 3]
-        assert got.why == "max_ack_pending is 3, and 3 wait for their ack"
+        assert_message(got.why, snapshot, "max_ack_pending", 3)
         full = go("con next {S} c --count 5 --wait 50ms")
-        assert (len(full), full.why) == (0, "max_ack_pending is 3, and 3 wait for their ack (408)")
+        assert len(full) == 0
+        assert_message(full.why, snapshot, 408)
 
     @pytest.mark.parametrize("flags", ["", "--term", "--wait 20s"])
     def test_answers_make_room_for_more(self, go: Bench, flags: str) -> None:
@@ -113,11 +118,29 @@ class TestFetch:
         assert go(f"con next {{S}} c --count 7 {flags}").seqs == [1, 2, 3, 4, 5, 6, 7]
         assert (go.info("c")["num_ack_pending"], go.info("c")["num_pending"]) == (0, 1)
 
-    def test_more_than_come_before_a_request_expires(self, go: Bench) -> None:
-        go("bench js pub async many --stream MANY --create --msgs 100000 --size 1")
-        go("con add MANY c --ack none")
-        assert len(go("con next MANY c --count 100000")) == 100_000
-        go("stream rm MANY -f")
+    @pytest.mark.parametrize("count", [10_000, pytest.param(100_000, marks=pytest.mark.soak)])
+    def test_more_than_come_before_a_request_expires(self, go: Bench, count: int, wait_for) -> None:
+        go(f"pub {{s}}.a x --count {count}")
+        wait_for(lambda: go("stream state {S}").messages == count, 30)
+        go("con add {S} c --ack none --max-pull-expire 10ms")
+        assert len(go(f"con next {{S}} c --count {count}")) == count
+
+    def test_empty_short_request_does_not_end_a_fetch_with_messages_left(self, go, monkeypatch, wait_for):
+        monkeypatch.setattr(pull, "SHORT", 60)
+        go.fill_with(2)
+        go("con add {S} c --max-pending 1 --max-pull-expire 10ms")
+        api, received, requests = Api(go.lab.do(go.lab.client("you"))), [], []
+
+        async def keep(message):
+            received.append(message)
+            return False
+
+        fetch = pull.Pull(2, 60, go.info("c")["config"], now=True)
+        waiting = Later(lambda: go.lab.do(fetch.run(api, go.stream, "c", keep, requests.append)))
+        wait_for(lambda: received and sum(line.startswith("<<< 408") for line in requests) > 2)
+        go.lab.do(pull.answer(received[0], b"", 5))
+        assert waiting.result().status == 200
+        assert [message.seq for message in received] == [1, 2]
 
     def test_max_deliver_exhausted(self, go: Bench) -> None:
         go.fill_with(2)
@@ -132,12 +155,12 @@ class TestFetch:
         again = go("con next {S} c --wait 5s")
         assert (again.seqs, again[0].attempt) == ([1], 2)
 
-    def test_ack_policies(self, go: Bench) -> None:
+    def test_ack_policies(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} none --ack none")
         got = go("con next {S} none --count 2")
         assert (got.seqs, got.answer) == ([1, 2], "no acks")
-        assert "wants no acks" in repr(got)
+        assert_message(repr(got).splitlines()[0], snapshot)
         go("con add {S} all --ack all")
         go("con next {S} all --count 2 --no-ack")
         go("con next {S} all")
@@ -158,31 +181,32 @@ class TestFetch:
         assert '{"batch": 2, "expires": 200000000, "no_wait": true}' in shown
         assert "<<< 404 No Messages" in shown
 
-    def test_lines_that_make_no_sense(self, go: Bench) -> None:
+    def test_lines_that_make_no_sense(self, go: Bench, snapshot) -> None:
         go("con add {S} push --target out.{s}")
-        with pytest.raises(ClientError, match=f"publishes its messages to out.{go.subject}"):
+        with raises(ClientError, snapshot, go.subject):
             go("con next {S} push")
         go("con add {S} c")
         for line in ("con next {S} c --nak --term", "con next {S} c --hold --nak", "con next {S} c --count 0",
                      "con next {S} c --count 9999999", "con next {S} 'c c'", "con next {S}"):  # fmt: skip
             with pytest.raises(CommandError):
                 go(line)
-        with pytest.raises(JetStreamError, match="no consumer d"):
+        with raises(JetStreamError, snapshot, "d"):
             go("con next {S} d")
 
 
 class TestPriorityGroups:
-    def test_overflow(self, go: Bench) -> None:
+    def test_overflow(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --overflow-groups g")
         little = go("con next {S} c --group g --min-pending 10 --wait 50ms")
-        assert (len(little), little.why) == (0, "too little is waiting for an overflow client (408)")
+        assert len(little) == 0
+        assert_message(little.why, snapshot, 408)
         assert go("con next {S} c --group g --min-pending 2").seqs == [1]
         assert go("con next {S} c --group g --no-ack").seqs == [2]
         assert not go("con next {S} c --group g --min-ack-pending 2 --wait 50ms")
         assert go("con next {S} c --group g --min-ack-pending 1").seqs == [3]
 
-    def test_prioritized(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_prioritized(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
         go("con add {S} c --prioritized-groups g")
         last = go.later("con next {S} c --group g --priority 5 --as late --wait 5s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
@@ -192,7 +216,7 @@ class TestPriorityGroups:
         assert first.result().seqs == [1]
         go.fill_with(1)
         assert last.result().seqs == [2]
-        with pytest.raises(ClientError, match="Priority must be between"):
+        with raises(ClientError, snapshot, 0, 9):
             go("con next {S} c --group g --priority 10")
 
     def test_the_pin_is_no_part_of_the_text(self, go: Bench) -> None:
@@ -205,38 +229,35 @@ class TestPriorityGroups:
 
 class TestTrouble:
     def test_the_consumer_is_deleted_while_it_is_fetched_from(
-        self, go: Bench, wait_for: Callable[..., float]
+        self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:
         go("con add {S} c")
         waiting = go.later("con next {S} c --count 2 --wait 30s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
         go("con rm {S} c -f")
-        with pytest.raises(ClientError, match="c was deleted while it was fetched from"):
+        with raises(ClientError, snapshot):
             waiting.result()
 
-    def test_deleted_after_some_came(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_deleted_after_some_came(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
         go.fill_with(1)
         go("con add {S} c")
         waiting = go.later("con next {S} c --count 2 --wait 30s --no-ack")
         wait_for(lambda: go.info("c")["delivered"]["stream_seq"] == 1)
         go("con rm {S} c -f")
         got = waiting.result()
-        assert (got.seqs, got.status, got.why) == ([1], 409, "then the consumer was deleted (409)")
+        assert (got.seqs, got.status) == ([1], 409)
+        assert_message(got.why, snapshot, 409)
 
-    @pytest.mark.parametrize(
-        ("how", "says"),
-        [
-            ("", "2 messages had come before, and no ack is known to have arrived: they come again after"),
-            ("--hold", "2 messages had come before, and they are held."),
-        ],
-    )
+    @pytest.mark.parametrize("how", ["", "--hold"], ids=["ack", "hold"])
     def test_what_had_come_is_said(
-        self, go: Bench, wait_for: Callable[..., float], how: str, says: str
+        self, go: Bench, wait_for: Callable[..., float], how: str, snapshot
     ) -> None:
         go.fill_with(2)
         go("con add {S} c")
+        tape, head = go.lab.tape, go.lab.tape.head
         waiting = go.later(f"con next {{S}} c --count 3 --wait 30s {how}")
-        wait_for(lambda: go.info("c")["num_ack_pending"] == 2)
+        # The server counts a delivery before it has written it to the client.
+        wait_for(lambda: sum(isinstance(e, Deliver) for e in tape.between(head, tape.head)) == 2)
         go.lab.server("n1").kill()
         try:
             with pytest.raises(ServerError) as caught:
@@ -244,27 +265,32 @@ class TestTrouble:
         finally:
             go.lab.server("n1").start()
             go.lab.held.clear()
-        assert caught.value.what.startswith(f"n1 went down. {says}")
+        assert_message(caught.value, snapshot, "n1", 2)
 
-    def test_without_wait_it_takes_what_is_there(self, go: Bench) -> None:
+    def test_without_wait_it_takes_what_is_there(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         asked = go("con next {S} c --trace")
-        assert (len(asked), asked.why) == (0, f"nothing is there ({asked.status})")
+        assert len(asked) == 0
+        assert_message(asked.why, snapshot, asked.status, volatile=["40[48]"])
         assert '"expires": 200000000, "no_wait": true' in repr(asked)
         go("con pause {S} c 1h -f")
         paused = go("con next {S} c --wait 9m --trace")  # at once: the pause is longer than the wait
-        assert paused.why.startswith("the consumer is paused")
+        assert_message(paused.why, snapshot, "paused", volatile=["40[48]"])
         assert '"expires": 200000000, "no_wait": true' in repr(paused)
 
-    def test_the_stream_is_deleted_meanwhile(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_the_stream_is_deleted_meanwhile(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go("con add {S} c")
         waiting = go.later("con next {S} c --wait 30s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
         go.api("STREAM.DELETE.{S}")
-        with pytest.raises(NatslabError, match="deleted"):
+        with raises(NatslabError, snapshot):
             waiting.result()
 
-    def test_the_server_is_killed_frozen_and_back(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_the_server_is_killed_frozen_and_back(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go.fill_with(2)
         go("con add {S} c")
         go("con next {S} c")
@@ -275,15 +301,15 @@ class TestTrouble:
         waiting = go.later("con next {S} c --count 3 --wait 30s")
         wait_for(lambda: go.info("c")["num_waiting"] == 1)
         go.lab.server("n1").kill()
-        with pytest.raises(ServerError, match="n1 went down") as caught:
+        with raises(ServerError, snapshot, "n1", "down"):
             waiting.result()
-        assert "before" not in caught.value.what
+
         assert list(go.lab.held) == [(go.stream, "c", 2)]
         for line in ("con next {S} c", "natslab ack {S} c 2", "natslab term {S} c 2"):
-            with pytest.raises(ServerError, match="n1 is down"):
+            with raises(ServerError, snapshot, "n1", "down"):
                 go(line)
         go.lab.server("n1").start()
-        assert repr(go("natslab ack {S} c 2")) == f"{go.stream} 2 of c: acknowledged"
+        assert_message(go("natslab ack {S} c 2"), snapshot, go.stream, 2, "c")
         info = go.info("c")
         assert (info["num_ack_pending"], info["ack_floor"]["stream_seq"]) == (0, 2)
         go.lab.server("n1").freeze()

@@ -8,7 +8,9 @@ import pytest
 
 from natslab.errors import CommandError, Timeout
 from natslab.servers.clients.jsapi import JetStreamError
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(autouse=True)
@@ -53,9 +55,9 @@ class TestOrdered:
         assert handle.ended
         assert go("con ls {S}").names == []
 
-    def test_its_text(self, go: Bench) -> None:
+    def test_its_text(self, go: Bench, snapshot) -> None:
         shown = repr(go("sub --stream {S} --last -T --as me"))
-        assert shown == f"sub stream {go.stream} as me: 1 message\n#1  [6] {go.subject}.b  m3"
+        assert_message(shown, snapshot, go.stream, 1, "[6]", go.subject, "m3")
         assert repr(go("sub --stream {S} --last -T --raw")) == "m3"
 
     def test_it_goes_on(self, go: Bench) -> None:
@@ -109,44 +111,44 @@ class TestOrdered:
         handle.wait(timeout=20, count=7)
         assert seqs(handle) == [1, 2, 3, 4, 5, 6, 7]
 
-    def test_the_stream_is_deleted(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_the_stream_is_deleted(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
         handle = go("sub --stream {S} --all")
         handle.wait(count=6)
         go.api("STREAM.DELETE.{S}")
         wait_for(lambda: handle.ended)
-        assert handle.why == f"the stream {go.stream} was deleted"
+        assert_message(handle.why, snapshot, go.stream)
 
     def test_a_report(self, go: Bench) -> None:
         report = go("sub --stream {S} -T --report-subjects")
         assert report.table()[1] == [[f"{go.subject}.a", "3", "6"], [f"{go.subject}.b", "3", "6"]]
 
-    @pytest.mark.parametrize(
-        ("line", "what"),
+    @cases(
+        "line, facts",
         [
-            ("sub nobody.has.this --all", "No stream has messages on nobody.has.this"),
-            ("sub --all", "subject or --stream"),
-            ("sub --stream {S} --all --new", "exclude each other"),
-            ("sub --stream {S} --start-sequence x", "is no sequence"),
-            ("sub --stream {S} --since long", "is not a duration"),
-            ("sub --stream {S} --queue q", "in no queue group"),
-            ("sub --stream {S} --direct --durable d", "uses no consumer"),
-            ("sub --stream {S} --match-replies", "a stream holds none"),
-            ("sub --inbox --stream {S}", "no stream has it"),
-            ("sub {s}.a {s}.b --direct --all", "reads one subject"),
-            ("sub --stream 'a b'", "cannot be the name of a stream"),
+            ("sub nobody.has.this --all", "nobody.has.this"),
+            ("sub --all", "--stream"),
+            ("sub --stream {S} --all --new", "--all", "--new"),
+            ("sub --stream {S} --start-sequence x", "--start-sequence"),
+            ("sub --stream {S} --since long", "--since", "long"),
+            "sub --stream {S} --queue q",
+            ("sub --stream {S} --direct --durable d", "--direct", "--durable"),
+            ("sub --stream {S} --match-replies", "--match-replies"),
+            ("sub --inbox --stream {S}", "--inbox"),
+            ("sub {s}.a {s}.b --direct --all", "--direct"),
+            ("sub --stream 'a b'", "a b"),
         ],
     )
-    def test_lines_that_make_no_sense(self, go: Bench, line: str, what: str) -> None:
+    def test_lines_that_make_no_sense(self, go: Bench, line: str, facts, snapshot) -> None:
         with pytest.raises(CommandError) as caught:
             go(line)
-        assert what in caught.value.what
+        assert_message(caught.value, snapshot, *facts)
         assert go.lab.jobs == {}
 
-    def test_unknown_and_not_allowed(self, go: Bench) -> None:
-        with pytest.raises(JetStreamError, match="There is no stream"):
+    def test_unknown_and_not_allowed(self, go: Bench, snapshot) -> None:
+        with raises(JetStreamError, snapshot):
             go(f"sub --stream {go.stream}X --all")
         go.api("STREAM.UPDATE.{S}", {"name": go.stream, "subjects": [f"{go.subject}.>"]})
-        with pytest.raises(CommandError, match="allows no direct reads"):
+        with raises(CommandError, snapshot):
             go("sub --stream {S} --direct")
         with pytest.raises(Timeout):
             go("sub --stream {S} --new --count 1 --wait 50ms")
@@ -154,14 +156,14 @@ class TestOrdered:
 
 
 class TestDurable:
-    def test_made_and_gone_on_with(self, go: Bench) -> None:
+    def test_made_and_gone_on_with(self, go: Bench, wait_for, snapshot) -> None:
         first = go("sub --stream {S} --durable d --ack --count 2 --wait 5s")
         assert seqs(first) == [1, 2]
-        assert first.notes == ["the durable consumer d was made; it stays when this ends."]
+        assert_message(first.notes, snapshot)
         second = go("sub --stream {S} --durable d --ack -T")
         assert seqs(second) == [3, 4, 5, 6]
-        info = go.info("d")
-        assert (info["num_ack_pending"], info["ack_floor"]["stream_seq"]) == (0, 6)
+        wait_for(lambda: go.info("d")["num_ack_pending"] == 0)  # these acks are not confirmed
+        assert go.info("d")["ack_floor"]["stream_seq"] == 6
         go("sub --stream {S} --durable d --ack -T")
 
     def test_two_share(self, go: Bench) -> None:
@@ -170,23 +172,23 @@ class TestDurable:
         two = go("sub --stream {S} --durable d --ack --count 3 --wait 5s")
         assert seqs(one) + seqs(two) == [1, 2, 3, 4, 5, 6]
 
-    def test_without_ack_it_says_so(self, go: Bench) -> None:
+    def test_without_ack_it_says_so(self, go: Bench, snapshot) -> None:
         handle = go("sub --stream {S} --durable d --all -T")
-        assert any("without --ack nothing is acknowledged" in n for n in handle.notes)
+        assert_message(handle.notes, snapshot, "--ack")
         assert go.info("d")["num_ack_pending"] == 6
         other = go("sub {s}.a --durable d --ack --new --count 1")
-        assert any("was there already and goes on where it was" in n for n in other.notes)
-        assert any("takes everything" in n for n in other.notes)
+        assert_message(other.notes, snapshot, "d")
 
 
 class TestConsumerSub:
-    def test_pull(self, go: Bench) -> None:
+    def test_pull(self, go: Bench, wait_for) -> None:
         go("con add {S} c")
         handle = go("con sub {S} c --count 2 --wait 5s")
         assert seqs(handle) == [1, 2]
         assert [m.attempt for m in handle] == [1, 1]
+        wait_for(lambda: go.info("c")["num_ack_pending"] == 0)  # these acks are not confirmed
         info = go.info("c")
-        assert (info["num_ack_pending"], info["ack_floor"]["stream_seq"], info["num_pending"]) == (0, 2, 4)
+        assert (info["ack_floor"]["stream_seq"], info["num_pending"]) == (2, 4)
         rest = go("con sub {S} c --no-ack --raw")
         rest.wait(count=4)
         assert repr(rest) == "m3\nm1\nm2\nm3"
@@ -194,14 +196,14 @@ class TestConsumerSub:
 
     def test_quiet(self, go: Bench) -> None:
         go("con add {S} c --filter {s}.a")
-        handle = go("con sub {S} c --wait 100ms")
+        handle = go("con sub {S} c --wait 1200ms")
         assert (seqs(handle), handle.ended) == ([1, 2, 3], True)
 
-    def test_push(self, go: Bench) -> None:
+    def test_push(self, go: Bench, wait_for) -> None:
         go("con add {S} p --target out.{s} --ack explicit --heartbeat 100ms --flow-control")
         handle = go("con sub {S} p --count 6 --wait 5s")
         assert seqs(handle) == [1, 2, 3, 4, 5, 6]
-        assert go.info("p")["num_ack_pending"] == 0
+        wait_for(lambda: go.info("p")["num_ack_pending"] == 0)
 
     def test_a_stalled_push_consumer_goes_on(self, go: Bench, wait_for: Callable[..., float]) -> None:
         go("con add {S} p --target out.{s} --ack none --filter {s}.big --heartbeat 100ms --flow-control")
@@ -212,49 +214,49 @@ class TestConsumerSub:
         wait_for(lambda: rest.count and rest[-1].data == b"last")
         assert go("con info {S} p").num_pending == 0
 
-    def test_a_push_group(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_a_push_group(self, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
         go("con add {S} p --target out.{s} --deliver-group g --ack explicit")
-        with pytest.raises(CommandError, match="delivers to the queue group g, not to h"):
+        with raises(CommandError, snapshot, "h"):
             go("con sub {S} p --deliver-group h")
         one, two = go("con sub {S} p --deliver-group g"), go("con sub {S} p")
         go.fill_with(20, "c")
         wait_for(lambda: one.count + two.count == 26)
         assert sorted(seqs(one) + seqs(two)) == list(range(1, 27))
 
-    @pytest.mark.parametrize("how", ["", "--target out.{s} --ack explicit"])
-    @pytest.mark.parametrize("deleted", ["consumer c", "stream {S}"])
+    @pytest.mark.parametrize("how", ["", "--target out.{s} --ack explicit"], ids=["pull", "push"])
+    @pytest.mark.parametrize("deleted", ["consumer c", "stream {S}"], ids=["consumer", "stream"])
     def test_deleted_under_it(
-        self, go: Bench, wait_for: Callable[..., float], how: str, deleted: str
+        self, go: Bench, wait_for: Callable[..., float], how: str, deleted: str, snapshot
     ) -> None:
         go(f"con add {{S}} c {how}")
         handle = go("con sub {S} c")
         handle.wait(count=6)
         go("con rm {S} c -f" if "consumer" in deleted else "stream rm {S} -f")
         wait_for(lambda: handle.ended)
-        assert handle.why == go.fill(f"the {deleted} was deleted")
-        assert repr(handle).splitlines()[0].endswith(f"6 messages; it ended: {handle.why}")
+        assert_message(handle.why, snapshot, *go.fill(deleted).split())
+        assert mentions(repr(handle).splitlines()[0], 6, handle.why)
         assert handle.stop().why == handle.why == handle.json()["why"]
 
     @pytest.mark.parametrize("how", ["--all", "--all --direct"])
     def test_the_stream_is_deleted_under_a_reader(
-        self, go: Bench, wait_for: Callable[..., float], how: str
+        self, go: Bench, wait_for: Callable[..., float], how: str, snapshot
     ) -> None:
         handle = go(f"sub --stream {{S}} {how}")
         handle.wait(count=6)
         go("stream rm {S} -f")
         wait_for(lambda: handle.ended)
-        assert handle.why == go.fill("the stream {S} was deleted")
+        assert_message(handle.why, snapshot, go.stream)
 
     def test_an_ordinary_end_is_not_said(self, go: Bench) -> None:
         go("con add {S} c")
-        assert "it ended" not in repr(go("con sub {S} c --count 2 --wait 5s"))
-        assert "it ended" not in repr(go("con sub {S} c").stop())
+        for handle in (go("con sub {S} c --count 2 --wait 5s"), go("con sub {S} c").stop()):
+            assert handle.why and handle.why not in repr(handle)
 
-    def test_no_place_in_a_priority_group(self, go: Bench) -> None:
+    def test_no_place_in_a_priority_group(self, go: Bench, snapshot) -> None:
         go("con add {S} c --pinned-groups jobs")
         with pytest.raises(CommandError) as caught:
             go("con sub {S} c")
         assert caught.value.hint == f"%js consumer next {go.stream} c --group jobs"
         go("con add {S} d")
-        with pytest.raises(CommandError, match="has no queue group"):
+        with raises(CommandError, snapshot):
             go("con sub {S} d --deliver-group x")

@@ -9,8 +9,11 @@ from pathlib import Path
 import pytest
 
 from natslab import front, terminal
+from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from tests.kit.streams import Bench, refusal
+from tests.kit.refusals import all_refused, refused
+from tests.kit.streams import Bench, go
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(autouse=True)
@@ -34,7 +37,7 @@ def test_one_of_the_cli_is_used_and_kept_whole(folder: Path, lab: Lab, go: Bench
     (folder / "context").mkdir(parents=True)
     path = folder / "context" / "old.json"
     path.write_text(json.dumps({"description": "", "url": lab.url, "nsc": "nsc://O/A/U", "later": 7}))
-    assert "Published" in repr(go("pub a b --context old"))
+    assert go("pub a b --context old").count == 1
     go("context add old --inbox-prefix _JOE")
     assert json.loads(path.read_text())["later"] == 7
 
@@ -49,7 +52,9 @@ def test_secrets_are_not_shown(folder: Path, lab: Lab, go: Bench) -> None:
     secret = lab.url.split("@")[0].rpartition(":")[2]
     assert not any("s3cret" in repr(one) or secret in repr(one) for one in shown)
     assert shown[1].cli_json()["password"] == "s3cret"
-    assert go("ctx validate --connect").rows[1][1].count("refused the login")
+    validated = go("ctx validate --connect")
+    assert validated.rows[0] == ["one", "OK"] and mentions(validated.rows[1][1], "Authorization Violation")
+    assert validated.exit_status == 1
 
 
 @pytest.mark.parametrize(
@@ -68,20 +73,19 @@ def test_selected_for_terminals_and_not_for_cells(
     go("ctx select lab")
     monkeypatch.setattr("sys.stdin", None)
     assert terminal.do(["pub", "a", "b"]) == 0
-    assert "Published 1 byte to a" in capsys.readouterr().out
+    assert mentions(capsys.readouterr().out, "1 byte", "a")
     assert not front.prints()
     assert go("ctx -").name == "away"
     assert "unselect" not in repr(go("ctx unselect"))
 
 
-def test_embedded_credentials(folder: Path, tmp_path: Path, lab: Lab, go: Bench) -> None:
+def test_embedded_credentials(folder: Path, tmp_path: Path, lab: Lab, go: Bench, snapshot) -> None:
     creds = tmp_path / "u.creds"
     creds.write_text("text")
     assert "Credentials: embedded" in repr(go(f"ctx add a --creds {creds} --embed"))
     stored = json.loads((folder / "context" / "a.json").read_text())["creds"]
     assert base64.b64decode(stored.partition(",")[2]) == b"text"
-    error = refusal(f"rtt --context a -s {lab.url.rpartition('@')[2]}")
-    assert error.what == "The text given as --creds is not a credentials file."
+    assert refused(f"rtt --context a -s {lab.url.rpartition('@')[2]}", ClientError, "--creds") == snapshot
 
 
 def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
@@ -101,20 +105,20 @@ def test_one_login_at_a_time(folder: Path, lab: Lab, go: Bench) -> None:
     ]
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("ctx add b --user u --creds x.creds", "--user and --creds are two logins."),
-        ("ctx info", "No context is selected."),
-        ("ctx info nobody", "There is no context nobody."),
-        ("ctx add ../../x", "'../../x' cannot be the name of a context."),
-        ("rtt --context torn", "torn.json is not a valid JSON object."),
-        ("ctx rm here", "This removes the context here."),
-        ("ctx copy here here", "There is a context here already."),
-        ("ctx -", "No context was selected before."),
-    ],
-)
-def test_refused(folder: Path, go: Bench, line: str, what: str) -> None:
+def test_refused(folder: Path, snapshot) -> None:
     go("ctx add here")
     (folder / "context" / "torn.json").write_text('{"url": ')
-    assert what in refusal(line).what
+    table = {
+        "add b --user u --creds x.creds": "--user --creds",
+        "info": "",
+        "info nobody": "nobody here",
+        "add ../../x": "../../x",
+        "info torn": "torn.json",
+        "rm here": "here -f",
+        "rm nobody -f": "nobody",
+        "copy here here": "here",
+        "select": "here",
+        "-": "",
+    }
+    assert all_refused(CommandError, table, "ctx {}") == snapshot
+    assert go("ctx ls --names").facts == ["here"]

@@ -14,6 +14,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.clients.js_publish import PubAck
 from natslab.servers.clients.jsapi import Api
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 
 
@@ -62,8 +63,8 @@ def test_a_hundred_at_once_all_count(go: Bench, lab: Lab) -> None:
     assert sorted(r.value for r in lines) == list(range(1, 41))
 
 
-def test_view_and_list(go: Bench, lab: Lab, wait_for: Callable[..., float]) -> None:
-    assert repr(go("counter ls")) == "Stream C has no counter yet"
+def test_view_and_list(go: Bench, lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
+    assert_message(repr(go("counter ls")), snapshot)
     go("counter incr c.b 2")
     go("counter incr c.a 1")
     go("counter incr c.a 5")
@@ -85,39 +86,39 @@ def test_view_and_list(go: Bench, lab: Lab, wait_for: Callable[..., float]) -> N
     assert "C c.a: 6" in repr(viewed)
 
 
-@pytest.mark.parametrize(
-    ("line", "error", "say"),
+@cases(
+    "line, error, facts",
     [
-        ("counter get c.never", ClientError, "no counter c.never in stream C yet"),
-        ("counter get nowhere", ClientError, "No stream takes the subject nowhere"),
-        ("counter incr nowhere 1", NoResponders, "No stream takes messages on nowhere"),
-        ("counter incr c.a 1.5", CommandError, "not a whole number"),
-        ("counter incr c.a many", CommandError, "not a whole number"),
-        ("counter incr c.a", CommandError, "needs a value"),
+        ("counter get c.never", ClientError, "c.never"),
+        ("counter get nowhere", ClientError, "nowhere"),
+        ("counter incr nowhere 1", NoResponders, "nowhere"),
+        ("counter incr c.a 1.5", CommandError, "1.5"),
+        ("counter incr c.a many", CommandError, "many"),
+        ("counter incr c.a", CommandError),
         ("counter get 'c.*'", CommandError, "wildcard"),
         ("counter get c.a --stream NO", ClientError, "NO"),
-        ("counter get c.a --stream 'a b'", CommandError, "cannot be the name of a stream"),
+        ("counter get c.a --stream 'a b'", CommandError, "a b"),
     ],
 )
-def test_wrong_lines(go: Bench, line: str, error: type[Exception], say: str) -> None:
-    with pytest.raises(error, match=say) as caught:
+def test_wrong_lines(go: Bench, line: str, error: type[Exception], facts, snapshot) -> None:
+    with raises(error, snapshot, *facts) as caught:
         go(line)
     assert caught.value.hint  # type: ignore[attr-defined]
 
 
-def test_a_stream_that_does_not_count(go: Bench, lab: Lab) -> None:
+def test_a_stream_that_does_not_count(go: Bench, lab: Lab, snapshot) -> None:
     make(lab, "PLAIN")
     go("pub plain.a x -J")
     for line in ("counter incr plain.a 1", "counter get plain.a", "counter ls plain.a"):
-        with pytest.raises(ClientError, match="The stream PLAIN does not count"):
+        with raises(ClientError, snapshot, "PLAIN"):
             go(line)
     make(lab, "MORE", allow_msg_counter=True)
-    with pytest.raises(CommandError, match="Which stream"):
+    with raises(CommandError, snapshot):
         go("counter ls")
 
 
-def test_what_is_no_increment(go: Bench) -> None:
+def test_what_is_no_increment(go: Bench, snapshot) -> None:
     with pytest.raises(ClientError, match="10169"):
         go("pub c.a x -J")
     published = go("pub c.a '' -J -H Nats-Incr:+4")
-    assert repr(published).endswith("Stored in stream C with sequence 1, counter value 4")
+    assert_message(repr(published), snapshot, 1, 4)

@@ -27,8 +27,10 @@ from natslab.servers.config.trust import Trust
 from natslab.servers.process.ports import free_port
 from tests.commands.test_socks import proxy  # noqa: F401
 from tests.kit.foreign import quiet, until
+from tests.kit.ports import closed_port
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 PASSWORD = "p@ss/w:rd,%41"
 SEED = keys.fresh("user")
@@ -60,6 +62,12 @@ def tls(tmp_path):
     authority.cert_pem.write_to_path("ca.pem")
     authority.issue_cert("127.0.0.1").private_key_and_cert_chain_pem.write_to_path("server.pem")
     return f'tls {{cert_file: "{tmp_path}/server.pem", key_file: "{tmp_path}/server.pem", timeout: 20}}'
+
+
+@pytest.fixture
+def refusing_address():
+    with closed_port() as port:
+        yield f"127.0.0.1:{port}"
 
 
 def write_context(name="shop", **fields):
@@ -126,7 +134,9 @@ def test_passwords_survive_encoding_and_never_show():
         ({"nkey": "~/user.nk"}, {}, "", "NKEY"),
         ({"nkey": "file://${HOME}/$NAME.nk"}, {"NAME": "user"}, "", "NKEY"),
         ({}, {"NATS_NKEY": "env://KEY", "KEY": SEED}, "", "NKEY"),
-        ({}, {}, f"--nkey 'data:;base64,{base64.b64encode(SEED.encode()).decode()}'", "NKEY"),
+        pytest.param(  # the seed is random, and all workers have to collect the same ids
+            {}, {}, f"--nkey 'data:;base64,{base64.b64encode(SEED.encode()).decode()}'", "NKEY", id="data-url"
+        ),
     ],
 )
 def test_precedence_and_locations(server, monkeypatch, capsys, context, variables, flags, user):
@@ -181,8 +191,8 @@ def test_variables_go_only_to_the_server_and_user_they_are_for(tmp_path, monkeyp
         assert '"pass"' in other.log
 
 
-def test_attach_and_bench_read_the_same_credentials(server, monkeypatch):
-    write_context(url=f"127.0.0.1:{free_port()},{server.address}", user="ann")
+def test_attach_and_bench_read_the_same_credentials(server, refusing_address, monkeypatch):
+    write_context(url=f"{refusing_address},{server.address}", user="ann")
     monkeypatch.setenv("NATS_PASSWORD", PASSWORD)
     go("bench pub a --msgs 5 --context shop")
     go(f"bench pub a --msgs 5 -s ann:{quote(PASSWORD, safe='')}@{server.address} --user bob --password x")
@@ -226,10 +236,10 @@ def test_a_token_in_the_target_of_attach_is_not_recorded():
     assert parse("pub metrics ann@example.org").line.endswith("ann@example.org")
 
 
-def test_misplaced_secrets_are_not_printed(server):
+def test_misplaced_secrets_are_not_printed(server, snapshot):
     assert SEED not in repr(go(f"context add shop -s {server.address} --nkey {SEED}"))
     error = refusal(f"rtt -s {server.address} --socks-proxy socks5://127.0.0.1:{server.port}/s3cret@host")
-    assert "not the address" in error.what and "s3cret" not in str(error)
+    assert "s3cret" not in str(error) and stable(error) == snapshot
 
 
 def test_a_saved_path_keeps_its_variable(server, monkeypatch):
@@ -267,7 +277,7 @@ def test_a_damaged_context_costs_only_itself(server):
     go("context select deep")
     Path("nats/context/deep.json").write_text("[" * 100_000)
     listed = go("context ls")
-    assert [row[0] for row in listed.rows] == ["shop"] and "nested" in repr(listed)
+    assert [row[0] for row in listed.rows] == ["shop"] and mentions(listed.notes[0], "deep.json")
     assert terminal.do(["auth", "operator", "ls"]) == 0
     assert (
         terminal.do(["--context", "deep", "--no-context", "rtt", "1", "-s", f"bob:pw@{server.address}"]) == 0
@@ -300,11 +310,11 @@ def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
 
 
 @pytest.mark.parametrize("command", ["pub a b -s", "bench pub a --msgs 5 -s", "natslab attach"])
-def test_no_plain_text_where_tls_is_asked_for(tmp_path, tls, command):
+def test_no_plain_text_where_tls_is_asked_for(tmp_path, tls, refusing_address, command):
     with Standalone(tmp_path, "trace: true") as plain:
         for target in (
             f"tls://{plain.address}",
-            f"tls://127.0.0.1:{free_port()},nats://{plain.address}",
+            f"tls://{refusing_address},nats://{plain.address}",
             f"nats://{plain.address} --tlsca ca.pem",
             f"nats://{plain.address} --tlsfirst",
         ):

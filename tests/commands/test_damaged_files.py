@@ -10,8 +10,11 @@ import pytest
 from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
-from tests.kit.disk import full_disk, snapshot
+from tests.kit.disk import full_disk
+from tests.kit.disk import snapshot as folder_contents
+from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench, refusal
+from tests.kit.wording import stable
 
 DEEP = "[" * 100_000
 
@@ -28,7 +31,7 @@ DEEP = "[" * 100_000
     ],
 )
 def test_full_disk_leaves_the_old_files(
-    go: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str
+    go: Bench, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, line: str, snapshot
 ) -> None:
     monkeypatch.chdir(tmp_path)
     go("stream add {S} --subjects {s}.a --defaults")
@@ -39,10 +42,11 @@ def test_full_disk_leaves_the_old_files(
     if line.startswith("bench"):
         go(line)  # see full_disk
     Path("old").write_text("old")
-    before = snapshot(tmp_path)
-    with pytest.raises(NatslabError, match="too large"), full_disk(50):
+    before = folder_contents(tmp_path)
+    with pytest.raises(NatslabError) as caught, full_disk(50):
         go(line)
-    assert snapshot(tmp_path) == before
+    assert folder_contents(tmp_path) == before
+    assert stable(caught.value) == snapshot
 
 
 def test_account_restore_skips_damaged_streams(go: Bench, tmp_path: Path) -> None:
@@ -91,14 +95,14 @@ def test_archive_of_many_compressed_members_is_refused(lab: Lab, tmp_path: Path)
     ],
     ids=["json", "yaml", "aliases"],
 )
-def test_explosive_configuration_is_refused(lab: Lab, text: str) -> None:
-    assert "more than 100" in refusal("stream add X", text).what
+def test_explosive_configuration_is_refused(lab: Lab, text: str, snapshot) -> None:
+    assert_message(refusal("stream add X", text), snapshot)
 
 
-def test_deep_payload_is_not_json(go: Bench) -> None:
+def test_deep_payload_is_not_json(go: Bench, snapshot) -> None:
     subscription = go("sub {s}.deep --count 1")
     go("pub {s}.deep", DEEP)
-    with pytest.raises(ValueError, match="nested"):
+    with raises(ValueError, snapshot):
         subscription.wait(5).messages[0].json()
 
 

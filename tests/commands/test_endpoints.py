@@ -7,7 +7,9 @@ from collections.abc import Iterator
 import pytest
 
 from natslab import ClientError, Lab, current
+from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 
 @pytest.fixture(autouse=True)
@@ -16,8 +18,10 @@ def down() -> Iterator[None]:
     go("%natslab down")
 
 
-@pytest.mark.parametrize("flags", ["", "--mutual --tls-first", "--servers 2"])
-def test_a_device_and_a_page_talk_on_loopback_with_a_login(flags: str) -> None:
+@pytest.mark.parametrize(
+    "flags", ["", "--mutual --tls-first", "--servers 2"], ids=["plain", "tls", "cluster"]
+)
+def test_a_device_and_a_page_talk_on_loopback_with_a_login(flags: str, snapshot) -> None:
     go(f"%natslab up --websocket --mqtt {flags}")
     lab, long = current(), "é" * 20_000
     varz = lab.server("n1").report("varz")
@@ -33,25 +37,25 @@ def test_a_device_and_a_page_talk_on_loopback_with_a_login(flags: str) -> None:
         assert await page.received() == ["MSG up.b 1 40000", long]
         for client, endpoint in ((page, lab.websocket), (device, lab.mqtt)):
             await client.close()
-            with pytest.raises(ClientError, match="refused"):
+            with raises(ClientError, snapshot):
                 await endpoint.connect("stranger", token="a guess")
 
     lab.do(talk())
 
 
 @pytest.mark.parametrize("auth", ["jwt", "nkeys"])
-def test_origins_and_signed_logins_hold_over_a_reload_and_a_restart(auth: str) -> None:
+def test_origins_and_signed_logins_hold_over_a_reload_and_a_restart(auth: str, snapshot) -> None:
     lab = Lab.up(auth=auth, origins=["https://shop.example"])
     url = lab.websocket.url
     lab.add_user("web")
     lab.server("n1").restart()
     assert lab.websocket.url == url
     lab.do(lab.do(lab.websocket.connect("page", origin="https://shop.example", user="web")).close())
-    with pytest.raises(ClientError, match="403"):
+    with raises(ClientError, snapshot, 403, "http://shop.example", "allowed_origins"):
         lab.do(lab.websocket.connect("page", origin="http://shop.example"))
 
 
-def test_routing_does_not_say_that_a_device_missed_what_it_got() -> None:
+def test_routing_does_not_say_that_a_device_missed_what_it_got(snapshot) -> None:
     lab = Lab.up(mqtt=True)
     sign = lab.do(lab.mqtt.connect("sign"))
     lab.do(sign.subscribe("menu"))
@@ -59,21 +63,66 @@ def test_routing_does_not_say_that_a_device_missed_what_it_got() -> None:
     go("pub menu mint")
     assert lab.do(sign.received(1))
     picture = repr(go("%natslab picture routing"))
-    assert "matches only MQTT clients" in picture
+    assert stable(picture) == snapshot
     assert "\nsign " in picture
-    assert "gone" not in picture
-    assert "leaves out MQTT" in repr(go("%natslab picture journey"))
+
+    assert mentions(go("%natslab picture journey"), "MQTT")
     lab.do(sign.close())
 
 
-def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
+def test_the_browser_gets_a_login_only_for_a_server_of_the_lab(snapshot) -> None:
     Lab.up(websocket=True)
-    with pytest.raises(ClientError, match="no server of this lab"):
+    with raises(ClientError, snapshot):
         go("%natslab browser")._login('{"server_id": "another"}')
 
 
-def test_what_cannot_work_is_refused() -> None:
-    assert "no origin" in refusal("%natslab up --origin '*'").what
+def test_what_cannot_work_is_refused(snapshot) -> None:
+    assert_message(refusal("%natslab up --origin '*'"), snapshot)
     assert "MQTT" in refusal("%natslab up --mqtt --auth nkeys").what
     Lab.up()
     assert "--websocket" in refusal("%natslab browser").hint
+
+
+def test_websocket_client_answers_the_ping_of_the_server(wait_for):
+    lab = Lab.up(websocket=True)
+    lab.configure('ping_interval: "200ms"\nping_max: 1000')
+    page = lab.do(lab.websocket.connect("page"))
+
+    def rtt():
+        """The server measures it during the login, and again only when it receives a PONG."""
+        return next(
+            c["rtt"] for c in lab.server("n1").report("connz")["connections"] if c.get("name") == "page"
+        )
+
+    at_login = rtt()
+    wait_for(lambda: lab.do(page.received()) == [] and rtt() != at_login)
+    lab.do(page.close())
+
+
+def test_websocket_payload_may_contain_line_ends(snapshot):
+    lab = Lab.up(websocket=True)
+    page = lab.do(lab.websocket.connect("page"))
+    lab.do(page.send("SUB a 1"))
+    go("pub a", "one\r\nPONG\r\nthree")
+    assert lab.do(page.received()) == ["MSG a 1 16", "one\r\nPONG\r\nthree"]
+    with raises(ClientError, snapshot, "-ERR"):
+        lab.do(page.send("SUB _NATSLAB.x 2"))
+    lab.do(page.close())
+    with raises(ClientError, snapshot, "lab.websocket.connect"):
+        lab.do(page.send())
+
+
+def test_mqtt_client_acknowledges_qos_1_and_reports_misuse(snapshot, wait_for):
+    lab = Lab.up(mqtt=True)
+    device = lab.do(lab.mqtt.connect("device"))
+    lab.do(device.subscribe("a", qos=1))
+    lab.do(device.publish("a", "hello", qos=1))
+    assert lab.do(device.received(1)) == [("a", "hello", 1)]
+    wait_for(lambda: go("consumer ls $MQTT_msgs")[0].ack_floor.stream_seq == 1)
+    with raises(ClientError, snapshot, "QoS", 2):
+        lab.do(device.publish("a", "x", qos=2))
+    with raises(ClientError, snapshot, "$MQTT/sub/x"):
+        lab.do(device.subscribe("$MQTT/sub/x"))
+    lab.do(device.close())
+    with raises(ClientError, snapshot, "lab.mqtt.connect"):
+        lab.do(device.publish("a", "x"))

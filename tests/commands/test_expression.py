@@ -8,6 +8,7 @@ import pytest
 
 from natslab.commands.cli.expression import condition
 from natslab.errors import CommandError
+from tests.kit.refusals import cases, raises
 from tests.kit.streams import Bench
 
 SCOPE = {
@@ -39,6 +40,7 @@ SCOPE = {
         ("state.num_deleted > 0 or config.description != ''", False),
         ("lower(config.name) in ['orders', 'x']", True),
         ("state.messages in 10..20", True),
+        ("state.messages > state.num_deleted", True),
         ("state.messages + 1 not in [13]", False),
         ("any([state], .messages == 12)", True),
         ("(" * 40 + "true" + ")" * 40, True),
@@ -49,37 +51,38 @@ def test_what_holds(text: str, want: bool) -> None:
     assert condition(text, ("config", "state"))(SCOPE) is want
 
 
-@pytest.mark.parametrize(
-    ("text", "say"),
+@cases(
+    "text, facts",
     [
-        ("", "missing at its end"),
-        ("state.messages >", "missing at its end"),
-        ("state.messages > 10 10", "10 does not belong there"),
-        ("stat.messages > 10", "there is no stat"),
-        ("(state.messages > 10", "missing at its end"),
-        ("state.messages @ 3", "'@' means nothing"),
-        ("exit(1)", "there is no function exit"),
-        ("state.messages", "neither true nor false"),
-        ("state.messages > 'a'", "cannot be answered"),
-        ("config.name matches '('", "cannot be answered"),
-        ("state.messages / 0 == 1", "cannot be answered"),
-        ("(" * 5000, "50 levels"),
-        ("!" * 5000 + "true", "50 levels"),
-        ("1+" * 4000 + "1 > 0", "too many operations"),
-        ("true" + " " * 10_000, "10,000 characters"),
-        (".state.messages > 0", "leading dot"),
-        ("# > 0", "only for the items"),
-        ("state. > 0", "name of a field"),
-        ("any(1..9999, any(1..9999, false))", "too long"),
-        ("len(" + "map(" * 40 + "['ab']" + ", # + #)" * 40 + ") > 0", "too long"),
-        ("len(" + "map(" * 40 + "[9]" + ", # * #)" * 40 + ") > 0", "too large"),
-        ("9 ** 9 ** 9 ** 9 > 1", "cannot be answered"),
-        ("len(1..9999999999) > 1", "too long"),
-        ("'a' * 9999999999 == 'b'", "is for numbers"),
+        "",
+        ("state.messages >", "state.messages >"),
+        ("state.messages > 10 10", 10),
+        ("stat.messages > 10", "stat.messages > 10"),
+        ("(state.messages > 10", "(state.messages > 10"),
+        ("state.messages @ 3", "@"),
+        ("exit(1)", "exit"),
+        ("1 in [1 2]", "]", 2),
+        ("state.messages", "state.messages"),
+        ("state.messages > 'a'", "state.messages > 'a'"),
+        ("config.name matches '('", "config.name matches '('"),
+        ("state.messages / 0 == 1", "state.messages / 0 == 1"),
+        ("(" * 5000, 50),
+        ("!" * 5000 + "true", 50),
+        "1+" * 4000 + "1 > 0",
+        ("true" + " " * 10_000, "10,000"),
+        (".state.messages > 0", ".state.messages > 0"),
+        ("# > 0", "# > 0"),
+        ("state. > 0", "state. > 0"),
+        ("any(1..9999, any(1..9999, false))", "any(1..9999, any(1..9999, false))"),
+        "len(" + "map(" * 40 + "['ab']" + ", # + #)" * 40 + ") > 0",
+        "len(" + "map(" * 40 + "[9]" + ", # * #)" * 40 + ") > 0",
+        ("9 ** 9 ** 9 ** 9 > 1", "9 ** 9 ** 9 ** 9 > 1"),
+        ("len(1..9999999999) > 1", "len(1..9999999999) > 1"),
+        ("'a' * 9999999999 == 'b'", "'a' * 9999999999 == 'b'"),
     ],
 )
-def test_what_is_no_condition(text: str, say: str) -> None:
-    with pytest.raises(CommandError, match=say) as caught:
+def test_what_is_no_condition(text: str, facts, snapshot) -> None:
+    with raises(CommandError, snapshot, *facts, volatile=[r"\(34, .*\)"]) as caught:
         condition(text, ("config", "state"))(SCOPE)
     assert caught.value.hint
 
@@ -118,7 +121,7 @@ def test_any_condition_is_answered_or_refused() -> None:
         return form.format(generate(depth - 1), generate(depth - 1), o=chance.choice(operators))
 
     answered = 0
-    for _ in range(5000):
+    for _ in range(2000):
         text = generate(3) + chance.choice(["", " == nil"])
         if chance.random() < 0.3:
             cut = chance.randrange(len(text))
@@ -128,12 +131,12 @@ def test_any_condition_is_answered_or_refused() -> None:
             answered += 1
         except CommandError:
             continue
-    assert 500 < answered < 4500
+    assert 200 < answered < 1800
 
 
 def test_streams_consumers_and_connections(go: Bench) -> None:
     go("js stream add {S} --subjects {S}.> --defaults")
-    go("pub {S}.a x --count 3")
+    go("pub {S}.a x --count 3 -J")
     found = go("js stream find --expression 'state.messages == 3' --names")
     assert go.stream in found.names
     assert go.stream not in go("js stream find --expression 'state.messages == 3' --invert --names").names

@@ -27,7 +27,7 @@ def empty_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def generate_and_start(name: str) -> None:
     """Generate a configuration, and run the suggested command until its server is ready."""
     output = str(parse(f"nats server generate {shlex.quote(name)}").run())
-    _, *arguments = shlex.split(output.partition("Start it: ")[2])
+    _, *arguments = shlex.split(output[output.index("nats-server -c") :])
     log = Path("server.log")
     with subprocess.Popen([binary.find(), *arguments, "-p", "-1", "-l", log]) as server:
         try:

@@ -1,4 +1,4 @@
-"""10 000 generated lines: each gives a result or one of our errors, never a traceback."""
+"""Generated lines: each gives a result or one of our errors, never a traceback."""
 
 from __future__ import annotations
 
@@ -169,15 +169,17 @@ def read(line: str, body: str | None) -> bool:
     return False
 
 
-def test_8000_shaped_lines() -> None:
+@pytest.mark.parametrize("count", [1600, pytest.param(8000, marks=pytest.mark.soak)])
+def test_shaped_lines(count: int) -> None:
     chance = random.Random(20)
-    understood = sum(read(shaped(chance), chance.choice(BODIES)) for _ in range(8000))
-    assert 1000 < understood < 7000  # both sides are tried
+    understood = sum(read(shaped(chance), chance.choice(BODIES)) for _ in range(count))
+    assert count / 8 < understood < count * 7 / 8  # both sides are tried
 
 
-def test_2000_lines_of_junk() -> None:
+@pytest.mark.parametrize("count", [500, pytest.param(2000, marks=pytest.mark.soak)])
+def test_lines_of_junk(count: int) -> None:
     chance = random.Random(21)
-    for _ in range(2000):
+    for _ in range(count):
         read(junk(chance, 80), chance.choice(BODIES))
 
 
@@ -187,12 +189,13 @@ def test_any_text(line: str, body: str | None) -> None:
     read(line, body)
 
 
+@pytest.mark.parametrize("length", [10_001, pytest.param(100_001, marks=pytest.mark.soak)])
 @pytest.mark.parametrize(
-    "line", ["pub " + "a." * 200_000, "'" * 100_001, "\\" * 100_001, "{=" * 50_000, "pub x " * 20_000]
+    ("start", "unit"), [("pub ", "a."), ("", "'"), ("", "\\"), ("", "{="), ("", "pub x ")]
 )
-def test_very_long_lines(line: str) -> None:
+def test_very_long_lines(start: str, unit: str, length: int) -> None:
     with pytest.raises(NatslabError):
-        parse(line).run()
+        parse(start + unit * (length // len(unit))).run()
 
 
 def test_300_of_them_run(lab: Lab) -> None:

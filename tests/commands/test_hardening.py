@@ -10,9 +10,11 @@ from pathlib import Path
 import pytest
 
 from natslab import Lab
+from natslab.errors import CommandError, LabError
 from natslab.servers.process import binary
 from tests.kit.foreign import until
-from tests.kit.streams import go, refusal
+from tests.kit.refusals import refused
+from tests.kit.streams import go
 
 HARD = """
 tls {cert_file: c, key_file: k}
@@ -69,12 +71,13 @@ def test_users_with_the_names_of_the_labs_own_are_checked() -> None:
         assert failing()["passwords"] == ["sys", "leaf"]
 
 
-def test_a_file_needs_no_lab(tmp_path: Path) -> None:
+def test_a_file_needs_no_lab(tmp_path: Path, snapshot) -> None:
     file = tmp_path / "nats.conf"
-    assert "no text file" in refusal(f"%natslab audit -c {file}").what
+    refused(f"%natslab audit -c {file}", LabError, "nats.conf")
     file.write_text("port: 4222")
     assert failing(f"-c {file}") == {"login": ["clients"], "tls": ["clients"]}
-    assert "shape" in refusal("%natslab audit", "authorization {users: [x]}").what
+    assert refused("%natslab audit", CommandError, body="authorization {users: [x]}") == snapshot
+    assert refused(f"%natslab audit n1 -c {file}", CommandError, "--config") == snapshot
 
 
 SYSTEM = "accounts { SYS { users: [{user: sys, password: p}] } }"
@@ -87,7 +90,7 @@ SYSTEM = "accounts { SYS { users: [{user: sys, password: p}] } }"
         f"system_account: SYS, {SYSTEM}",
         f"system: SYS, {SYSTEM}, mappings {{a: b}}",
         f"System_Account: SYS, {SYSTEM}",
-        f"system_account: SYS, {SYSTEM}, authorization {{ timeout: 1 }}",
+        f"system_account: SYS, {SYSTEM}, authorization {{ timeout: 20 }}",
         f"system_account: SYS, no_system_account: true, {SYSTEM}",
         SYSTEM,
         SYSTEM.replace("SYS", "$SYS"),
@@ -101,7 +104,7 @@ SYSTEM = "accounts { SYS { users: [{user: sys, password: p}] } }"
         "authorization { users: [{username: u, pass: p}] }, no_auth_user: u",
         "authorization { users: [{user: u, pass: p}] }, ws { no_auth_user: u, @ }",
         "ws { authentication { token: t }, @ }",
-        "ws { authorization { timeout: 1 }, @ }",
+        "ws { authorization { timeout: 20 }, @ }",
         f"system_account: SYS, {SYSTEM}, websocket {{ @ }}",
         "leaf { listen: '127.0.0.1:-1', authorization { username: u, pass: p } }",
         "leaf { listen: '127.0.0.1:-1', authorization { account: B } }, accounts { B {} }",
@@ -168,5 +171,5 @@ def test_checks_follow_the_servers_spellings_and_rules(body: str, check: str, wh
 def test_the_servers_objections_are_passed_on_and_nothing_is_created(tmp_path: Path) -> None:
     body = f'ping_interval: 2m, max_paylod: 1, port: "1", resolver {{ type: full, dir: "{tmp_path}/jwt" }}'
     notes = " ".join(go("%natslab audit", body).notes)
-    assert re.search("refuses.*at port.*max_paylod.*warns.*ping_interval", notes)
+    assert re.search("nats-server.*port.*max_paylod.*ping_interval", notes)
     assert not list(tmp_path.iterdir())

@@ -9,7 +9,9 @@ import pytest
 from natslab.errors import ClientError, CommandError
 from natslab.magics.editor.complete import complete
 from natslab.tape.event import Ack, Deliver, Mark
+from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(autouse=True)
@@ -22,48 +24,47 @@ def pending(go: Bench, consumer: str = "c") -> int:
     return int(go.info(consumer)["num_ack_pending"])
 
 
-def test_held_and_answered_one_by_one(go: Bench) -> None:
+def test_held_and_answered_one_by_one(go: Bench, snapshot) -> None:
     go.fill_with(4)
     go("con add {S} c")
     got = go("con next {S} c --count 4 --hold")
     assert got.seqs == [1, 2, 3, 4]
-    assert "held: %natslab ack, nak, wpi or term answers one" in repr(got)
+    assert_message(repr(got).splitlines()[0], snapshot, "%natslab ack", "nak", "wpi", "term")
     assert go.lab.hub.clients["hold"].holds is True
     assert sorted(go.lab.held) == [(go.stream, "c", n) for n in (1, 2, 3, 4)]
     assert [row[2] for row in go("natslab held").rows] == ["1", "2", "3", "4"]
     assert pending(go) == 4
 
-    assert repr(go("natslab ack {S} c 2")) == f"{go.stream} 2 of c: acknowledged"
+    assert_message(go("natslab ack {S} c 2"), snapshot, go.stream, 2, "c")
     assert pending(go) == 3
     assert go.info("c")["ack_floor"]["stream_seq"] == 0
     go("natslab ack {S} c 1")
     assert go.info("c")["ack_floor"]["stream_seq"] == 2
-    assert (
-        repr(go("natslab wpi {S} c 3")) == f"{go.stream} 3 of c: work in progress; its ack wait begins anew"
-    )
+    assert_message(repr(go("natslab wpi {S} c 3")), snapshot, go.stream, 3, "c")
     assert (go.stream, "c", 3) in go.lab.held
     assert pending(go) == 2
     ended = go("natslab term {S} c 3 --reason 'bad order'")
-    assert repr(ended) == f"{go.stream} 3 of c: terminated; it does not come again"
+    assert_message(repr(ended), snapshot, go.stream, 3)
     assert ended.facts["wire"] == "+TERM bad order"
     assert pending(go) == 1
     go("natslab nak {S} c 4")
     assert go.lab.held == {}
-    assert repr(go("natslab held")) == "Nothing is held."
+    assert_message(repr(go("natslab held")), snapshot)
     again = go("con next {S} c --hold")
     assert (again.seqs, again[0].attempt) == ([4], 2)
     assert go.lab.held[(go.stream, "c", 4)].attempt == 2
 
 
-def test_nak_with_a_delay(go: Bench) -> None:
+def test_nak_with_a_delay(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
     said = go("natslab nak {S} c 1 --delay 1h")
-    assert repr(said) == f"{go.stream} 1 of c: refused; it comes again, not before 1h from now"
+    assert_message(repr(said), snapshot, go.stream, 1, "1h")
     assert said.facts["wire"] == '-NAK {"delay": 3600000000000}'
     nothing = go("con next {S} c --wait 50ms")
-    assert (len(nothing), nothing.why) == (0, "nothing new, and 1 message waits for an ack (408)")
+    assert len(nothing) == 0
+    assert_message(nothing.why, snapshot, 408)
 
 
 def test_nak_with_a_delay_that_passes(go: Bench) -> None:
@@ -84,42 +85,42 @@ def test_the_reason_reaches_the_advisory(go: Bench) -> None:
     assert "no such customer" in str(heard.json())
 
 
-def test_ack_all_lets_go_of_what_is_before(go: Bench) -> None:
+def test_ack_all_lets_go_of_what_is_before(go: Bench, snapshot) -> None:
     go.fill_with(3)
     go("con add {S} c --ack all")
     go("con next {S} c --count 3 --hold")
     said = go("natslab ack {S} c 2")
-    assert said.notes == ["the consumer's ack policy is all: everything up to 2 is acknowledged."]
+    assert_message(said.notes, snapshot, 2)
     assert sorted(go.lab.held) == [(go.stream, "c", 3)]
     assert go.info("c")["ack_floor"]["stream_seq"] == 2
 
 
-def test_no_acks_no_holding(go: Bench) -> None:
+def test_no_acks_no_holding(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --ack none")
     got = go("con next {S} c --hold")
     assert (got.seqs, go.lab.held) == ([1], {})
-    assert "wants no acks" in repr(got)
+    assert_message(repr(got).splitlines()[0], snapshot)
 
 
-def test_what_is_not_held(go: Bench) -> None:
+def test_what_is_not_held(go: Bench, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         go("natslab ack {S} c 7")
-    assert caught.value.what == f"{go.stream} 7 of c is not held."
-    assert caught.value.hint == f"Nothing is. Fetch and hold: %js consumer next {go.stream} c --hold"
+    assert_message(caught.value, snapshot, go.stream, 7)
+    assert mentions(caught.value.hint, go.stream, "--hold")
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
     for verb in ("ack", "nak", "wpi", "term"):
         with pytest.raises(CommandError) as caught:
             go(f"natslab {verb} {{S}} c 7")
-        assert caught.value.hint == f"Held are {go.stream} c 1."
+        assert_message(caught.value, snapshot, go.stream, 1)
     for line in ("natslab ack {S} c", "natslab ack {S} c x", "natslab term {S} c", "natslab term --reason x"):
         with pytest.raises(CommandError):
             go(line)
 
 
-def test_acknowledged_by_another_meanwhile(go: Bench) -> None:
+def test_acknowledged_by_another_meanwhile(go: Bench, snapshot) -> None:
     go.fill_with(2)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
@@ -128,19 +129,19 @@ def test_acknowledged_by_another_meanwhile(go: Bench) -> None:
     while other.seqs != [1]:
         other = go("con next {S} c --wait 5s --as bob")
     said = go("natslab ack {S} c 1")
-    assert said.words == f"{go.stream} 1 of c: too late for the ack"
-    assert "it changed nothing: 1 was not waiting for an answer any more" in said.notes[0]
+    assert_message(said.words, snapshot, go.stream, 1)
+    assert_message(said.notes[0], snapshot, 1)
     assert go.lab.held == {}
 
 
-def test_given_up_at_its_last_attempt(go: Bench) -> None:
+def test_given_up_at_its_last_attempt(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms --max-deliver 1")
     go("con next {S} c --hold")
     later = go("con next {S} c --wait 200ms")
-    assert later.why == "nothing is there (408)"
+    assert_message(later.why, snapshot, 408)
     assert pending(go) == 0
-    assert repr(go("natslab ack {S} c 1")).startswith(f"{go.stream} 1 of c: too late for the ack\n")
+    assert_message(repr(go("natslab ack {S} c 1")), snapshot, go.stream, 1, "c", "ack")
     assert go.info("c")["ack_floor"]["stream_seq"] == 0  # the server's floor does not pass it (measured)
 
 
@@ -162,47 +163,44 @@ def test_completing_a_held_sequence(go: Bench) -> None:
     assert [word for word, _ in complete("natslab", f"ack {go.stream} ")[0]] == ["c"]
 
 
-def test_late_but_the_first(go: Bench, wait_for: Callable[..., float]) -> None:
+def test_late_but_the_first(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
     other = go("con next {S} c --wait 5s --no-ack --as bob")
     assert other[0].attempt == 2
     said = go("natslab ack {S} c 1")
-    assert said.notes == [
-        "its ack wait (50ms) was over: it was handed out again or about to be, "
-        "and this answer counts for that too."
-    ]
+    assert_message(said.notes, snapshot, "50ms")
     assert pending(go) == 0
 
 
-def test_the_consumer_is_gone(go: Bench) -> None:
+def test_the_consumer_is_gone(go: Bench, snapshot) -> None:
     go.fill_with(2)
     go("con add {S} c")
     go("con next {S} c --count 2 --hold")
     go("con rm {S} c -f")
     with pytest.raises(ClientError) as caught:
         go("natslab ack {S} c 1")
-    assert caught.value.what == "The consumer c is gone: nobody takes answers for what it handed out."
+    assert_message(caught.value, snapshot)
     assert go.lab.held == {}
 
 
-def test_the_consumer_was_reset(go: Bench) -> None:
+def test_the_consumer_was_reset(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")
     go("con next {S} c --hold")
     go("con reset {S} c -f")
-    with pytest.raises(ClientError, match="knows nothing of the delivery"):
+    with raises(ClientError, snapshot):
         go("natslab ack {S} c 1")
     assert go.lab.held == {}
 
 
-def test_the_holder_is_gone(go: Bench) -> None:
+def test_the_holder_is_gone(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
     go("con next {S} c --hold")
     go("natslab kill hold")
-    with pytest.raises(ClientError, match="The client that held"):
+    with raises(ClientError, snapshot):
         go("natslab ack {S} c 1")
     assert go("con next {S} c --wait 5s --hold")[0].attempt == 2
     go("natslab ack {S} c 1")
@@ -218,8 +216,8 @@ def test_another_client_may_hold(go: Bench) -> None:
     assert pending(go) == 0
 
 
-def test_term_still_ends_a_server(go: Bench) -> None:
-    assert "n1 has ended" in repr(go("natslab term n1"))
+def test_term_still_ends_a_server(go: Bench, snapshot) -> None:
+    assert_message(repr(go("natslab term n1")), snapshot, "n1")
     go("natslab restart n1")
     assert go("con ls {S}").names == []
 
@@ -240,3 +238,25 @@ def test_what_the_tape_tells(go: Bench) -> None:
     assert given == [(1, "hold", True), (2, "bob", False)]
     said = [(e.seq, e.verb, e.client, e.delay) for e in events if isinstance(e, Ack)]
     assert said == [(2, "ack", "bob", 0.0), (1, "nak", "hold", 3600.0)]
+
+
+@pytest.mark.parametrize("verb", ["ack", "nak", "term"])
+def test_ack_all_discards_the_answer_to_an_older_delivery(go, verb, snapshot):
+    go.fill_with(3)
+    go("con add {S} c --ack all --wait 1h")
+    go("con next {S} c --count 3 --hold")
+    go("natslab nak {S} c 1")
+    assert go("con next {S} c --ack").seqs == [1]  # the floor's consumer sequence is now 4
+    result = go(f"natslab {verb} {{S}} c 3")
+    assert (pending(go), go.info("c")["ack_floor"]["stream_seq"]) == (2, 1)
+    assert sorted(go.lab.held) == [(go.stream, "c", 2)]
+    assert_message(repr(result), snapshot, verb, 3, 4)
+
+
+def test_term_settles_earlier_messages_with_ack_all(go, snapshot):
+    go.fill_with(3)
+    go("con add {S} c --ack all")
+    go("con next {S} c --count 3 --hold")
+    result = go("natslab term {S} c 2")
+    assert (pending(go), sorted(go.lab.held)) == (1, [(go.stream, "c", 3)])
+    assert_message(repr(result), snapshot, 2)

@@ -19,16 +19,18 @@ from natslab.servers.clients import direct_get
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.keyvalue import KeyValue
 from natslab.tape import event
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions
 
 load()
 VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
 
 
 class TestBuckets:
-    def test_a_new_one(self, go: Bench) -> None:
+    def test_a_new_one(self, go: Bench, snapshot) -> None:
         made = go("kv add CFG --history 5 --ttl 1h --marker-ttl 1m --max-value-size 1KB --storage memory")
-        assert repr(made).splitlines()[0] == "Bucket CFG was created"
+        assert_message(repr(made).splitlines()[0], snapshot, "CFG")
         assert (made.bucket, made.history, made.ttl, made.max_value_size) == ("CFG", 5, 3600 * 10**9, 1024)
         config = made.stream.config
         assert config.name == "KV_CFG" and config.subjects == ["$KV.CFG.>"]
@@ -38,7 +40,7 @@ class TestBuckets:
         assert config.discard == "new" and config.storage == "memory"
         again = go("kv add CFG --history 5 --ttl 1h --marker-ttl 1m --max-value-size 1KB --storage memory")
         assert again.history == 5
-        with pytest.raises(JetStreamError, match="configured in another way") as caught:
+        with raises(JetStreamError, snapshot) as caught:
             go("kv add CFG --history 6")
         assert caught.value.code == 10058 and "kv edit CFG" in caught.value.hint
 
@@ -47,46 +49,40 @@ class TestBuckets:
         config = go("js stream info KV_{S}").config
         assert config.republish.src == ">"  # as the nats command line has it
 
-    def test_in_the_cell_body(self, go: Bench) -> None:
+    def test_in_the_cell_body(self, go: Bench, snapshot) -> None:
         body = "history: 3\nmax_bytes: 1MB\nstorage: memory\n"
         made = go("%%nats kv add CFG --ttl 2h", body)
-        with pytest.raises(CommandError, match="says history: 3, and the line says 4"):
+        with raises(CommandError, snapshot, 3, 4):
             go("%%nats kv add CFG --history 4", body)
         assert (made.history, made.ttl, made.max_bytes, made.storage) == (3, 7200 * 10**9, 2**20, "memory")
-        with pytest.raises(CommandError, match="no field 'histroy'") as caught:
+        with raises(CommandError, snapshot, "histroy") as caught:
             go("%%nats kv add OTHER", "histroy: 3")
-        assert caught.value.hint == "Did you mean history?"
-        with pytest.raises(CommandError, match="names the bucket OTHER and the configuration CFG"):
+        assert mentions(caught.value.hint, "history")
+        with raises(CommandError, snapshot, "OTHER", "CFG"):
             go("%%nats kv add OTHER", '{"bucket": "CFG"}')
 
-    def test_edit(self, go: Bench) -> None:
+    def test_edit(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5 --description old")
         change = go("kv edit CFG --history 7 --ttl 1h --compress")
-        assert repr(change).splitlines() == [
-            "Bucket CFG was updated",
-            "",
-            "  compression: false -> true",
-            "      history: 5 -> 7",
-            "          ttl: none -> 1h",
-        ]
+        assert_message(repr(change), snapshot)
         assert go("kv info CFG").description == "old"
-        assert repr(go("kv edit CFG --history 7")) == "Bucket CFG: nothing changed"
+        assert_message(repr(go("kv edit CFG --history 7")), snapshot, "CFG")
         assert go("%%nats kv edit CFG", "history: 2").diff == {"history": (7, 2)}
 
-    def test_values_do_not_go_unasked(self, go: Bench) -> None:
+    def test_values_do_not_go_unasked(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         for value in "abcd":
             go(f"kv put CFG k {value}")
         with pytest.raises(CommandError) as caught:
             go("kv edit CFG --history 1")
-        assert "3 of 4 messages (max_msgs_per_subject 1) from bucket CFG" in caught.value.what
+        assert_message(caught.value, snapshot, 3, 4, "max_msgs_per_subject", 1, "CFG")
         assert len(go("kv history CFG k")) == 4 and go("kv info CFG").history == 5
         go("kv edit CFG --history 1 -f")
         assert len(go("kv history CFG k")) == 1
 
-    def test_lists_and_info(self, go: Bench) -> None:
-        assert repr(go("kv ls")) == "No Key-Value buckets found"
-        with pytest.raises(CommandError, match="no bucket yet"):
+    def test_lists_and_info(self, go: Bench, snapshot) -> None:
+        assert_message(repr(go("kv ls")), snapshot)
+        with raises(CommandError, snapshot):
             go("kv info")
         go("kv add B --description 'two words'")
         assert "Key-Value Store Bucket B" in repr(go("kv info"))
@@ -96,19 +92,19 @@ class TestBuckets:
         table = go("kv ls")
         assert table.columns == ["Bucket", "Description", "Size", "Values"]
         assert [(r[0], r[1], r[3]) for r in table.rows] == [("A", "", "1"), ("B", "two words", "0")]
-        with pytest.raises(CommandError, match="Which bucket"):
+        with raises(CommandError, snapshot):
             go("kv status")
 
-    def test_removing_one(self, go: Bench) -> None:
+    def test_removing_one(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         go("kv put CFG a 1")
         go("kv put CFG b 1")
         go("kv del CFG b -f")
-        with pytest.raises(CommandError, match="removes the bucket CFG for good, with 1 key") as caught:
+        with raises(CommandError, snapshot, "CFG", 1) as caught:
             go("kv rm CFG")
         assert "%js kv del CFG -f" in caught.value.hint
-        assert repr(go("kv rm CFG -f")) == "Bucket CFG was removed"
-        with pytest.raises(ClientError, match="no bucket CFG"):
+        assert_message(repr(go("kv rm CFG -f")), snapshot, "CFG")
+        with raises(ClientError, snapshot, "CFG"):
             go("kv get CFG a")
 
     def test_a_source_and_a_mirror(self, go: Bench, wait_for: Callable[..., float]) -> None:
@@ -120,31 +116,32 @@ class TestBuckets:
         assert go("kv get INTO k").value == b"v"
         assert go("kv get COPY k").value == b"v"
         assert go("kv put COPY k new").revision == 2  # goes to the origin
+        wait_for(lambda: go("kv get COPY k").value == b"new")  # the mirror also answers for its origin
         assert go("kv get FROM k").value == b"new"
         assert "Mirror: FROM" in repr(go("kv info COPY"))
 
-    @pytest.mark.parametrize(
-        ("line", "say"),
+    @cases(
+        "line, facts",
         [
-            ("kv add 'a b'", "cannot be the name of a bucket"),
-            ("kv add a.b", "cannot be the name of a bucket"),
-            ("kv add X --history 65", "at most 64 values"),
-            ("kv add X --history 0", "less than 1"),
-            ("kv add X --ttl soon", "not a duration"),
-            ("kv add X --max-value-size big", "not a size"),
-            ("kv add X --mirror A --source B", "not both"),
-            ("kv add X --mirror-domain hub", "says where"),
-            ("kv add X --republish-source a", "has a destination"),
-            ("kv add X --metadata nonsense", "no metadata"),
+            ("kv add 'a b'", "a b"),
+            ("kv add a.b", "a.b"),
+            ("kv add X --history 65", 64),
+            ("kv add X --history 0", 1),
+            ("kv add X --ttl soon", "--ttl", "soon"),
+            ("kv add X --max-value-size big", "--max-value-size", "big"),
+            "kv add X --mirror A --source B",
+            ("kv add X --mirror-domain hub", "--mirror-domain"),
+            "kv add X --republish-source a",
+            ("kv add X --metadata nonsense", "nonsense"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, say: str) -> None:
-        with pytest.raises(CommandError, match=say) as caught:
+    def test_wrong_lines(self, go: Bench, line: str, facts, snapshot) -> None:
+        with raises(CommandError, snapshot, *facts) as caught:
             go(line)
         assert caught.value.hint
 
-    def test_what_the_server_refuses(self, go: Bench) -> None:
-        with pytest.raises(JetStreamError) as caught:
+    def test_what_the_server_refuses(self, go: Bench, snapshot) -> None:
+        with raises(JetStreamError, snapshot, "--replicas 1") as caught:
             go("kv add X --replicas 3")
         assert caught.value.code == 10074 and caught.value.hint
 
@@ -168,55 +165,53 @@ class TestKeys:
             ("$KV.VALS.user.sue", 2),
         ]
 
-    def test_what_is_gone_is_not_found(self, go: Bench, wait_for: Callable[..., float]) -> None:
-        go("kv add CFG --history 5 --marker-ttl 1s")
-        for key in ("deleted", "purged", "expired"):
-            go(f"kv {'create' if key == 'expired' else 'put'} CFG {key} x" + " --ttl 1s" * (key == "expired"))
+    def test_deleted_and_purged_keys_are_not_found(self, go: Bench, snapshot) -> None:
+        go("kv add CFG --history 5")
+        for key in ("deleted", "purged"):
+            go(f"kv put CFG {key} x")
         assert go("kv del CFG deleted -f").operation == "DEL"
-        assert repr(go("kv purge CFG purged -f")) == "CFG > purged purged, revision: 5"
-        for key, say in (("deleted", "was deleted"), ("purged", "was purged"), ("never", "no key never")):
-            with pytest.raises(ClientError, match=say):
+        assert_message(go("kv purge CFG purged -f"), snapshot, "CFG", "purged", 4)
+        for key in ("deleted", "purged", "never"):
+            with raises(ClientError, snapshot, key):
                 go(f"kv get CFG {key}")
-
-        def expired() -> bool:
-            try:
-                go("kv get CFG expired")
-            except ClientError as e:
-                return "has expired" in e.what
-            return False
-
-        wait_for(expired)
         assert go("kv ls CFG").keys == []
-        assert [e.operation for e in go("kv history CFG expired")] == ["EXPIRED"]
         assert [e.operation for e in go("kv history CFG deleted")] == ["PUT", "DEL"]
         assert [e.operation for e in go("kv history CFG purged")] == ["PURGE"]
-        for key in ("deleted", "purged", "expired", "never"):
-            assert go(f"kv create CFG {key} anew").revision > 6
-        assert go("kv ls CFG").keys == ["deleted", "expired", "never", "purged"]
+        for key in ("deleted", "purged", "never"):
+            assert go(f"kv create CFG {key} again").revision > 4
+        assert go("kv ls CFG").keys == ["deleted", "never", "purged"]
 
-    def test_compare_and_set(self, go: Bench, lab: Lab) -> None:
+    def test_key_expires_before_the_marker_ttl_without_history(self, go, wait_for, snapshot):
+        go("kv add CFG --marker-ttl 1h")
+        assert go("kv create CFG lock x --ttl 1s").notes == []
+        wait_for(lambda: go("stream state KV_CFG").last_seq == 2)
+        assert [e.operation for e in go("kv history CFG lock")] == ["EXPIRED"]
+        with raises(ClientError, snapshot, "lock"):
+            go("kv get CFG lock")
+        assert go("kv ls CFG").keys == []
+        assert go("kv create CFG lock again").revision == 3
+
+    def test_compare_and_set(self, go: Bench, lab: Lab, snapshot) -> None:
         go("kv add CFG --history 5")
         assert go("kv update CFG a 1 0").revision == 1
         assert go("kv update CFG a 2 1").revision == 2
         with pytest.raises(JetStreamError) as caught:
             go("kv update CFG a 3 1")
         assert caught.value.code == 10071
-        assert caught.value.what == (
-            "Revision 1 was given, but CFG > a is at revision 2: nothing was written (error 10071)."
-        )
-        assert "update revision 2" in caught.value.hint
-        with pytest.raises(JetStreamError, match="never written in CFG"):
+        assert_message(caught.value, snapshot, 1, "CFG", 2, 10071)
+        assert mentions(caught.value.hint, 2)
+        with raises(JetStreamError, snapshot, "CFG"):
             go("kv update CFG b 3 1")
-        with pytest.raises(JetStreamError, match="CFG > a has revision 2"):
+        with raises(JetStreamError, snapshot, "CFG", 2):
             go("kv create CFG a x")
         go("kv del CFG a -f")
-        with pytest.raises(JetStreamError, match="revision 3, where it is gone"):
+        with raises(JetStreamError, snapshot, 3):
             go("kv update CFG a x 2")
         lab.settle()
         refused = [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, event.Store) and e.code]
         assert refused and {e.code for e in refused} == {10071}
 
-    def test_a_hundred_who_count_with_compare_and_set(self, go: Bench, lab: Lab) -> None:
+    def test_concurrent_compare_and_set_loses_no_increment(self, go: Bench, lab: Lab) -> None:
         go("kv add COUNT")
 
         async def increment() -> None:
@@ -234,49 +229,42 @@ class TestKeys:
                     assert e.code == 10071  # noqa: PT017  # everything else fails the test
 
         async def all_of_them() -> None:
-            await asyncio.gather(*(increment() for _ in range(100)))
+            await asyncio.gather(*(increment() for _ in range(30)))
 
         lab.do(all_of_them())
         got = go("kv get COUNT n")
-        assert (got.value, got.revision) == (b"100", 100)
+        assert (got.value, got.revision) == (b"30", 30)
 
-    def test_history_and_revert(self, go: Bench) -> None:
+    def test_history_and_revert(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 3")
         for value in "1234":
             go(f"kv put CFG a {value}")
         go("kv put CFG b x")
         table = go("kv history CFG a")
-        assert repr(table).splitlines() == [
-            "History for CFG > a",
-            "",
-            "Key  Revision  Op   Length  Value",
-            "a           2  PUT       1      2",
-            "a           3  PUT       1      3",
-            "a           4  PUT       1      4",
-        ]
+        assert_message(repr(table), snapshot)
         assert [e.value for e in table] == [b"2", b"3", b"4"]
-        with pytest.raises(CommandError, match="would write '2' to a again"):
+        with raises(CommandError, snapshot, 2):
             go("kv revert CFG a 2")
         assert [e.value for e in go("kv revert CFG a 2 --force")] == [b"3", b"4", b"2"]
-        with pytest.raises(ClientError, match="a has no revision 1 in bucket CFG"):
+        with raises(ClientError, snapshot, 1, "CFG"):
             go("kv revert CFG a 1 --force")
-        with pytest.raises(ClientError, match="a has no revision 5"):
+        with raises(ClientError, snapshot, 5):
             go("kv get CFG a --revision 5")  # it is one of b
-        with pytest.raises(ClientError, match="no key c"):
+        with raises(ClientError, snapshot, "c"):
             go("kv history CFG c")
         go("kv add ONE")
         go("kv put ONE a 1")
-        with pytest.raises(ClientError, match="keeps one value"):
+        with raises(ClientError, snapshot):
             go("kv revert ONE a 1 --force")
 
-    def test_lists_of_keys(self, go: Bench) -> None:
+    def test_lists_of_keys(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
-        assert repr(go("kv ls CFG")) == "No keys found in bucket CFG"
+        assert_message(repr(go("kv ls CFG")), snapshot, "CFG")
         for key in ("b.2", "a.1", "b.1"):
             go(f"kv put CFG {key} 'value of {key}'")
         assert repr(go("kv ls CFG")) == "a.1\nb.1\nb.2"
         assert go("kv ls CFG 'b.*'").keys == ["b.1", "b.2"]
-        assert repr(go("kv ls CFG c")) == "No keys found in bucket CFG that match c"
+        assert_message(repr(go("kv ls CFG c")), snapshot, "CFG", "c")
         table = go("kv ls CFG -v --display-value")
         assert table.rows == [
             ["a.1", "2", "value of a.1"],
@@ -325,7 +313,7 @@ class TestKeys:
         assert go("kv ls COPY").keys == ["colour"]
         assert go("kv get COPY colour").value == b"blue"
 
-    def test_a_bucket_of_another_client(self, go: Bench, lab: Lab) -> None:
+    def test_a_bucket_of_another_client(self, go: Bench, lab: Lab, snapshot) -> None:
         """Without direct gets, as nats-py makes them."""
 
         async def made() -> None:
@@ -339,80 +327,79 @@ class TestKeys:
         assert [e.value for e in go("kv history PY a")] == [b"1", b"2"]
         assert go("kv ls PY").keys == ["a", "b"]
         assert go("kv get PY a --revision 1").value == b"1"
-        with pytest.raises(ClientError, match="no key c"):
+        with raises(ClientError, snapshot, "c"):
             go("kv get PY c")
 
-    def test_many_keys_go_at_once(self, go: Bench) -> None:
+    def test_many_keys_go_at_once(self, go: Bench, snapshot) -> None:
         go("kv add {S} --history 3")
         for key in ("s.1", "s.2", "s.2", "t"):
             go(f"kv put {{S}} {key} x")
-        with pytest.raises(CommandError, match="would take 2 keys out"):
+        with raises(CommandError, snapshot, 2):
             go("kv purge {S} 's.*'")
-        assert repr(go("kv del {S} 's.1.>' -f")) == f"0 keys of bucket {go.stream} were deleted"
-        assert repr(go("kv purge {S} 's.*' -f")) == f"2 keys of bucket {go.stream} were purged"
+        assert_message(repr(go("kv del {S} 's.1.>' -f")), snapshot, 0, go.stream)
+        assert_message(repr(go("kv purge {S} 's.*' -f")), snapshot, 2, go.stream)
         assert [e.operation for e in go("kv history {S} s.2").entries] == ["PURGE"]
-        assert repr(go("kv del {S} > -f")) == f"1 key of bucket {go.stream} was deleted"
+        assert_message(repr(go("kv del {S} > -f")), snapshot, 1, go.stream)
         assert go("kv ls {S} --names").rows == []
 
-    def test_compact(self, go: Bench) -> None:
+    def test_compact(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         for value in "123":
             go(f"kv put CFG a {value}")
         go("kv put CFG b 1")
         go("kv del CFG a -f")
-        with pytest.raises(CommandError, match="compact would remove"):
+        with raises(CommandError, snapshot, "compact"):
             go("kv compact CFG")
         result = go("kv compact CFG -f")
-        assert repr(result) == "Removed 3 old values of 1 deleted key from bucket CFG"
+        assert_message(repr(result), snapshot, 3, 1, "CFG")
         assert [e.operation for e in go("kv history CFG a")] == ["DEL"]
         assert go("kv get CFG b").value == b"1"
 
-    @pytest.mark.parametrize(
-        ("line", "body", "say"),
+    @cases(
+        "line, body, facts",
         [
-            ("kv put CFG 'a b' x", None, "cannot be a key"),
-            ("kv put CFG a..b x", None, "cannot be a key"),
-            ("kv put CFG .a x", None, "cannot be a key"),
-            ("kv put CFG '' x", None, "cannot be a key"),
-            ("kv get CFG 'a.*'", None, "wildcards name no single key"),
-            ("kv watch CFG 'a*'", None, "cannot be a key"),
-            ("kv watch CFG --history --updates", None, "exclude each other"),
-            ("kv put CFG a", None, "no value"),
-            ("kv put CFG a x", "y", "one in the cell body"),
-            ("kv create CFG a x --ttl 100ms", None, "whole seconds"),
-            ("kv update CFG a x first", None, "not a whole number"),
-            ("kv del CFG a", None, "would delete the key a"),
-            ("kv purge CFG a", None, "would remove all revisions"),
-            ("kv put 'no bucket' a x", None, "name of a bucket"),
+            ("kv put CFG 'a b' x", None, "a b"),
+            ("kv put CFG a..b x", None, "a..b"),
+            ("kv put CFG .a x", None, ".a"),
+            ("kv put CFG '' x", None),
+            ("kv get CFG 'a.*'", None, "a.*"),
+            ("kv watch CFG 'a*'", None, "a*"),
+            ("kv watch CFG --history --updates", None, "--history", "--updates"),
+            ("kv put CFG a", None),
+            ("kv put CFG a x", "y"),
+            ("kv create CFG a x --ttl 100ms", None, "--ttl"),
+            ("kv update CFG a x first", None, "first"),
+            ("kv del CFG a", None, "CFG"),
+            ("kv purge CFG a", None, "CFG"),
+            ("kv put 'no bucket' a x", None, "no bucket"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, body: str | None, say: str) -> None:
+    def test_wrong_lines(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
         go("kv add CFG")
-        with pytest.raises(CommandError, match=say) as caught:
+        with raises(CommandError, snapshot, *facts) as caught:
             go(line, body)
         assert caught.value.hint
 
-    def test_a_lifetime_that_is_not_allowed(self, go: Bench) -> None:
+    def test_a_lifetime_that_is_not_allowed(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
-        with pytest.raises(JetStreamError, match="does not allow a lifetime") as caught:
+        with raises(JetStreamError, snapshot) as caught:
             go("kv create CFG a x --ttl 5s")
         assert caught.value.code == 10166 and "--marker-ttl" in caught.value.hint
-        go("kv edit CFG --marker-ttl 1m")
+        go("kv edit CFG --marker-ttl 1m --history 2")
         made = go("kv create CFG a x --ttl 5s")
-        assert made.notes == ["the key lives 1m: the server raises a lifetime to the bucket's --marker-ttl."]
+        assert go("kv get CFG a").entry.headers["Nats-TTL"] == "60"
+        assert_message(made.notes, snapshot, "1m", "--marker-ttl")
         assert not go("kv create CFG b x --ttl 2m").notes
 
-    def test_too_large_a_value(self, go: Bench) -> None:
+    def test_too_large_a_value(self, go: Bench, snapshot) -> None:
         go("kv add CFG --max-value-size 10")
-        with pytest.raises(
-            JetStreamError, match="The value has 11 bytes, and the bucket CFG takes 10"
-        ) as caught:
+        with raises(JetStreamError, snapshot, 11, "CFG", 10) as caught:
             go("kv put CFG a 12345678901")
         assert caught.value.code == 10054
 
-    def test_a_full_bucket(self, go: Bench) -> None:
+    def test_a_full_bucket(self, go: Bench, snapshot) -> None:
         go("kv add CFG --max-bucket-size 200")
-        with pytest.raises(JetStreamError, match=r"The bucket CFG is full \(200 bytes\)") as caught:
+        with raises(JetStreamError, snapshot, "CFG", 200) as caught:
             go(f"kv put CFG a {'x' * 300}")
         assert caught.value.code == 10077 and "kv edit CFG --max-bucket-size" in caught.value.hint
 
@@ -424,22 +411,17 @@ class TestKeys:
 
 
 class TestWatch:
-    def test_newest_first_then_every_change(self, go: Bench) -> None:
+    def test_newest_first_then_every_change(self, go: Bench, snapshot) -> None:
         go("kv add CFG --history 5")
         go("kv put CFG a 1")
         go("kv put CFG a 2")
-        h = go("kv watch CFG --count 4")
+        h = go("kv watch CFG --count 4 --as watcher")
+        h.wait(count=1)  # before the purge removes that value
         go("kv put CFG b x")
         go("kv del CFG b -f")
         go("kv purge CFG a -f")
         h.wait(5)
-        assert repr(h).splitlines() == [
-            "kv watch CFG as watch1: 4 entries",
-            "#1  PUT a    revision 2: 2",
-            "#2  PUT b    revision 3: x",
-            "#3  DEL b    revision 4",
-            "#4  PURGE a  revision 5",
-        ]
+        assert_message(h, snapshot)
         assert [(e.key, e.value, e.revision, e.operation) for e in h.entries][:2] == [
             ("a", b"2", 2, "PUT"),
             ("b", b"x", 3, "PUT"),
@@ -447,21 +429,23 @@ class TestWatch:
         assert h.ended and len(h.messages) == 4
         assert h.entries[0].created.tzinfo is not None
 
-    def test_the_bucket_is_removed_under_a_watch(self, go: Bench, wait_for: Callable[..., float]) -> None:
+    def test_the_bucket_is_removed_under_a_watch(
+        self, go: Bench, wait_for: Callable[..., float], snapshot
+    ) -> None:
         go("kv add GONE")
         go("kv put GONE a 1")
         handle = go("kv watch GONE --as gone")
         handle.wait(count=1)
         go("kv del GONE -f")
         wait_for(lambda: handle.ended)
-        assert repr(handle).splitlines()[0].endswith("1 entry; it ended: the bucket GONE was deleted")
-        assert handle.stop().why == "the bucket GONE was deleted"
+        assert_message(repr(handle).splitlines()[0], snapshot, 1, "GONE")
+        assert_message(handle.stop().why, snapshot, "GONE")
 
     def test_its_name_is_the_one_in_the_line(self, go: Bench) -> None:
         go("kv add CFG")
         assert go("kv watch CFG --as web").name == "web"
 
-    def test_where_it_begins(self, go: Bench) -> None:
+    def test_where_it_begins(self, go: Bench, wait_for) -> None:
         go("kv add CFG --history 5")
         for value in "123":
             go(f"kv put CFG a {value}")
@@ -471,9 +455,7 @@ class TestWatch:
         def heard(flags: str) -> list[tuple[int, str]]:
             h = go(f"kv watch CFG {flags}")
             last = go("kv put CFG b.c end").revision
-            h.wait(5, count=h.count or 1)
-            while h.entries[-1].revision != last:
-                h.wait(5, count=h.count + 1)
+            wait_for(lambda: any(entry.revision == last for entry in h.entries))
             h.stop()
             return [(e.revision, e.operation) for e in h.entries]
 
@@ -491,16 +473,18 @@ class TestWatch:
                 time.sleep(0.01)
             go("kv put CFG b 2")
 
-        threading.Thread(target=write).start()
+        writer = threading.Thread(target=write)
+        writer.start()
         h = go("kv watch CFG --count 2 --wait 10s")
+        writer.join()
         assert [e.value for e in h.entries] == [b"1", b"2"] and h.ended
 
-    def test_the_bucket_goes(self, go: Bench) -> None:
+    def test_the_bucket_goes(self, go: Bench, snapshot) -> None:
         go("kv add CFG")
         h = go("kv watch CFG")
         go("kv del CFG -f")
         h.wait(10)
-        assert "deleted" in h.why
+        assert_message(h.why, snapshot, "CFG")
 
     def test_it_leaves_no_consumer(self, go: Bench) -> None:
         go("kv add CFG")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import json
+import socket
 from collections.abc import Callable
 from pathlib import Path
 
@@ -10,58 +12,56 @@ import pytest
 
 from natslab import labs
 from natslab.commands import parse
-from natslab.errors import CommandError, LabError, NatslabError, ServerError
+from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
 from natslab.lab import Lab, current
-from tests.kit.streams import go
+from tests.kit.foreign import until
+from tests.kit.refusals import all_refused, refused
+from tests.kit.streams import Later, go
+from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(fresh=True)
 
 
-def test_up_and_down() -> None:
+def test_up_and_down(snapshot) -> None:
     try:
-        assert repr(go("natslab up")) == "The lab is up: n1."
+        texts = [repr(go("natslab up"))]
         first = current()
-        assert repr(go("natslab up")) == "The lab is already up: n1."
+        texts.append(repr(go("natslab up")))
+        assert current() is first and list(first.servers) == ["n1"]
+        assert len({refused(f"natslab up {flags}", LabError) for flags in ("demo", "--max-payload 64k")}) == 1
         assert current() is first
-        with pytest.raises(LabError, match="Another lab is up"):
-            go("natslab up demo")
-        with pytest.raises(LabError, match="Another lab is up"):
-            go("natslab up --max-payload 64k")
     finally:
-        assert repr(go("natslab down")) == "The lab is down."
-    assert repr(go("natslab down")) == "There is no lab to stop."
+        stopped = repr(go("natslab down"))
+    assert labs.lab is None
+    assert [*texts, stopped, repr(go("natslab down"))] == snapshot
 
 
 def test_up_with_everything(tmp_path: Path) -> None:
     try:
         result = go(f"natslab up demo --store {tmp_path / 'store'} --max-payload 64k --no-watch --js")
         assert result.json()["name"] == "demo"
-        with pytest.raises(NatslabError, match="at most 65536"):
-            go("pub a '{{Random 70000 70000}}'")
-        assert repr(go("natslab up demo --store " + str(tmp_path / "store") + " --max-payload 64k")).endswith(
-            "n1."
-        )
+        refused("pub a '{{Random 70000 70000}}'", ClientError, 65536)
+        first = current()
+        go(f"natslab up demo --store {tmp_path / 'store'} --max-payload 64k")
+        assert current() is first
     finally:
         go("natslab down")
     assert (tmp_path / "store").is_dir()
 
 
-@pytest.mark.parametrize(
-    ("line", "say"),
-    [
-        ("natslab up --servers 10", "10 servers"),
-        ("natslab up --port 99999", "not a port"),
-        ("natslab up --max-payload huge", "no size"),
-        ("natslab up --max-payload 9999G", "between 1 byte"),
-        ("natslab up --domain x", "no flag '--domain'"),
-        ("natslab up '\x00'", "cannot be used"),
-        ("natslab open nowhere", "nowhere"),
-    ],
-)
-def test_wrong_input(line: str, say: str) -> None:
+def test_wrong_input(snapshot) -> None:
+    table = {
+        "up --servers 10": "10",
+        "up --port 99999": "99999",
+        "up --max-payload huge": "huge",
+        "up --max-payload 9999G": "--max-payload",
+        "up --domain x": "--domain",
+        "up '\x1b'": "",
+        "open nowhere": "nowhere",
+    }
     try:
-        with pytest.raises(NatslabError, match=say):
-            go(line)
+        assert list(all_refused(NatslabError, table, "natslab {}").values()) == snapshot
+        assert labs.lab is None
     finally:
         go("natslab down")
 
@@ -69,13 +69,8 @@ def test_wrong_input(line: str, say: str) -> None:
 def test_a_port_in_use(lab: Lab) -> None:
     port = lab.fleet.servers["n1"].port
     lab.down()
-    import socket
-
-    with (
-        socket.create_server(("127.0.0.1", port)),
-        pytest.raises(ServerError, match="another process uses port"),
-    ):
-        go(f"natslab up --port {port}")
+    with socket.create_server(("127.0.0.1", port)):
+        refused(f"natslab up --port {port}", ServerError, port)
 
 
 def test_status(lab: Lab) -> None:
@@ -86,16 +81,15 @@ def test_status(lab: Lab) -> None:
     assert str(lab.fleet.servers["n1"].port) not in repr(go("natslab status"))
 
 
-def test_faults(lab: Lab) -> None:
-    assert "n1 is dead" in repr(go("natslab kill"))
-    assert lab.server("n1").state == "down"
-    with pytest.raises(ServerError):
-        go("natslab kill n1")
-    assert repr(go("natslab restart n1")) == "n1 is up again."
-    assert "frozen" in repr(go("natslab pause n1"))
-    assert lab.server("n1").state == "frozen"
-    assert repr(go("natslab resume n1")) == "n1 goes on."
-    assert "n1 has ended" in repr(go("natslab term n1"))
+def test_faults(lab: Lab, snapshot) -> None:
+    def fault(command, state):
+        result = go(f"natslab {command}")
+        assert result.json() == {"server": "n1", "state": state} and lab.server("n1").state == state
+        return repr(result)
+
+    texts = [fault("kill", "down"), refused("natslab kill n1", ServerError, "n1")]
+    texts += [fault("restart n1", "up"), fault("pause n1", "frozen"), fault("resume n1", "up")]
+    assert [*texts, fault("term n1", "down")] == snapshot
     go("natslab start n1")
     for verb in ("kill", "freeze", "thaw", "restart", "ldm", "log", "conf", "reload"):
         with pytest.raises(CommandError, match="n9"):
@@ -107,9 +101,9 @@ def test_faults(lab: Lab) -> None:
 
 
 def test_freeze_for_a_while(lab: Lab, wait_for: Callable[..., float]) -> None:
-    assert repr(go("natslab freeze n1 --for 200ms")) == "n1 is frozen for 0.2 s."
-    assert lab.server("n1").state == "frozen"
-    wait_for(lambda: lab.server("n1").state == "up", 3)
+    result = go("natslab freeze n1 --for 200ms")
+    assert result.json()["state"] == "frozen" and mentions(repr(result), "n1", "0.2")
+    wait_for(lambda: lab.server("n1").state == "up")
 
 
 def test_lame_duck(lab: Lab, wait_for: Callable[..., float]) -> None:
@@ -140,22 +134,22 @@ def test_kill_a_client_of_a_cell(lab: Lab) -> None:
     asyncio.run(cell())
 
 
-def test_conf_and_reload(lab: Lab) -> None:
+def test_conf_and_reload(lab: Lab, snapshot) -> None:
     text = repr(go("natslab conf n1"))
     assert lab.login["password"] not in text and "max_payload: 1048576" in text
-    assert repr(go("natslab reload n1", text.replace("1048576", "2048"))) == "n1 took the configuration."
+    assert repr(go("natslab reload n1", text.replace("1048576", "2048"))) == snapshot
     assert "max_payload: 2048" in repr(go("natslab conf"))
-    with pytest.raises(ServerError, match="refused"):
-        go("natslab reload n1", text.replace("max_payload", "max_paylord"))
+    refused("natslab reload n1", ServerError, "max_paylord", body=text.replace("max_payload", "max_paylord"))
 
 
-def test_log(lab: Lab) -> None:
+def test_log(lab: Lab, snapshot) -> None:
     assert any(row[-1] == "Server is ready" for row in go("natslab log n1").rows)
     assert all(row[0] in ("warn", "error", "fatal") for row in go("natslab log n1 --level warn").rows)
     assert [row[-1] for row in go("natslab log --grep 'is ready'").rows] == ["Server is ready"]
     assert len(go("natslab log --tail 2").rows) == 2
     assert len(go("natslab log --time --tail 1").rows[0]) == 3
-    assert repr(go("natslab log --since 0s")) == "n1 logged nothing of that kind."
+    empty = go("natslab log --since 0s")
+    assert not empty.rows and repr(empty) == snapshot
     assert go("natslab log --since 60s").rows
     with pytest.raises(NatslabError, match="loud"):
         go("natslab log --level loud")
@@ -168,25 +162,26 @@ def test_views(lab: Lab) -> None:
     assert view is lab.view("routing")
     assert "audit" in go("natslab picture routing").text
     assert go("natslab view queue orders.new").name == "queue"
-    for line, say in (("view", "Which view"), ("picture routng", "no view called 'routng'")):
-        with pytest.raises(CommandError, match=say):
-            go(f"natslab {line}")
+    table = {"view": "routing queue", "picture routng": "routng routing"}
+    all_refused(CommandError, table, "natslab {}")
 
 
 def test_save_and_open(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(labs, "opened", None)
     go("pub orders.new hello")
-    assert "The tape is in" in repr(go(f"natslab save {tmp_path / 'run1'}"))
+    assert Path(go(f"natslab save {tmp_path / 'run1'}").facts["path"]).is_file()
     recording = go(f"natslab open {tmp_path / 'run1'}")
     assert "orders.new" in recording.view("routing").text()
     assert go("natslab view routing") is lab.view("routing")
     monkeypatch.setattr(labs, "lab", None)
     assert go("natslab view routing") is recording.view("routing"), "there is no lab that it could mean"
-    assert "The page is in" in repr(go(f"natslab export {tmp_path / 'page.html'} routing"))
+    assert (
+        "orders.new" in Path(go(f"natslab export {tmp_path / 'page.html'} routing").facts["path"]).read_text()
+    )
 
 
-def test_jobs_and_stop(lab: Lab) -> None:
-    assert repr(go("natslab jobs")) == "Nothing runs in the background."
+def test_jobs_and_stop(lab: Lab, snapshot) -> None:
+    assert not go("natslab jobs").rows and repr(go("natslab jobs")) == snapshot
     handles = [go(line) for line in ("sub a", "reply b yes", "events", "sub c")]
     assert [row[:2] for row in go("natslab jobs").rows] == [
         ["1", "sub"],
@@ -194,11 +189,10 @@ def test_jobs_and_stop(lab: Lab) -> None:
         ["3", "events"],
         ["4", "sub"],
     ]
-    assert repr(go("natslab stop 2")) == "Stopped 1 job."
+    assert mentions(repr(go("natslab stop 2")), "1 job")
     assert handles[1].ended and not handles[0].ended
-    with pytest.raises(CommandError, match="no job 2"):
-        go("natslab stop 2")
-    assert repr(go("natslab stop")) == "Stopped 3 jobs."
+    refused("natslab stop 2", CommandError, "job 2")
+    assert mentions(repr(go("natslab stop")), "3 jobs")
     assert all(h.ended for h in handles)
     assert not lab.jobs
 
@@ -227,9 +221,10 @@ def test_lines_are_on_the_tape(lab: Lab) -> None:
     assert not any("s3cret" in text for _, text, _ in marks)
 
 
-def test_doctor() -> None:
-    found = {c["name"]: c for c in go("natslab doctor").json()}
-    assert found["nats-server"]["ok"] and found["a server starts and delivers"]["ok"]
+def test_doctor(snapshot) -> None:
+    checks = [check for check in go("natslab doctor").json() if check["essential"]]
+    assert all(check["ok"] for check in checks)
+    assert [check["name"] for check in checks] == snapshot
 
 
 def test_doctor_without_a_server(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -237,3 +232,72 @@ def test_doctor_without_a_server(monkeypatch: pytest.MonkeyPatch) -> None:
     found = {c["name"]: c for c in go("natslab doctor").json()}
     assert not found["nats-server"]["ok"]
     assert "NATSLAB_NATS_SERVER" in found["nats-server"]["detail"]
+
+
+def test_a_silent_server_is_named_by_its_state(lab: Lab) -> None:
+    for fault, state, remedy in (("freeze", "frozen", "thaw"), ("kill", "down", "restart")):
+        go(f"natslab {fault} n1")
+        for command in ("server info", "server graph n1"):
+            refused(command, ServerError, state, f"%natslab {remedy} n1")
+
+
+def test_killing_a_client_ends_its_jobs(lab: Lab) -> None:
+    own, other = go("sub a --as audit"), go("sub a --as billing")
+    assert go("natslab kill audit").json() == {"client": "audit", "state": "down"}
+    assert own.ended and not other.ended
+
+
+def test_recording_a_block(lab: Lab) -> None:
+    refused("natslab record off", CommandError, "record on")
+    go("natslab record on")
+    refused("natslab record on", CommandError, "record off")
+    go("pub inside x")
+    lab.settle()
+    assert "inside" in go("natslab record off").view("routing").text()
+
+
+def test_tap_names_clients_that_are_connected_already(lab: Lab) -> None:
+    refused("natslab tap", CommandError)
+    go("pub a b --as early")
+    (note,) = go("natslab tap early late").notes
+    assert mentions(note, "%natslab kill early")
+
+
+def test_the_doctor_samples_the_lab(lab: Lab) -> None:
+    go("sub orders.new")
+    sampling = Later(lambda: go("natslab sample 'orders.>' --count 2"))
+    until(lambda: go("pub orders.nwe x") and lab.survey.overview.findings)
+    assert sampling.result().facts == [{"subject": "orders.nwe", "messages": 2, "heard": False}]
+
+
+@pytest.mark.parametrize("flags", ["--auth jwt", "--auth callout", "--tls --servers 2"])
+def test_up_explains_what_is_special(flags: str, snapshot) -> None:
+    try:
+        assert go(f"natslab up {flags} --no-watch").notes == snapshot
+    finally:
+        go("natslab down")
+
+
+def test_the_doctor_without_a_lab_shows_only_the_machine() -> None:
+    result = go("natslab doctor")
+    assert result.overview is None and result.terminal() == repr(result)
+    assert len(repr(result).splitlines()) == len(result.json()) + 1
+
+
+def test_the_doctor_takes_a_sample_in_the_lab(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("natslab.sources.survey.sample.COUNT", 2)
+    go("sub orders.new")
+    doctor = Later(lambda: go("natslab doctor --sample"))
+    until(lambda: go("pub orders.nwe x") and lab.survey.overview.findings)
+    assert [finding.name for finding in doctor.result(30).findings] == ["orders.nwe"]
+
+
+def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
+    with Lab.up(websocket=True, watch=False) as lab:
+        chat = go("natslab browser")
+        info = json.dumps({"server_id": lab.server("n1").report("varz")["server_id"]})
+        assert lab.login["password"] in chat._login(info) and chat._address() == lab.websocket.url
+        with pytest.raises(ClientError):
+            chat._login('{"server_id": "another"}')
+    with pytest.raises(LabError):
+        chat._address()

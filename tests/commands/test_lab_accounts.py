@@ -7,8 +7,10 @@ from collections.abc import Iterator
 import pytest
 
 from natslab import Lab
+from natslab.errors import ClientError, NatslabError
 from natslab.tape.event import Conn, Hop, Store
 from tests.kit.foreign import until
+from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.tenants import share, tenants
 
@@ -80,7 +82,7 @@ def test_streams_and_quotas_are_a_tenants_own(up: str) -> None:
     go("pub orders x -J --user ann")
     lab.settle()
     assert not [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
-    assert "still has ORDERS" in refusal("%natslab account rm SHOP").what
+    refused("%natslab account rm SHOP", NatslabError, "SHOP", "ORDERS")
     go("%natslab account add SMALL --no-jetstream --payload 100")
     go("%natslab user add cem --account SMALL")
     go(f"pub a {'x' * 100} --user cem")
@@ -125,37 +127,53 @@ def test_every_server_has_them_a_new_one_too(up: str) -> None:
 
 
 @BOTH
-def test_what_makes_no_sense_changes_nothing(up: str) -> None:
+def test_what_makes_no_sense_changes_nothing(up: str, snapshot) -> None:
     tenants(up)
     share()
     for line in ("export SHOP ring", "export BILLING ring", "import SHOP ring --from BILLING"):
         go(f"%natslab account {line}")
     before = repr(go("%natslab account ls"))
-    for line, said in {
-        "account add SYS": "reserved",
-        "account rm A": "reserved",
-        "account add ../x": "cannot be",
-        "account add X --connections 0": "no limit",
-        "account add X --js-disk 1TB": "quotas add up",
-        "user add sys": "reserved",
-        "user add eve --account LAB": "reserved",
-        "user add eve --account NONE": "no account",
-        "user add ann --account BILLING": "one account",
-        "user add eve --pub-allow a..b": "two dots",
-        "account import BILLING stock --from SHOP": "does not export",
-        "account import A orders.new --from SHOP": "only to BILLING",
-        "account import BILLING ring --from SHOP": "cycle",
-        "account import BILLING 'orders.*' --from SHOP --local x": "wildcards",
-        "account export SHOP 'orders.>' --rm": "still imports",
-        "account export SHOP orders.new": "overlaps",
-        "account rm SHOP": "still imports",
-    }.items():
-        assert said in refusal(f"%natslab {line}").what
+    table = {
+        "account add SYS": "SYS",
+        "account rm A": "A",
+        "account add ../x": "../x",
+        "account add X --connections 0": "",
+        "account add X --js-disk 1TB": "",
+        "user add sys": "sys",
+        "user add eve --account LAB": "LAB",
+        "user add eve --account NONE": "NONE",
+        "user add ann --account BILLING": "ann SHOP",
+        "user add eve --pub-allow a..b": "a..b",
+        "account import BILLING stock --from SHOP": "SHOP stock",
+        "account import BILLING stock": "--from",
+        "account import A orders.new --from SHOP": "BILLING",
+        "account import BILLING ring --from SHOP": "ring",
+        "account import BILLING 'orders.*' --from SHOP --local x": "orders.*",
+        "account export SHOP 'orders.>' --rm": "BILLING",
+        "account export SHOP orders.new": "orders.new orders.>",
+        "account export SHOP stock --many-responses": "--service",
+        "account rm SHOP": "BILLING",
+    }
+    assert all_refused(NatslabError, table, "%natslab {}") == snapshot
     assert repr(go("%natslab account ls")) == before
 
 
-def test_the_limit_of_subscriptions_is_named() -> None:
+def test_the_limit_of_subscriptions_is_named(snapshot) -> None:
     tenants("up")
     go("%natslab account add SHOP --subscriptions 1")
     for line in ("sub a b", "service serve price"):
-        assert "n1 allows this connection no further subscription" in refusal(f"{line} --user ann").what
+        assert refused(f"{line} --user ann --timeout 2s", ClientError, "n1", "subscription") == snapshot
+
+
+@BOTH
+def test_exports_and_imports_are_taken_back(up: str, snapshot) -> None:
+    lab = tenants(up)
+    share()
+    go("%natslab user add ann --allow-responses --sub-deny secret")
+    go("%natslab account add SHOP --payload 1KB --no-jetstream")
+    assert [repr(go(f"%natslab {kind} ls")) for kind in ("account", "user")] == snapshot
+    go("%natslab account import BILLING 'orders.*' --from SHOP --rm")
+    go("%natslab account export SHOP 'orders.>' --rm")
+    accounts = lab.fleet.accounts.tenants
+    assert not accounts["SHOP"].exports and not accounts["BILLING"].imports
+    assert "orders.>" not in dict(go("server account info SHOP").sections["Exports"])

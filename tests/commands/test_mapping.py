@@ -15,6 +15,7 @@ from natslab.errors import CommandError, ServerError
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
+from tests.kit.refusals import all_refused
 
 # Destinations for the source m<i>.*.* (or m<i>.*.>), by all functions that are not random.
 TWO = [
@@ -119,16 +120,14 @@ def test_random_stays_in_its_bounds() -> None:
     assert {mapping.apply("a.x") for _ in range(200)} == {"b.0", "b.1", "b.2"}
 
 
-def test_the_verb_needs_no_lab() -> None:
+def test_the_verb_needs_no_lab(snapshot) -> None:
     line = 'server mapping "neworders.*" "neworders.{{wildcard(1)}}.{{partition(3,1)}}" neworders.customerid1'
     result = parse(line).run()
     assert repr(result) == "neworders.customerid1.0"
     assert result.json()["to"] == "neworders.customerid1.0"
-    assert "good mapping" in repr(parse("server mapping foo bar").run())
-    with pytest.raises(CommandError, match="does not match"):
-        parse("server mapping foo.* bar other.x").run()
-    with pytest.raises(CommandError, match="source and a destination"):
-        parse("server mapping").run()
+    assert parse("server mapping foo bar").run().json() == {"source": "foo", "dest": "bar"}
+    table = {"foo.* bar other.x": "other.x foo.*", "": ""}
+    assert all_refused(CommandError, table, "server mapping {}") == snapshot
 
 
 NAMES = ["wildcard", "partition", "split", "left", "right", "splitFromLeft", "SplitfromRight"]

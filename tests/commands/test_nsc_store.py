@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import copy
+import errno
 import itertools
 import json
 import os
@@ -14,11 +15,12 @@ import nats
 import pytest
 
 from natslab.commands.auth.mappings import check_targets
-from natslab.errors import NatslabError
+from natslab.errors import ClientError, NatslabError
 from natslab.loop import run
 from natslab.servers.authority import claims, keys, store, validation
-from natslab.servers.authority.store import Operator
 from natslab.servers.config.trust import Trust
+from tests.kit.nsc import create_store, files, holder, resign, seed_file
+from tests.kit.refusals import refused
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
 
@@ -28,35 +30,8 @@ TIERS = {"R1": {"disk_storage": 77 << 20, "streams": -1}, "R3": {"mem_storage": 
 
 @pytest.fixture(autouse=True)
 def home(tmp_path, monkeypatch):
-    for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME"):
-        monkeypatch.setenv(variable, str(tmp_path))
-    monkeypatch.chdir(tmp_path)
-    go("auth operator add ACME")
-    go("auth account add TEAM")
-    go("auth user add joe TEAM")
+    create_store(tmp_path, monkeypatch)
     go("auth user add admin SYSTEM --credential admin.creds")
-
-
-def holder(name):
-    operator = Operator.all()[0]
-    return (
-        operator if name == "ACME" else holder("TEAM").user(name) if name == "joe" else operator.account(name)
-    )
-
-
-def resign(name, signer="", **nats_claims):
-    """Change and sign claims without any check, as another tool might."""
-    target = holder(name)
-    target.nats.update(nats_claims)
-    target.path.write_text(claims.signed(target.claims, store.seed(signer or target.issuer())))
-
-
-def seed_file(public):
-    return next(store.root().rglob(f"{public}.nk"))
-
-
-def files():
-    return {path: path.read_bytes() for path in Path().rglob("*") if path.is_file()}
 
 
 def trusting_server():
@@ -206,7 +181,7 @@ def test_default_permissions_apply_only_to_users_without_any():
     assert "orders.new" not in repr(go("auth user add eve TEAM --sub-deny x --credential eve.creds"))
     with trusting_server() as server:
         go(f"pub other x -s {server.address} --creds eve.creds")
-        assert "may not" in refusal(f"pub other x -s {server.address} --creds joe.creds").what
+        refused(f"pub other x -s {server.address} --creds joe.creds", ClientError, "publish", "other")
 
 
 @pytest.mark.parametrize("strict", [False, True])
@@ -232,7 +207,7 @@ def test_offline_identity_keys(strict):
     with trusting_server() as server:
         for user in ("joe", "ann", "bob"):
             go(f"pub other x -s {server.address} --creds {user}.creds")
-        assert "may not" in refusal(f"pub other x -s {server.address} --creds dev.creds").what
+        refused(f"pub other x -s {server.address} --creds dev.creds", ClientError, "publish", "other")
     go("auth operator backup ACME backup.json")
     operator.path.parent.rename("gone")
     assert go("auth operator restore ACME backup.json").facts == holder("ACME").claims
@@ -345,7 +320,7 @@ def test_validation_agrees_with_the_server():
     assert 150 < sum("error" in reply for reply in replies) < 450
 
 
-@pytest.mark.parametrize("failure", [OSError(28, "No space left on device"), KeyboardInterrupt()])
+@pytest.mark.parametrize("failure", [OSError(errno.ENOSPC, os.strerror(errno.ENOSPC)), KeyboardInterrupt()])
 @pytest.mark.parametrize(
     "command",
     [

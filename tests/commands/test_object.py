@@ -13,6 +13,7 @@ from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import JetStreamError
 from natslab.tape import event
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 
 
@@ -22,9 +23,9 @@ def empty_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class TestStores:
-    def test_one(self, go: Bench) -> None:
+    def test_one(self, go: Bench, snapshot) -> None:
         made = go("obj add FILES --description pictures --ttl 1h --storage memory --max-bucket-size 10MB")
-        assert repr(made).startswith("Object store FILES was created")
+        assert_message(repr(made), snapshot, "FILES")
         assert (made.description, made.ttl, made.max_bytes) == ("pictures", 3600 * 10**9, 10 * 2**20)
         config = made.stream.config
         assert config.name == "OBJ_FILES" and config.subjects == ["$O.FILES.C.>", "$O.FILES.M.>"]
@@ -32,24 +33,25 @@ class TestStores:
         change = go("obj edit FILES --ttl 2h --compress")
         assert change.diff == {"compression": (False, True), "ttl": (3600 * 10**9, 7200 * 10**9)}
         assert "Object Store Bucket FILES" in repr(go("obj info"))
-        with pytest.raises(JetStreamError, match="configured in another way"):
+        with raises(JetStreamError, snapshot):
             go("obj add FILES")
         assert go("%%nats obj add MORE", "ttl: 1h\ndescription: of the body").description == "of the body"
         assert repr(go("obj ls -n")) == "FILES\nMORE"
         assert [r[:2] for r in go("obj ls").rows] == [["FILES", "pictures"], ["MORE", "of the body"]]
-        with pytest.raises(CommandError, match="removes the object store FILES"):
+        with raises(CommandError, snapshot, "FILES"):
             go("obj del FILES")
-        assert repr(go("obj rm FILES -f")) == "Object store FILES was removed"
-        with pytest.raises(ClientError, match="no object store FILES"):
+        assert_message(repr(go("obj rm FILES -f")), snapshot, "FILES")
+        with raises(ClientError, snapshot, "FILES"):
             go("obj ls FILES")
 
-    def test_sealed(self, go: Bench, tmp_path: Path) -> None:
+    def test_sealed(self, go: Bench, tmp_path: Path, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a", "x")
-        with pytest.raises(CommandError, match="nothing undoes that"):
+        with raises(CommandError, snapshot):
             go("obj seal FILES")
         sealed = go("obj seal FILES -f")
-        assert sealed.sealed and repr(sealed).startswith("FILES has been sealed")
+        assert sealed.sealed
+        assert_message(sealed.title, snapshot, "FILES", "sealed")
         with pytest.raises(JetStreamError):
             go("%%nats obj put FILES --name b", "x")
         go("obj get FILES a")
@@ -57,23 +59,15 @@ class TestStores:
 
 
 class TestObjects:
-    def test_a_large_file_there_and_back(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
+    def test_a_large_file_there_and_back(self, go: Bench, lab: Lab, tmp_path: Path, snapshot) -> None:
         data = os.urandom(5 * 2**20 + 7)
         (tmp_path / "in.bin").write_bytes(data)
         go("obj add LARGE")
         put = go("obj put LARGE in.bin --description 'all of it' -H Kind:random")
         assert (put.size, put.chunks) == (len(data), 41)
-        assert repr(put).splitlines() == [
-            "Object information for LARGE > in.bin",
-            "",
-            "  Description: all of it",
-            "         Size: 5.0 MiB (5,242,887 bytes)",
-            "       Chunks: 41",
-            f"       Digest: SHA-256 {hashlib.sha256(data).hexdigest()}",
-            "  Header Kind: random",
-        ]
+        assert_message(put, snapshot, hashlib.sha256(data).hexdigest(), volatile=["[0-9a-f]{64}"])
         got = go("obj get LARGE in.bin -O out.bin")
-        assert repr(got) == "Wrote 5.0 MiB in 41 chunks to out.bin"
+        assert_message(repr(got), snapshot, "5.0", 41, "out.bin")
         assert got.path.read_bytes() == data
         assert sorted(p.name for p in tmp_path.iterdir()) == ["in.bin", "out.bin"]
         lab.settle()
@@ -95,25 +89,25 @@ class TestObjects:
         assert go("obj info FILES theirs").chunks == 3
         assert go("obj get FILES theirs").path.read_bytes() == b"y" * 300_000
 
-    def test_replacing_and_deleting(self, go: Bench, tmp_path: Path) -> None:
+    def test_replacing_and_deleting(self, go: Bench, tmp_path: Path, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a", "first")
-        with pytest.raises(CommandError, match=r"replace a of FILES \(5 bytes\)"):
+        with raises(CommandError, snapshot, "FILES", 5):
             go("%%nats obj put FILES --name a", "second")
         go("%%nats obj put FILES --name a -f", "second")
         assert go("obj info FILES").values == 2  # the chunks of the first are gone
         go("obj get FILES a")
-        with pytest.raises(CommandError, match="replace the file a"):
+        with raises(CommandError, snapshot):
             go("obj get FILES a")
         go("obj get FILES a -f")
         assert (tmp_path / "a").read_text() == "second"
-        with pytest.raises(CommandError, match="would delete a of FILES"):
+        with raises(CommandError, snapshot, "FILES"):
             go("obj del FILES a")
         assert repr(go("obj del FILES a -f")) == "Removed FILES > a"
         for line in ("obj get FILES a", "obj info FILES a", "obj rm FILES a -f"):
-            with pytest.raises(ClientError, match="a was deleted from the object store FILES"):
+            with raises(ClientError, snapshot, "FILES"):
                 go(line)
-        assert repr(go("obj ls FILES")) == "No entries found"
+        assert_message(repr(go("obj ls FILES")), snapshot)
         go("%%nats obj put FILES --name a", "third")
         assert go("obj get FILES a -f").size == 5
 
@@ -128,21 +122,21 @@ class TestObjects:
         assert [(o.name, o.size, o.chunks) for o in table] == [("a", 0, 0), ("b", 3, 1)]
         assert go("obj get FILES a -O empty").path.read_bytes() == b""
 
-    def test_a_damaged_one_is_not_written(self, go: Bench, tmp_path: Path) -> None:
+    def test_a_damaged_one_is_not_written(self, go: Bench, tmp_path: Path, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a --chunk-size 4", "twelve chars")
         chunks = go('req $JS.API.STREAM.INFO.OBJ_FILES \'{"subjects_filter": "$O.FILES.C.>"}\'').value
         (subject,) = chunks["state"]["subjects"]
         go(f"pub {subject} more -J")
-        with pytest.raises(ClientError, match="damaged: its chunks have 16 of 12 bytes"):
+        with raises(ClientError, snapshot, 16, 12):
             go("obj get FILES a")
         go(f'req $JS.API.STREAM.PURGE.OBJ_FILES \'{{"filter": "{subject}"}}\'')
         go(f"pub {subject} 'TWELVE CHARS' -J")
-        with pytest.raises(ClientError, match="another digest"):
+        with raises(ClientError, snapshot):
             go("obj get FILES a")
         assert list(tmp_path.iterdir()) == []
 
-    def test_nothing_is_written_elsewhere(self, go: Bench, tmp_path: Path) -> None:
+    def test_nothing_is_written_elsewhere(self, go: Bench, tmp_path: Path, snapshot) -> None:
         inside = tmp_path / "inside"
         inside.mkdir()
         os.chdir(inside)
@@ -154,12 +148,12 @@ class TestObjects:
             assert got.path.read_text() == name
         for name in ("..", "a/..", "a/"):
             go(f"%%nats obj put FILES --name {name}", "x")
-            with pytest.raises(CommandError, match="cannot be the name of a file") as caught:
+            with raises(CommandError, snapshot) as caught:
                 go(f"obj get FILES {name}")
             assert "--output" in caught.value.hint
         (inside / "link").symlink_to(tmp_path / "outside.txt")
         go("%%nats obj put FILES --name link", "x")
-        with pytest.raises(CommandError, match="replace the file link"):
+        with raises(CommandError, snapshot, "link"):
             go("obj get FILES link")
         go("obj get FILES link -f")
         assert not (tmp_path / "outside.txt").exists()
@@ -167,28 +161,28 @@ class TestObjects:
         folder = tmp_path / "folder"
         folder.mkdir()
         assert go(f"obj get FILES ../up.txt -O {folder}").path == folder / "up.txt"
-        with pytest.raises(CommandError, match="There can be no file in"):
+        with raises(CommandError, snapshot):
             go("obj get FILES link -O no/such/folder")
 
-    @pytest.mark.parametrize(
-        ("line", "body", "say"),
+    @cases(
+        "line, body, facts",
         [
-            ("obj put FILES", None, "no file"),
-            ("obj put FILES missing.txt", None, "cannot be read"),
-            ("obj put FILES .", None, "cannot be read"),
-            ("obj put FILES", "text", "has no name"),
-            ("obj put FILES a --name b", "text", "a content in the cell body"),
-            ("obj put FILES --name ''", "text", "cannot be the name of an object"),
-            ("obj put FILES --name a --chunk-size 0", "text", "one byte at least"),
-            ("obj put FILES --name a -H nonsense", "text", "needs a name, a colon and a value"),
-            ("obj add 'a b'", None, "cannot be the name of an object store"),
-            ("obj add X --ttl never", None, "not a duration"),
-            ("obj add X --history 3", None, "no flag '--history'"),
+            ("obj put FILES", None),
+            ("obj put FILES missing.txt", None, "missing.txt"),
+            ("obj put FILES .", None),
+            ("obj put FILES", "text"),
+            ("obj put FILES a --name b", "text"),
+            ("obj put FILES --name ''", "text"),
+            ("obj put FILES --name a --chunk-size 0", "text", "--chunk-size"),
+            ("obj put FILES --name a -H nonsense", "text", "nonsense"),
+            ("obj add 'a b'", None, "a b"),
+            ("obj add X --ttl never", None, "--ttl", "never"),
+            ("obj add X --history 3", None, "--history"),
         ],
     )
-    def test_wrong_lines(self, go: Bench, line: str, body: str | None, say: str) -> None:
+    def test_wrong_lines(self, go: Bench, line: str, body: str | None, facts, snapshot) -> None:
         go("obj add FILES")
-        with pytest.raises(CommandError, match=say) as caught:
+        with raises(CommandError, snapshot, *facts) as caught:
             go(line, body)
         assert caught.value.hint
 
@@ -200,17 +194,12 @@ class TestObjects:
         with pytest.raises(ClientError, match="max_payload"):
             go("%%nats obj put SMALL --name a --chunk-size 2MB", "x" * 2**21)
 
-    def test_watch(self, go: Bench) -> None:
+    def test_watch(self, go: Bench, snapshot) -> None:
         go("obj add FILES")
         go("%%nats obj put FILES --name a", "text")
-        h = go("obj watch FILES --count 3")
+        h = go("obj watch FILES --count 3 --as watcher")
         go("%%nats obj put FILES --name b", "x")
         go("obj del FILES a -f")
         h.wait(5)
-        assert repr(h).splitlines() == [
-            "object watch FILES as watch1: 3 entries",
-            "#1  PUT a  4 B in 1 chunk",
-            "#2  PUT b  1 B in 1 chunk",
-            "#3  DEL a",
-        ]
+        assert_message(repr(h), snapshot)
         assert [(e.name, e.deleted) for e in h.entries] == [("a", False), ("b", False), ("a", True)]

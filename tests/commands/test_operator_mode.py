@@ -11,8 +11,9 @@ import nats
 import pytest
 
 from natslab import Lab, labs
-from natslab.errors import LabError
+from natslab.errors import CommandError, LabError, NatslabError
 from natslab.tape.event import Raft
+from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 
 
@@ -34,11 +35,11 @@ def test_a_user_logs_in_from_the_push_until_the_revocation(servers: int) -> None
     go("auth user credential joe.creds joe TEAM")
     assert [state for _, state in go("auth account push TEAM").rows] == ["updated"] * servers
     assert not go("auth account query TEAM").notes
-    assert repr(go("pub a hi --creds joe.creds")) == "Published 2 bytes to a"
+    assert go("pub a hi --creds joe.creds").count == 1
     assert "Account: TEAM" in repr(go("account info --creds joe.creds"))
     go("auth user rm joe TEAM --revoke -f")
     go("auth account push TEAM")
-    assert "refused the login" in refusal("pub a hi --creds joe.creds").what
+    assert refusal("pub a hi --creds joe.creds").reason == "revoked"
 
 
 def test_an_account_that_was_not_pushed_is_unknown() -> None:
@@ -47,16 +48,16 @@ def test_an_account_that_was_not_pushed_is_unknown() -> None:
     assert "push TEAM" in refusal("auth account query TEAM --timeout 1s").hint
 
 
-def test_what_is_signed_goes_with_the_lab(home: Path) -> None:
+def test_what_is_signed_goes_with_the_lab(home: Path, snapshot) -> None:
     with Lab.up(auth="jwt") as lab:
         go("auth operator add OTHER")
         go("auth account keys add A sensor")
         go("auth user add joe A --key sensor")
         go("auth operator select OTHER")
-        assert "logs in as sys" in refusal("auth user rm sys SYS --operator natslab -f").what
+        assert refused("auth user rm sys SYS --operator natslab -f", CommandError, "sys") == snapshot
     assert not home.exists()
     assert not lab.fleet.folder.exists()
-    assert refusal("auth account ls").what == "There is no operator."
+    refused("auth account ls", CommandError, "auth operator add")
 
 
 def test_pictures_and_reports_are_those_of_any_lab() -> None:
@@ -85,7 +86,7 @@ def test_other_clients_log_in() -> None:
         return [one["authorized_user"] for one in said["connections"]]
 
     assert asyncio.run(users()) == ["app", "app"]
-    assert "n1 counts the same" in repr(go("bench pub x --msgs 10"))
+    assert go("bench pub x --msgs 10").facts["counted"] == 10
 
 
 def test_what_was_pushed_outlasts_a_reload_and_a_restart() -> None:
@@ -104,7 +105,7 @@ def test_a_store_keeps_streams_and_logins() -> None:
         go("stream add S --subjects s --defaults")
         go("pub s x -J")
         go("auth user add joe A --credential joe.creds")
-    assert "Add --auth jwt" in refusal("%natslab up --store kept").hint
+    refused("%natslab up --store kept", LabError, "--auth jwt")
     with Lab.up(auth="jwt", store="kept"):
         assert go("stream info S --creds joe.creds").state.messages == 1
 
@@ -112,11 +113,12 @@ def test_a_store_keeps_streams_and_logins() -> None:
 def test_what_cannot_be_is_refused() -> None:
     with Lab.up(store="kept"):
         go("stream add S --subjects s --defaults")
-        with pytest.raises(LabError, match="Another lab"):
+        with pytest.raises(LabError):
             Lab.up(auth="jwt")
-    assert "with passwords" in refusal("%natslab up --auth jwt --store kept").what
-    assert "leafnodes" in refusal("%natslab leaf hub edge1 --auth jwt").what
-    with pytest.raises(LabError, match="no authentication called 'jtw'"):
+        assert labs.current().fleet.operator is None
+    assert "passwords" in refused("%natslab up --auth jwt --store kept", LabError, "kept")
+    refused("%natslab leaf hub edge1 --auth jwt", NatslabError, "leafnodes")
+    with pytest.raises(LabError, match="jtw"):
         Lab.up(auth="jtw")
     assert labs.lab is None
 

@@ -12,7 +12,9 @@ from natslab.errors import NatslabError
 from natslab.lab import Lab
 from natslab.servers.authority.grant import Grant
 from tests.kit.foreign import PASSWORD, Foreign
+from tests.kit.refusals import all_refused
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(fresh=True)
 
@@ -32,7 +34,7 @@ def test_each_verb_works_after_the_changes_that_it_names(lab: Lab, go: Bench) ->
     go("reply prices 4")
     for line, subject in {
         "pub News x": "News",
-        "sub News --queue q": "News in the queue q",
+        "sub News --queue q": "News",
         "request prices x": "prices",
         "pub Jobs x -J": "Jobs",
         "stream info JOBS": "$JS.API.STREAM.INFO.JOBS",
@@ -49,25 +51,23 @@ def test_each_verb_works_after_the_changes_that_it_names(lab: Lab, go: Bench) ->
                 break
             except NatslabError as e:
                 said.append(e.what)
-            assert said[-1].startswith("ann may not") and len(said) < 6, (line, said)
+            assert mentions(said[-1], "ann") and len(said) < 6, (line, said)
             go("natslab permissions allow ann")
-        assert f" to {subject}: " in str(said), line
+        assert mentions(said, subject), line
 
 
 @pytest.mark.parametrize("lab", [{"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
-def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., float]) -> None:
+def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     lab.add_user("shop", sub_allow="orders.*")
     lab.add_user("pricer", pub_deny=">")
     pricer = go("reply prices 4 --user pricer")
-    assert refusal(go, "request prices tea --user shop") == (
-        'shop may not subscribe to its inbox _INBOX.>: subscribe allows only ["orders.*"].\n'
-        'Smallest change: add "_INBOX_shop.>" to the subscribe allow list and connect with '
-        "--inbox-prefix _INBOX_shop. In this lab: %natslab permissions allow shop"
-    )
+    text = refusal(go, "request prices tea --user shop")
+    assert mentions(text, "_INBOX.>", '["orders.*"]', "--inbox-prefix _INBOX_shop", "permissions allow shop")
+    assert text == snapshot
     go("natslab permissions allow shop")
     ask = "request prices tea --user shop --inbox-prefix _INBOX_shop"
-    wait_for(lambda: "pricer may not publish its answer" in refusal(go, f"{ask} --timeout 200ms"))
-    assert "set allow_responses" in repr(go("natslab permissions why pricer"))
+    wait_for(lambda: mentions(refusal(go, f"{ask} --timeout 200ms"), "pricer", "publish"))
+    assert "allow_responses" in repr(go("natslab permissions why pricer"))
     pricer.stop()
     go("natslab permissions allow pricer")
     go("reply prices 4 --user pricer")
@@ -75,13 +75,13 @@ def test_both_ends_of_a_request(lab: Lab, go: Bench, wait_for: Callable[..., flo
 
 
 @pytest.mark.parametrize("lab", [{"auth": "jwt"}], indirect=True)
-def test_a_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path) -> None:
+def test_a_scoped_signing_key(lab: Lab, go: Bench, tmp_path: Path, snapshot) -> None:
     go("auth account keys add A sensor --pub-allow 'heat.{{tag(room)}}.{{name()}}'")
     go("auth account push A")
     go(f"auth user add s1 A --key sensor --tags room:hall --credential {tmp_path}/s1")
     go(f"pub heat.hall.s1 20 --creds {tmp_path}/s1")
     said = refusal(go, f"pub heat.hall.s2 20 --creds {tmp_path}/s1")
-    assert 'allows only ["heat.hall.s1"] (in the scoped signing key sensor)' in said and "%" not in said
+    assert mentions(said, '["heat.hall.s1"]', "sensor") and "%" not in said and said == snapshot
     assert lab.permissions.matrix().outcome("s1", "publish", "heat.hall.s1") == "allowed"
 
 
@@ -90,17 +90,17 @@ def test_the_grant_of_an_auth_callout(lab: Lab, go: Bench) -> None:
     lab.callout.use(lambda request: Grant("cook", pub_allow=["tea"]))
     for verb in ("pub Pay x", "bench pub Pay --msgs 10"):
         said = refusal(go, f"{verb} --token open-sesame")
-        assert 'cook may not publish to Pay: publish allows only ["tea"] (in the auth callout' in said
+        assert mentions(said, "cook", "Pay", '["tea"]', "auth callout")
     assert list(lab.permissions.matrix().users) == ["cook"]
 
 
-def test_default_permissions_of_a_configuration(lab: Lab, go: Bench) -> None:
+def test_default_permissions_of_a_configuration(lab: Lab, go: Bench, snapshot) -> None:
     lab.configure(
         "accounts { B { default_permissions: {pub: 'a.*'}, users: [{user: bo, password: open-sesame}] } }"
     )
     said = refusal(go, "pub a.b.c x --user bo --password open-sesame")
-    assert '["a.*"], and * is one token (in default_permissions)' in said
-    assert "not those of %natslab user add" in refusal(go, "natslab permissions allow bo")
+    assert mentions(said, '["a.*"]', "default_permissions") and said == snapshot
+    assert refusal(go, "natslab permissions allow bo") == snapshot
 
 
 def test_an_empty_allow_list_allows_everything(lab: Lab, go: Bench) -> None:
@@ -109,28 +109,28 @@ def test_an_empty_allow_list_allows_everything(lab: Lab, go: Bench) -> None:
     assert lab.permissions.matrix("a").outcome("bo", "publish", "a") == "allowed"
 
 
-def test_a_server_elsewhere_is_asked_for_the_rules(go: Bench, tmp_path: Path) -> None:
+def test_a_server_elsewhere_is_asked_for_the_rules(go: Bench, tmp_path: Path, snapshot) -> None:
     user = "{{user: {}, password: {}, permissions: {{publish: {{deny: '{}'}}}}}}"
     users = f"{user.format('bo', PASSWORD, 'Pay')}, {user.format('mute', PASSWORD, '>')}"
     with Foreign(tmp_path, users=users) as shop:
-        assert 'publish denies ["Pay"]' in refusal(go, f"request Pay x --server {shop.url('bo')}")
-        assert "cannot read the rule" in refusal(go, f"pub Pay x --server {shop.url('mute')}")
+        assert mentions(refusal(go, f"request Pay x --server {shop.url('bo')}"), '["Pay"]')
+        assert refusal(go, f"pub Pay x --server {shop.url('mute')}") == snapshot
 
 
-def test_bad_input(go: Bench) -> None:
-    for words, said in {
-        "try a..b": "two dots",
-        "try --user nobody": "no user 'nobody'",
-        "try a --again": "from the last time",
-        f"try {' '.join(map(str, range(201)))}": "more than the 200",
-        "allow app": "was refused nothing",
-        "needs nobody": "No client called",
-    }.items():
-        assert said in refusal(go, f"natslab permissions {words}")
+def test_bad_input(go: Bench, snapshot) -> None:
+    table = {
+        "try a..b": "a..b",
+        "try --user nobody": "nobody",
+        "try a --again": "--again",
+        f"try {' '.join(map(str, range(201)))}": "200",
+        "allow app": "app",
+        "needs nobody": "nobody",
+    }
+    assert list(all_refused(NatslabError, table, "natslab permissions {}").values()) == snapshot
 
 
 @pytest.mark.parametrize("lab", [{}, {"auth": "nkeys"}, {"auth": "jwt"}], indirect=True)
-def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench) -> None:
+def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench, snapshot) -> None:
     lab.add_user("ann", pub_allow="menu", sub_allow="menu")
 
     async def ignore(error: Exception) -> None: ...
@@ -149,9 +149,8 @@ def test_why_knows_of_a_plain_client_from_the_log(lab: Lab, go: Bench) -> None:
     for _ in range(2):
         said = str(go("natslab permissions why"))
         assert [one.client for one in lab.permissions.violations] == ["ann", *['a:"till'] * 3]
-    assert "ann may not subscribe to its inbox" in said
-    assert "jobs in the queue crew" in said
-    assert 'add "News" to the publish allow list' in said
+    assert mentions(said, "ann", "_INBOX.>", "jobs", "crew", '"News"')
+    assert said == snapshot
     go("natslab permissions allow ann")
     go("pub News x --user ann")
 
@@ -160,7 +159,7 @@ def test_events_are_those_that_the_named_user_may_hear(lab: Lab, go: Bench) -> N
     lab.add_account("SHOP")
     lab.add_user("ann", "SHOP")
     lab.add_user("deaf", sub_deny=">")
-    assert "deaf may not subscribe" in refusal(go, "events --user deaf")
+    assert mentions(refusal(go, "events --user deaf"), "deaf", "subscribe")
     heard = go("events --js-advisory --filter stream_action --user ann")
     go("stream add OTHER --subjects a --defaults")
     go("stream add OWN --subjects a --defaults --user ann")

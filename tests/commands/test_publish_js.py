@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import json
-import re
 import shutil
 from collections.abc import Callable, Iterator
 from types import SimpleNamespace
@@ -17,6 +16,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape import event
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal
 
 
@@ -47,10 +47,10 @@ def stores(lab: Lab, stream: str) -> list[event.Store]:
 
 
 class TestStored:
-    def test_where_it_is(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_where_it_is(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
         stream("ONE")
         result = go("pub one.a hello -J -H Nats-Msg-Id:7 -H Other:x")
-        assert repr(result) == "Published 5 bytes to one.a\nStored in stream ONE with sequence 1"
+        assert_message(repr(result), snapshot, 5, "one.a", "ONE", 1)
         (told,) = stores(lab, "ONE")
         assert (told.client, told.subject, told.seq, told.size, told.payload) == (
             "you",
@@ -65,62 +65,58 @@ class TestStored:
         )
         assert pub.subject == "one.a" and not pub.traced
 
-    def test_a_duplicate(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_a_duplicate(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
         stream("TWO")
         go("pub two.a hello -J -H Nats-Msg-Id:1")
         again = go("pub two.a hello -J -H Nats-Msg-Id:1")
         assert again.duplicate and again.seq == 1
-        assert repr(again).endswith("Duplicate of sequence 1 in stream TWO: not stored again")
+        assert_message(repr(again), snapshot, 1, "TWO")
         assert [e.duplicate for e in stores(lab, "TWO")] == [False, True]
         many = go("pub two.a x -J --count 20 -H 'Nats-Msg-Id:{{Count}}'")
-        assert repr(many).splitlines()[1:] == [
-            "Stored in stream TWO with sequences 2 to 20",
-            "1 were duplicates and not stored again",
-        ]
+        assert_message(repr(many), snapshot, "TWO", 2, 20, 1)
 
-    @pytest.mark.parametrize(
-        ("header", "code", "say"),
+    @cases(
+        "header, code, facts",
         [
-            ("Nats-Expected-Last-Sequence:9", 10071, "Sequence 9 was expected, but the last message of the "
-             "stream has sequence 1.* Nothing with sequence 9 was stored there yet"),
-            ("Nats-Expected-Last-Sequence:0", 10071, "Sequence 0 was expected, but the last message of the "
-             "stream has sequence 1.* Somebody published in between"),
-            ("Nats-Expected-Last-Subject-Sequence:9", 10071, "last message on three.a has sequence 1"),
-            ("Nats-Expected-Last-Msg-Id:9", 10070, "expected to be 9, but it is first"),
-            ("Nats-Expected-Stream:ORDERS", 10060, "meant for the stream ORDERS"),
+            ("Nats-Expected-Last-Sequence:9", 10071, 9, 1),
+            ("Nats-Expected-Last-Sequence:0", 10071, 0, 1),
+            ("Nats-Expected-Last-Subject-Sequence:9", 10071, "three.a", 1),
+            ("Nats-Expected-Last-Msg-Id:9", 10070, 9),
+            ("Nats-Expected-Stream:ORDERS", 10060, "ORDERS"),
         ],
-    )  # fmt: skip
+    )
     def test_expectations(
-        self, go: Bench, lab: Lab, stream: Callable[..., str], header: str, code: int, say: str
+        self, go: Bench, lab: Lab, stream: Callable[..., str], header: str, code: int, facts, snapshot
     ) -> None:
         stream("THREE")
         go("pub three.a hello -J -H Nats-Msg-Id:first")
         with pytest.raises(JetStreamError, match=str(code)) as caught:
             go(f"pub three.a hello -J -H {header}")
         assert caught.value.code == code and caught.value.hint
-        assert re.search(say, f"{caught.value.what} {caught.value.hint}")
+        assert_message(caught.value, snapshot, *facts)
         refused = stores(lab, "THREE")[-1]
         assert (refused.code, refused.seq, refused.client) == (code, 0, "you") and refused.error
 
-    def test_expectations_where_nothing_is(self, go: Bench, stream: Callable[..., str]) -> None:
+    def test_expectations_where_nothing_is(self, go: Bench, stream: Callable[..., str], snapshot) -> None:
         stream("VOID")
-        with pytest.raises(JetStreamError, match=r"there is no message on void\.a") as caught:
+        with raises(JetStreamError, snapshot, "void.a"):
             go("pub void.a x -J -H Nats-Expected-Last-Subject-Sequence:4")
-        assert "in between" not in caught.value.hint
-        go("pub void.a x -J")
-        with pytest.raises(JetStreamError, match="to be abc, but its last message has none") as caught:
-            go("pub void.a x -J -H Nats-Expected-Last-Msg-Id:abc")
-        assert "in between" not in caught.value.hint
 
-    def test_what_was_stored_before_a_refusal_is_said(self, go: Bench, stream: Callable[..., str]) -> None:
+        go("pub void.a x -J")
+        with raises(JetStreamError, snapshot, "abc"):
+            go("pub void.a x -J -H Nats-Expected-Last-Msg-Id:abc")
+
+    def test_what_was_stored_before_a_refusal_is_said(
+        self, go: Bench, stream: Callable[..., str], snapshot
+    ) -> None:
         stream("FULL", max_msgs=2, discard="new")
         with pytest.raises(JetStreamError, match="10077") as caught:
             go("pub full.a x -J --count 5")
-        assert "2 messages before it are stored" in caught.value.hint
+        assert_message(caught.value, snapshot, 2)
         stream("WIDE", max_msgs=250, discard="new")
         with pytest.raises(JetStreamError, match="10077") as caught:
             go("pub wide.a x -J --count 500")
-        assert "250 messages are stored" in caught.value.hint
+        assert_message(caught.value, snapshot, 250)
 
     def test_many_at_once_keep_their_order(self, go: Bench, stream: Callable[..., str]) -> None:
         stream("ROW", allow_atomic=True)
@@ -132,10 +128,10 @@ class TestStored:
             kept = go(f"js stream get ROW {seq}")
             assert (kept.subject, kept.data) == (f"row.{number}", f"n {number}".encode())
 
-    def test_wrong_lines(self, go: Bench) -> None:
-        with pytest.raises(NoResponders, match="No stream takes messages on nowhere"):
+    def test_wrong_lines(self, go: Bench, snapshot) -> None:
+        with raises(NoResponders, snapshot, "nowhere"):
             go("pub nowhere x -J")
-        with pytest.raises(CommandError, match="cannot be given with -J"):
+        with raises(CommandError, snapshot, "-J"):
             go("pub nowhere x -J --reply here")
 
     def test_thousands_are_counted_exactly(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
@@ -183,13 +179,10 @@ class TestStored:
 
 
 class TestAtomic:
-    def test_all(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_all(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
         stream("ALL", allow_atomic=True)
         result = go("%%nats pub 'all.{{Count}}' --atomic --send-on newline", "one\ntwo\nthree")
-        assert repr(result).splitlines() == [
-            "Published 3 messages to all.{{Count}}",
-            "Stored in stream ALL as one batch, with sequences 1 to 3",
-        ]
+        assert_message(repr(result), snapshot, 3, "ALL", 1)
         assert result.batch and result.seq == 3
         told = stores(lab, "ALL")
         assert [(e.seq, e.payload, e.count) for e in told] == [
@@ -198,9 +191,9 @@ class TestAtomic:
             (3, b"three", 1),
         ]
         assert {dict(e.headers)["Nats-Batch-Id"] for e in told} == {result.batch}
-        assert repr(go("pub all.x only --atomic")).endswith("as one batch, with sequence 4")
+        assert_message(repr(go("pub all.x only --atomic")), snapshot, 4)
 
-    def test_or_none(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_or_none(self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot) -> None:
         stream("NONE", allow_atomic=True)
         with pytest.raises(JetStreamError, match="10071"):
             go("pub none.a 'n {{Count}}' --atomic --count 3 -H Nats-Expected-Last-Sequence:5")
@@ -212,9 +205,9 @@ class TestAtomic:
         with pytest.raises(JetStreamError, match="10174") as caught:
             go("pub plain.a x --atomic --count 2")
         assert "%js stream edit PLAIN --allow-batch" in caught.value.hint
-        with pytest.raises(ClientError, match="No stream"):
+        with raises(ClientError, snapshot):
             go("pub nowhere.a x --atomic")
-        with pytest.raises(CommandError, match="waits for nothing"):
+        with raises(CommandError, snapshot):
             go("pub none.a x --atomic --sleep 1s")
         assert not [e for e in stores(lab, "NONE") if e.seq]
         info = go("req $JS.API.STREAM.INFO.NONE ''").value
@@ -222,23 +215,20 @@ class TestAtomic:
 
 
 class TestSchedule:
-    def test_later(self, go: Bench, stream: Callable[..., str], wait_for: Callable[..., float]) -> None:
+    def test_later(
+        self, go: Bench, stream: Callable[..., str], wait_for: Callable[..., float], snapshot
+    ) -> None:
         stream("PLAN", allow_msg_schedules=True, allow_msg_ttl=True)
         result = go("pub plan.job tick --schedule-after 10ms --schedule-dest plan.out --schedule-ttl 5s")
-        assert repr(result) == (
-            "Published 4 bytes to plan.job\nStored in stream PLAN with sequence 1\n"
-            "Scheduled: it is published to plan.out after 10ms and lives 5s"
-        )
+        assert_message(repr(result), snapshot, 4, "plan.job", "PLAN", 1, "plan.out", "10ms", "5s")
         assert result.seq == 1
-        stored = go("req $JS.API.STREAM.MSG.GET.PLAN '{\"seq\": 1}'").value["message"]
-        assert stored["subject"] == "plan.job"
 
         def came() -> Any:
             return go('req $JS.API.STREAM.MSG.GET.PLAN \'{"last_by_subj": "plan.out"}\'').value.get("message")
 
         wait_for(came)
         message = came()
-        assert base64.b64decode(message["data"]) == b"tick"
+        assert (message["seq"], base64.b64decode(message["data"])) == (2, b"tick")
         assert b"Nats-Scheduler: plan.job" in base64.b64decode(message["hdrs"])
 
     @pytest.mark.parametrize(
@@ -260,24 +250,28 @@ class TestSchedule:
             "Nats-Schedule-Source": "rule.in",
         }
 
-    @pytest.mark.parametrize(
-        ("flags", "say"),
+    @cases(
+        "flags, facts",
         [
-            ("--schedule-every 2s", "needs the subject"),
-            ("--schedule-dest a.b", "says nothing about when"),
-            ("--schedule-every 2s --schedule-after 1s --schedule-dest a.b", "exclude each other"),
-            ("--schedule-every 2s --schedule-dest no.a", "kept on no.a"),
-            ("--schedule-every 2s --schedule-dest 'a b'", "white space"),
-            ("--schedule-every often --schedule-dest a.b", "not a duration"),
-            ("--schedule-every 100ms --schedule-dest a.b", "shortest is 1s"),
-            ("--schedule-at soon --schedule-dest a.b", "is no time"),
-            ("--schedule-cron '* * * * *' --schedule-dest a.b", "six are needed"),
-            ("--schedule-every 2s --schedule-dest a.b --schedule-ttl 0s", "no lifetime"),
-            ("--schedule-every 2s --schedule-dest a.b --atomic", "cannot be scheduled"),
+            "--schedule-every 2s",
+            ("--schedule-dest a.b", "--schedule-dest"),
+            (
+                "--schedule-every 2s --schedule-after 1s --schedule-dest a.b",
+                "--schedule-every",
+                "--schedule-after",
+            ),
+            ("--schedule-every 2s --schedule-dest no.a", "no.a"),
+            ("--schedule-every 2s --schedule-dest 'a b'", "a b"),
+            ("--schedule-every often --schedule-dest a.b", "--schedule-every", "often"),
+            ("--schedule-every 100ms --schedule-dest a.b", "1s"),
+            ("--schedule-at soon --schedule-dest a.b", "--schedule-at", "soon"),
+            ("--schedule-cron '* * * * *' --schedule-dest a.b", "--schedule-cron", "* * * * *"),
+            ("--schedule-every 2s --schedule-dest a.b --schedule-ttl 0s", "--schedule-ttl", "0s"),
+            "--schedule-every 2s --schedule-dest a.b --atomic",
         ],
     )
-    def test_wrong_lines(self, go: Bench, flags: str, say: str) -> None:
-        with pytest.raises(CommandError, match=say) as caught:
+    def test_wrong_lines(self, go: Bench, flags: str, facts, snapshot) -> None:
+        with raises(CommandError, snapshot, *facts) as caught:
             go(f"pub no.a x {flags}")
         assert caught.value.hint
 
@@ -304,20 +298,19 @@ class TestSchedule:
         assert json.dumps(caught.value.what) and "Traceback" not in str(caught.value)
 
 
-def test_a_full_disk_is_no_missing_subscriber(go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_full_disk_is_no_missing_subscriber(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     """A server that cannot store a message says nothing, as if a subscriber had it that does not answer."""
     go("sub {s}.full")
-    assert "Somebody subscribes there" in refusal(go.fill("pub {s}.full x -J --timeout 50ms")).hint
+    assert_message(refusal(go.fill("pub {s}.full x -J --timeout 50ms")), snapshot)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4096))
     error = refusal(go.fill("pub {s}.full x -J --timeout 50ms"))
-    assert error.what == "The disk of n1 is full: nothing more can be stored."
-    assert error.hint.startswith("Free some space")
+    assert_message(error, snapshot, "n1", volatile=[r"\S+/n1/store"])
 
 
-def test_an_interest_stream_that_nobody_reads(go: Bench, stream: Callable[..., str]) -> None:
+def test_an_interest_stream_that_nobody_reads(go: Bench, stream: Callable[..., str], snapshot) -> None:
     stream("NEWS", retention="interest")
-    note = "nothing is kept: NEWS keeps messages by interest, and no consumer takes news.a."
-    assert go("pub news.a x -J").notes == [note]
+    (note,) = go("pub news.a x -J").notes
+    assert_message(note, snapshot, "NEWS", "news.a")
     go("js consumer add NEWS b --filter news.b")
     assert go("pub news.a x -J --count 2").notes == [note]
     assert go("pub news.b x -J").notes == []

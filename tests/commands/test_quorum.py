@@ -3,6 +3,7 @@
 from natslab import Lab
 from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions
 
 
 def test_a_removed_peer_is_not_missed():
@@ -14,5 +15,6 @@ def test_a_removed_peer_is_not_missed():
         lab.server(leader).kill()
         for line in (f"stream ls --on {left} --timeout 500ms", "natslab kill meta"):
             error = refusal(line)
-            assert f"without 2 of its 2 servers, and {left} is alone: {leader} is down" in error.what
+            assert mentions(error.what, 2, left, leader, "down") and not mentions(error.what, removed)
+            assert not mentions(error.what, 3)
             assert error.hint == f"%natslab restart {leader}"

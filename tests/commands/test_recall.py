@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from concurrent.futures import Future
 from pathlib import Path
 
@@ -14,6 +15,8 @@ from natslab.commands.learning.recall import RecallCard
 from natslab.errors import CommandError
 from natslab.learning import progress
 from natslab.learning.progress import Note
+from tests.kit.refusals import assert_message, raises
+from tests.kit.wording import mentions, stable
 
 
 @pytest.fixture
@@ -24,17 +27,17 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Path) -> None:
+def test_it_asks_again_with_other_numbers_and_notes_what_is_right_now(folder: Path, snapshot) -> None:
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
     assert [question.bet.id for question in card.questions] == ["copies", "late"]  # no lesson asks for `gone`
-    assert "3 clients listen" in card.html(True)
+    assert_message(text_of(card), snapshot, 3)
     assert card.questions[0].run is not None and card.questions[0].run.result(30) == ["3"]
     card.say("3")
-    assert "You said 3. The server sent 3." in card.html(True)
+    assert text_of(card) == snapshot
     card.say("\tnext")
     card.say("\tskip")
-    assert "That was all" in card.html(True)
+    assert text_of(card) == snapshot
     standing = {key[2]: how for key, (how, _) in progress.standings(progress.read(folder)).items()}
     assert standing == {"copies": "sure", "late": "shaky", "gone": "shaky"}
 
@@ -53,15 +56,13 @@ def test_the_numbers_differ_from_those_of_the_last_time(
 
 
 def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
-    folder: Path, monkeypatch: pytest.MonkeyPatch
+    folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
 ) -> None:
     monkeypatch.setattr(own_run, "begin", lambda cell: done(TimeoutError()))
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)
     card.say("3")
-    shown = card.html(True)
-    assert "gave no answer" in shown and "Five clients listen" in shown and "The server sent 5." in shown
-    assert "You said" not in shown
+    assert_message(text_of(card), snapshot, 5)
     assert len(progress.read(folder)) == 3  # nothing was said to that question
 
 
@@ -76,28 +77,35 @@ def test_nothing_is_asked_where_nobody_learns(folder: Path, monkeypatch: pytest.
     assert parse("natslab recall").run() is None
 
 
-def test_a_file_that_cannot_be_read_ends_no_lesson(folder: Path) -> None:
+def test_a_file_that_cannot_be_read_ends_no_lesson(folder: Path, snapshot) -> None:
     (folder / progress.FILE).write_text('{"kind": "progress", "format": 99}\n')
-    assert "newer natslab" in str(parse("natslab recall").run())
+    assert stable(parse("natslab recall").run()) == snapshot
 
 
-def test_a_bet_says_which_of_its_lesson_it_is(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_bet_says_which_of_its_lesson_it_is(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, snapshot
+) -> None:
     def shown(name: str) -> str:
-        return parse(f"natslab predict {name}", "How many?\n- 1\n- 2").run().html(True)  # type: ignore[union-attr]
+        return text_of(parse(f"natslab predict {name}", "How many?\n- 1\n- 2").run())
 
-    assert "1 of 4 in this lesson" in shown("patterns")
-    assert "in this lesson" not in shown("mine")
+    assert_message(shown("patterns"), snapshot, 1, 4)
+    assert not mentions(shown("mine"), 4)
     monkeypatch.delenv("JPY_SESSION_NAME")
-    assert "in this lesson" not in shown("patterns")
+    assert not mentions(shown("patterns"), 4)
 
 
-def test_an_answer_waits_for_its_run(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_answer_waits_for_its_run(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     cells = ["", "%%natslab predict n\nHow many?\n- 1\n- 2", "%%natslab answer n 2"]
     monkeypatch.setattr(shell_words, "_cells", lambda: cells)
     parse("natslab predict n", "How many?\n- 1\n- 2").run()
-    with pytest.raises(CommandError, match="Nothing has run since the bet"):
+    with raises(CommandError, snapshot):
         parse("natslab answer n 2").run()
     cells.insert(2, "%nats pub a")
-    assert str(parse("natslab answer n 2").run()) == "It was 2."
-    with pytest.raises(CommandError, match="no value"):
+    assert_message(str(parse("natslab answer n 2").run()), snapshot, 2)
+    with raises(CommandError, snapshot):
         parse("natslab answer n").run()
+
+
+def text_of(card):
+    """The card without its markup."""
+    return " ".join(re.sub(r"<style.*?</style>|<[^>]*>", " ", card.html(True), flags=re.DOTALL).split())

@@ -7,9 +7,11 @@ from collections.abc import Iterator
 import pytest
 
 from natslab.drill import Drill, compare, stored, until
-from natslab.errors import ClientError
+from natslab.errors import ClientError, CommandError, LabError
 from natslab.lab import Lab
+from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 
 @pytest.fixture
@@ -18,33 +20,44 @@ def three() -> Iterator[Lab]:
         yield lab
 
 
-def test_a_drill_counts_what_is_lost_although_its_numbers_are_used_again(three: Lab) -> None:
+def test_a_drill_counts_what_is_lost_although_its_numbers_are_used_again(three: Lab, snapshot) -> None:
     go("js stream add ORDERS --subjects orders --defaults")
     home = three.leader("ORDERS")
     other = next(name for name in three.servers if name != home)
     go(f"server cluster step-down --host {other}")
     drill = Drill("none", "orders", on=other)
     drill.publish(3)
-    with pytest.raises(ClientError, match="no figures yet"):
+    with pytest.raises(ClientError):
         compare(drill)
     with drill.outage():
         three.server(home).kill()
         refusal(f"js stream rm ORDERS --timeout 200ms --on {other}")
-        assert "did not answer" in repr(go(f"js stream rm ORDERS -f --timeout 2s --on {other}"))
+        assert stable(repr(go(f"js stream rm ORDERS -f --timeout 2s --on {other}")), home) == snapshot
         three.server(home).start()
         until(lambda: go(f"js stream add NEW --subjects orders --defaults --on {other}"))
         drill.publish(3)
     assert (drill.acked, drill.lost, stored("NEW", "C1")) == (3, 3, 4)
     assert "3 of 3" in repr(compare(drill))
-    with pytest.raises(ClientError, match="No stream served nowhere"):
+    with pytest.raises(ClientError, match="nowhere"):
         Drill("none", "nowhere", on=other, within=0).publish(1)
 
 
-def test_a_rescue_is_the_last_resort(three: Lab) -> None:
+def test_a_rescue_is_the_last_resort(three: Lab, snapshot) -> None:
     three.server("n1").kill()
-    assert "nothing to rescue" in refusal("natslab rescue -f").what
+    assert refused("natslab rescue -f", LabError) == snapshot(name="majority")
     three.cut("n2", "n3")
-    assert "two leaders" in refusal("natslab rescue -f").what
+    assert refused("natslab rescue -f", LabError) == snapshot(name="partition")
     three.server("n2").kill()
-    assert "would remove n1 and n2 for good" in refusal("natslab rescue").what
+    assert refused("natslab rescue", CommandError, "n1", "n2", "-f") == snapshot(name="no force")
     assert len(three.servers) == 3
+    three.server("n3").kill()
+    refused("natslab rescue -f", LabError, "%natslab restart n1")
+    assert len(three.servers) == 3
+
+
+def test_a_single_server_has_no_meta_group_and_no_rescue():
+    with Lab.up() as lab:
+        refused("natslab rescue -f", LabError, "--servers")
+        with pytest.raises(LabError) as caught:
+            lab.leader()
+        assert mentions(caught.value, "--servers")

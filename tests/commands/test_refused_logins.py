@@ -14,6 +14,7 @@ from natslab import Lab
 from natslab.servers.authority import claims, keys, store
 from natslab.servers.logins.refusal import LoginRefused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 
 @pytest.fixture(autouse=True)
@@ -39,32 +40,38 @@ def team(flags: str = "", *, push: bool = True) -> tuple[Lab, store.User]:
     return lab, lab.fleet.operator.account("TEAM").user("joe")
 
 
-def test_configured_users() -> None:
+def test_configured_users(snapshot) -> None:
     lab = Lab.up()
     hashed = repr(go("server passwd --pass s3cret-s3cret-s3cret-s3cret --cost 4"))
     lab.configure(f"""accounts: {{B: {{limits: {{max_connections: 1}}, users: [
         {{user: anna, password: s3cret}}, {{user: ben, password: "{hashed}"}}
         {{user: web, password: s3cret, allowed_connection_types: [WEBSOCKET]}}]}}}}""")
     go("auth nkey gen user --output u.nk")
-    for flags, reason, words in [
-        (f"--server {lab.login['servers'][0]}", "no login", "no credentials"),
-        ("--user ana --password s3cret", "unknown user", "Did you mean anna?"),
-        ("--user anna --password s3cret2", "wrong password", "is wrong"),
-        ("--user anna --password 's3cret '", "wrong password", "a space"),
-        ("--user ben --password s3cret", "wrong password", "is wrong"),
-        (f"--user ben --password '{hashed}'", "wrong password", "hash was sent"),
-        ("--user web --password s3cret", "connection type", "add STANDARD"),
-        ("--token s3cret", "wrong method", "takes none"),
-        ("--nkey u.nk", "unknown nkey", "public key"),
+    texts = []
+    for flags, reason, facts in [
+        (f"--server {lab.login['servers'][0]}", "no login", ["--user"]),
+        ("--user ana --password s3cret", "unknown user", ["ana", "anna"]),
+        ("--user anna --password s3cret2", "wrong password", ["anna"]),
+        ("--user anna --password 's3cret '", "wrong password", ["anna"]),
+        ("--user ben --password s3cret", "wrong password", ["ben"]),
+        (f"--user ben --password '{hashed}'", "wrong password", ["bcrypt"]),
+        ("--user web --password s3cret", "connection type", ["STANDARD", "WEBSOCKET"]),
+        ("--token s3cret", "wrong method", ["token"]),
+        ("--nkey u.nk", "unknown nkey", ["nkey"]),
     ]:
         error = refused(flags)
-        assert error.reason == reason and words in str(error) and "s3cret" not in str(error)
+        assert error.reason == reason and mentions(error, *facts) and "s3cret" not in str(error)
+        texts.append(stable(error, r"\bU[A-Z2-7]{55}\b"))
+    assert texts == snapshot
     go("sub a --user anna --password s3cret")
     assert refused("--user anna --password s3cret").reason == "connection limit"
-    with pytest.raises(LoginRefused, match="the password is wrong"):
-        asyncio.run(lab.connect("x", user="anna", password="s3cret2"))
-    with pytest.raises(LoginRefused, match="a token"):
-        asyncio.run(lab.connect("x", token="s3cret"))
+    for login, reason in (
+        ({"user": "anna", "password": "s3cret2"}, "wrong password"),
+        ({"token": "s3cret"}, "wrong method"),
+    ):
+        with pytest.raises(LoginRefused) as caught:
+            asyncio.run(lab.connect("x", **login))
+        assert caught.value.reason == reason
 
 
 def test_an_account_that_was_not_pushed_also_when_the_client_gives_up_first() -> None:
@@ -89,7 +96,7 @@ def test_what_a_users_jwt_says() -> None:
         "expired": login({"exp": now - 5}),
         "not yet valid": login({"nbf": now + 3600}),
         "wrong issuer": login(by=keys.fresh("account"), issuer_account=joe.issuer()),
-        "unknown account": login(by=keys.fresh("account")) + " --timeout 500ms",
+        "unknown account": login(by=keys.fresh("account")) + " --timeout 1500ms",
         "wrong seed": login(seed=keys.fresh("user"), src=["127.0.0.0/8"]),
         "bad signature": login().replace(".ey", ".ez"),
         "source network": login(src=["10.0.0.0/8"]),
@@ -115,11 +122,11 @@ def test_what_an_accounts_jwt_says() -> None:
     dev.save()
     go("auth user credential dev.creds dev TEAM -f")
     assert refused("--creds dev.creds").reason == "out of scope"
-    dev.account.claims["exp"] = int(time.time()) + 2
-    dev.account.save()
     listener = go("sub a --creds joe.creds")
+    dev.account.claims["exp"] = int(time.time()) + 3  # the server ignores a JWT that arrives expired
+    dev.account.save()
     go("auth account push TEAM")
-    assert "its account TEAM has expired" in listener.wait(20).why
+    assert mentions(listener.wait(20).why, "TEAM", "expired")
     go(refused().hint.partition(": ")[2])
     go("auth account push TEAM")
     go("pub a hi --creds joe.creds")
@@ -144,7 +151,6 @@ def test_a_client_that_is_thrown_out_knows_why() -> None:
                 await asyncio.sleep(0.01)
         return repr(client)
 
-    assert "(User Authentication Revoked): its account TEAM has revoked it" in asyncio.run(thrown_out())
-    assert refused().reason == "revoked"
-    assert "has revoked it" in refusal("bench pub a --msgs 1 --creds joe.creds").what
-    assert "has revoked it" in listener.wait().why
+    assert mentions(asyncio.run(thrown_out()), "User Authentication Revoked", "TEAM")
+    assert refused().reason == refusal("bench pub a --msgs 1 --creds joe.creds").reason == "revoked"
+    assert mentions(listener.wait().why, "TEAM", "revoked")

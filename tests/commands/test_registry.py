@@ -17,6 +17,8 @@ from natslab.commands.cli import registry
 from natslab.commands.cli.flags import seconds
 from natslab.commands.run import Command
 from natslab.errors import CommandError, NatslabError
+from tests.kit.refusals import assert_message, cases, raises
+from tests.kit.wording import mentions
 
 DATA = Path(__file__).parents[1] / "data"
 SURFACE = json.loads((DATA / "commands.json").read_text(encoding="utf-8"))
@@ -24,9 +26,9 @@ DOCUMENTED = (DATA / "documented-commands.txt").read_text(encoding="utf-8").spli
 
 #: What differs from the CLI on purpose, and why.
 LEFT_OUT = {
-    ("*", "env"): "the lab of the notebook decides where a line goes, not the environment of the kernel",
-    ("server list", "sort", "default"): "by name, because an order by round trip differs from run to run",
-    ("*", "no-no-context"): "the flag is itself the negation",
+    ("*", "env"),  # the notebook's lab is the target, whatever the kernel's environment says
+    ("server list", "sort", "default"),  # by name: an order by round trip differs from run to run
+    ("*", "no-no-context"),  # the flag is itself the negation
 }
 #: Configurations: what a line does not say is not sent, and is then as the server's default.
 UNSAID = ("stream add", "stream edit", "stream copy")
@@ -78,7 +80,7 @@ def test_every_command_is_there_or_left_out_for_a_reason() -> None:
             continue
         with pytest.raises(CommandError) as caught:
             parse(path)
-        assert caught.value.what.startswith("natslab has no `nats "), path
+        assert mentions(caught.value.what, f"nats {path.split()[0]}", caught.value.word), path
         assert caught.value.hint, path
         known -= {*path.split(), *said["aliases"]}
     assert known == {"backup", "restore"}, "these are there now, or never were"  # two of older versions
@@ -180,45 +182,44 @@ def test_aliases(line: str, verb: str) -> None:
     assert command.verb == verb
 
 
-@pytest.mark.parametrize(
-    ("line", "what", "hint"),
+@cases(
+    "line, facts",
     [
-        ("publsh a b", "no verb 'publsh'", "Did you mean publish?"),
-        ("strem ls", "no verb 'strem'", "Did you mean stream?"),
-        ("contxt ls", "no verb 'contxt'", "Did you mean context?"),
-        ("js strem ls", "no verb 'strem' in js", "Did you mean stream?"),
-        ("js pub a b", "no verb 'pub' in js", "%nats pub"),
-        ("stream ad X", "no verb 'ad' in nats stream", "Did you mean add?"),
-        ("jobs", "no verb 'jobs'", "%natslab jobs"),
-        ("natslab upp", "no verb 'upp'", "Did you mean up?"),
-        ("natslab pub x", "no verb 'pub'", "%nats pub"),
-        ("pub a b --cuont 3", "no flag '--cuont'", "--count"),
-        ("pub a b --frobnicate", "no flag '--frobnicate' for publish", ""),
-        ("pub a -5", "no flag '-5'", "goes after --"),
-        ("pub", "publish needs a subject", "For example: %nats pub"),
-        ("pub a b c", "cannot use the words 'c'", "quotes"),
-        ("pub a {order_id: 7}", "cannot use the words '7}'", "Single quotes"),
-        ("pub a b --count", "--count", ""),
-        ("pub a b --count ten", "--count: 'ten' is not a whole number", ""),
-        ("pub a b --count 0", "--count: 0 is less than 1", ""),
-        ("pub a b --sleep soon", "'soon' is not a duration", ""),
-        ("pub a b --send-on never", "--send-on", ""),
-        ("pub a b | wc", "The | is an ordinary word", "no shell"),
-        ("pub a b > f", "The > is", "no shell"),
-        ("pub a b && pub c d", "The && is", "no shell"),
-        ("pub a b --jetstream=yes", "--jetstream", ""),
-        ("pub 'a", "quote", "Close it"),
-        ("sub a --wait 1x", "'1x' is not a duration", ""),
-        ("server list many", "expect", ""),
-        ("natslab kill n1 n2", "cannot use the words 'n2'", ""),
-        ("rtt {=x}", "no notebook", ""),
+        ("publsh a b", "publsh", "publish"),
+        ("strem ls", "strem", "stream"),
+        ("contxt ls", "contxt", "context"),
+        ("js strem ls", "strem", "js", "stream"),
+        ("js pub a b", "pub", "js", "%nats pub"),
+        ("stream ad X", "ad", "add"),
+        ("jobs", "jobs", "%natslab jobs"),
+        ("natslab upp", "upp", "up"),
+        ("natslab pub x", "pub", "%nats pub"),
+        ("pub a b --cuont 3", "--cuont", "--count"),
+        ("pub a b --frobnicate", "--frobnicate"),
+        ("pub a -5", "-5"),
+        ("pub", "%nats pub"),
+        ("pub a b c", "c"),
+        ("pub a {order_id: 7}", "7}"),
+        ("pub a b --count", "--count"),
+        ("pub a b --count ten", "--count", "ten"),
+        ("pub a b --count 0", "--count", 0, 1),
+        ("pub a b --sleep soon", "soon"),
+        ("pub a b --send-on never", "--send-on"),
+        ("pub a b | wc", "|"),
+        ("pub a b > f", ">"),
+        ("pub a b && pub c d", "&&"),
+        ("pub a b --jetstream=yes", "--jetstream"),
+        "pub 'a",
+        ("sub a --wait 1x", "1x"),
+        ("server list many", "many"),
+        ("natslab kill n1 n2", "n2"),
+        "rtt {=x}",
     ],
 )
-def test_sentences(line: str, what: str, hint: str) -> None:
+def test_sentences(line: str, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         parse(line)
-    assert what in caught.value.what
-    assert hint in caught.value.hint
+    assert_message(caught.value, snapshot, *facts)
     assert "\n" not in caught.value.what
 
 
@@ -268,14 +269,14 @@ def test_durations(text: str, want: float | None) -> None:
     assert seconds(text) == want
 
 
-def test_a_body_where_none_belongs() -> None:
+def test_a_body_where_none_belongs(snapshot) -> None:
     for line in ("sub x", "rtt", "server list", "natslab status", "trace x"):
-        with pytest.raises(CommandError, match="takes no cell body"):
+        with raises(CommandError, snapshot):
             parse(line, "text")
 
 
-def test_an_empty_body() -> None:
-    with pytest.raises(CommandError, match="cell body is empty"):
+def test_an_empty_body(snapshot) -> None:
+    with raises(CommandError, snapshot):
         parse("pub x", "")
 
 
@@ -291,31 +292,27 @@ def test_only_natslab_errors() -> None:
             parse(wrong)  # type: ignore[arg-type]
 
 
-@pytest.mark.parametrize(
-    ("line", "hint"),
+@cases(
+    "line, facts",
     [
-        ("js stream info O --ttl 3", "Help: %js stream info --help"),
-        ("js stream edit O --storage memory", "Make another one: %js stream add --help"),
-        ("js stream edit O --max-msg 3", "Did you mean --max-msgs?"),
-        ("js stream nope", "What there is: %nats stream --help"),
-        ("natslab close", "What there is: %natslab --help"),
-        ("pub o.a x -j", "Did you mean -J?"),
-        ("natslab term O c 1 'bad order'", "The reason goes after a flag: --reason 'bad order'"),
-        ("js kv put C k", ""),
+        ("js stream info O --ttl 3", "%js stream info --help"),
+        ("js stream edit O --storage memory", "%js stream add --help"),
+        ("js stream edit O --max-msg 3", "--max-msgs"),
+        ("js stream nope", "%nats stream --help"),
+        ("natslab close", "%natslab --help"),
+        ("stream cluster nope", "%nats stream cluster --help"),
+        ("pub o.a x -j", "-J"),
+        ("natslab term O c 1 'bad order'", "--reason 'bad order'"),
+        ("js kv put C k", "%%js kv put C k"),
     ],
 )
-def test_what_is_suggested_is_near(line: str, hint: str) -> None:
-    if not hint:
-        with pytest.raises(CommandError) as caught:
-            parse(line).run()
-        assert caught.value.hint == "Write it behind the key, or in the cell body of %%js kv put C k"
-        return
-    with pytest.raises(CommandError) as caught:
-        parse(line)
-    assert caught.value.hint == hint
+def test_what_is_suggested_is_near(line: str, facts, snapshot) -> None:
+    with raises(CommandError, snapshot) as caught:
+        parse(line).run()
+    assert mentions(caught.value.hint, *facts)
 
 
-def test_a_verb_explains_itself_by_its_declaration(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_verb_explains_itself_by_its_declaration(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     monkeypatch.setattr(registry.NATS, "commands", dict(registry.NATS.commands))
 
     @registry.NATS.verb("greet", why="It says hello.", wire=lambda line: [f"PUB {line.values['who']} 5"])
@@ -325,7 +322,7 @@ def test_a_verb_explains_itself_by_its_declaration(monkeypatch: pytest.MonkeyPat
 
     registry.NATS.verb("wave")(lambda context: None)
     registry.NATS.commands["wave"].help = "Wave to everybody."
-    assert repr(parse("greet sue --explain").run()) == "It says hello.\n\nOn the wire:\n  PUB sue 5"
+    assert_message(repr(parse("greet sue --explain").run()), snapshot)
     assert repr(parse("wave --explain").run()) == "Wave to everybody."
     assert parse("wave --explain").run().json() == {"verb": "wave", "why": "Wave to everybody."}
 
@@ -347,27 +344,20 @@ def test_each_verb_is_found_by_the_text_of_its_file() -> None:
                 assert verb.run.__module__ in declaring(group, name), " ".join((*path, name))
 
 
-@pytest.mark.parametrize(
-    ("line", "body", "what"),
+@cases(
+    "line, body, facts",
     [
-        ("rtt 999999999999", None, "iterations: 999999999999 is more than 100,000."),
-        (
-            "js stream add S --max-msg-size 5GB",
-            None,
-            "--max-msg-size: '5GB' is too large: 2,147,483,647 bytes",
-        ),
-        ("js kv add B --max-value-size 5GB", None, "--max-value-size: '5GB' is too large"),
-        ("js consumer add S c --sample 101", None, "--sample: 101 is more than 100."),
-        ("js stream S", "max_msg_size: 5GB", "max_msg_size: '5GB' is too large."),
-        ("js kv B", "max_value_size: 5GB", "max_value_size: '5GB' is too large."),
-        (
-            "pub a b --atomic --count 999999999999",
-            None,
-            "999,999,999,999 messages are too many for one batch.",
-        ),
+        ("rtt 999999999999", None, "999999999999", "100,000"),
+        ("js stream add S --max-msg-size 5GB", None, "--max-msg-size", "5GB", "2,147,483,647"),
+        ("js kv add B --max-value-size 5GB", None, "--max-value-size", "5GB"),
+        ("js consumer add S c --sample 101", None, "--sample", 101, 100),
+        ("js stream S", "max_msg_size: 5GB", "max_msg_size", "5GB"),
+        ("js kv B", "max_value_size: 5GB", "max_value_size", "5GB"),
+        ("pub a b --atomic --count 999999999999", None, "999,999,999,999"),
     ],
 )
-def test_more_than_the_server_or_a_person_can_take(line: str, body: str | None, what: str) -> None:
+def test_more_than_the_server_or_a_person_can_take(line: str, body: str | None, facts, snapshot) -> None:
     with pytest.raises(CommandError) as caught:
         parse(line, body).run()
-    assert caught.value.what.startswith(what) and caught.value.hint
+    assert_message(caught.value, snapshot, *facts)
+    assert caught.value.hint

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import copy
 import json
 
-import pytest
-
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.results import Message, Rows, Text, one_line, plain
+from natslab.commands.cli.info import Facts, StreamInfo
+from natslab.commands.cli.report import Report, ordered
+from natslab.commands.cli.results import Hop, Message, Rows, Text, Traced, one_line, plain
+from tests.kit.refusals import assert_message, raises
 
 EVIL = "<script>alert('x')</script>\x1b[2J\x00\u202e"
 
@@ -29,12 +30,12 @@ def test_rows_are_escaped() -> None:
     assert list(result) == [{"a": EVIL}] and len(result) == 1 and result[0] == {"a": EVIL}
 
 
-def test_facts() -> None:
+def test_facts(snapshot) -> None:
     result = Facts({"Head": [("Name", EVIL), ("Other", "1")]}, {"account": "A"})
     assert result.account == "A"
     assert "\x1b" not in repr(result)
     assert "<script" not in result._repr_mimebundle_()["text/html"]
-    with pytest.raises(AttributeError, match="there is account"):
+    with raises(AttributeError, snapshot):
         _ = result.nope
 
 
@@ -47,10 +48,10 @@ def test_json_and_quiet() -> None:
     assert result._ipython_display_() is None
 
 
-def test_notes() -> None:
+def test_notes(snapshot) -> None:
     result = Text("words")
     result.notes.append("mind this.")
-    assert repr(result) == "words\nNote: mind this."
+    assert_message(result, snapshot, "words", "mind this.")
 
 
 def test_message() -> None:
@@ -59,3 +60,34 @@ def test_message() -> None:
     assert repr(message) == "Message('a', b'{\"x\": 1}', headers={'H': 'v'})"
     assert message.facts() == {"subject": "a", "data": '{"x": 1}', "headers": {"H": "v"}, "reply": "r"}
     assert Message("a", b"\xff").text == "\\xff"
+
+
+def test_trace_shows_every_kind_of_step(snapshot):
+    hops = [
+        Hop("n1", "in", name="shop", cluster="east"),
+        Hop("n1", "map", to="orders.eu"),
+        Hop("n1", "export", to="b.orders", account="B"),
+        Hop("n1", "import", to="c.orders", account="C"),
+        Hop("n1", "egress", "route", "n2"),
+        Hop("n2", "store", subject="orders.eu", stream="ONE", depth=1),
+        Hop("n2", "store", subject="orders.eu", stream="TWO", depth=1, error="sealed"),
+    ]
+    assert_message(Traced("orders", hops), snapshot, "east", "orders.eu", "B", "C", "ONE", "TWO", "sealed")
+
+
+def test_terminal_shows_the_longer_table():
+    result = Rows("", ["Name"], [["a"]], [])
+    assert result.terminal() == repr(result)
+    result.at_length = ["Name", "Port"], [["a", "4001"]]
+    assert "4001" in result.terminal() and "4001" not in repr(result)
+
+
+def test_info_results_can_be_copied():
+    info = StreamInfo({"config": {"name": "S"}, "state": {"messages": 3}})
+    assert copy.copy(info).name == "S"
+    assert copy.copy(info.state).messages == 3
+
+
+def test_report_without_a_sort_column_can_be_reversed():
+    assert ordered([2, 1, 3], [], None, True, ties=int) == [3, 2, 1]
+    assert repr(Report([], [], empty="empty")) == "empty"

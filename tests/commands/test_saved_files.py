@@ -16,6 +16,7 @@ from natslab.errors import ClientError
 from natslab.lab import Lab
 from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
+from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal
 
 #: What programs do to a file that they save.
@@ -45,7 +46,7 @@ def test_configurations(saved: Callable[[str], Path]) -> None:
         assert read_file(saved(text), STREAM, "stream") == want
 
 
-def test_logins(saved: Callable[[str], Path]) -> None:
+def test_logins(saved: Callable[[str], Path], snapshot) -> None:
     seed = nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER).decode()
     text = (
         "-----BEGIN NATS USER JWT-----\na.b-_.c\n------END NATS USER JWT------\n\n"
@@ -55,7 +56,7 @@ def test_logins(saved: Callable[[str], Path]) -> None:
     assert (credentials.jwt, credentials.seed) == ("a.b-_.c", seed)
     assert login_files.jwt(saved(text)) == "a.b-_.c"
     assert login_files.from_flags({"nkey": saved(seed)}, in_url=False).seed == seed
-    with pytest.raises(ClientError, match="holds no nkey seed"):
+    with raises(ClientError, snapshot, "nkey"):
         login_files.from_flags({"nkey": saved("x")}, in_url=False)
 
 
@@ -92,19 +93,19 @@ def test_values_are_what_was_written(text: str, want: object) -> None:
     assert read_config(text, STREAM, "stream") == want
 
 
-@pytest.mark.parametrize(
-    ("text", "what"),
+@cases(
+    "text, facts",
     [
-        ("apiVersion: jetstream.nats.io/v1beta2\nkind: Stream\nspec: {name: A}", "stands under its spec"),
-        (r'{"description": "\ud83d"}', "half of a character"),
-        ('{"max_msgs": 1,\n"max_msgs": 2}', "max_msgs is there twice"),
-        ('{"max_msgs": 1\n"max_age": 2}', "in line 2"),
-        ("placement:\n\tcluster: A", "in line 2"),
-        ('"subjects": ["a"],\n"max_age": 2', "in line 1"),
+        ("apiVersion: jetstream.nats.io/v1beta2\nkind: Stream\nspec: {name: A}", "spec"),
+        r'{"description": "\ud83d"}',
+        ('{"max_msgs": 1,\n"max_msgs": 2}', "max_msgs"),
+        ('{"max_msgs": 1\n"max_age": 2}', 2),
+        ("placement:\n\tcluster: A", 2),
+        ('"subjects": ["a"],\n"max_age": 2', 1),
     ],
 )
-def test_what_cannot_be_read_is_named(text: str, what: str) -> None:
-    assert what in refusal("stream add X", text).what
+def test_what_cannot_be_read_is_named(text: str, facts, snapshot) -> None:
+    assert_message(refusal("stream add X", text), snapshot, *facts)
 
 
 def test_info_is_a_configuration(go: Bench) -> None:

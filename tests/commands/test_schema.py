@@ -8,7 +8,10 @@ from pathlib import Path
 import pytest
 
 from natslab.commands import parse
+from natslab.errors import CommandError
+from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, refusal
+from tests.kit.wording import mentions
 
 
 @pytest.mark.parametrize(
@@ -30,13 +33,14 @@ def test_what_the_server_says(go: Bench, subject: str, type: str) -> None:
     go("con add {S} c --filter {s}.a")
     go.fill_with(3)
     said = go(f"schema request '{subject}'")
-    assert repr(said) == f"The answer is a valid io.nats.jetstream.api.v1.{type}"
+    assert said.exit_status == 0 and mentions(repr(said), f"io.nats.jetstream.api.v1.{type}")
 
 
 def test_services(go: Bench) -> None:
     handle = go("service serve demo")
     for what in ("PING", "INFO", "STATS"):
-        assert "valid io.nats.micro.v1." in repr(go(f"schema request '$SRV.{what}.demo'"))
+        result = go(f"schema request '$SRV.{what}.demo'")
+        assert result.exit_status == 0 and f"io.nats.micro.v1.{what.lower()}_response" in repr(result)
     handle.stop()
 
 
@@ -50,8 +54,8 @@ def test_a_file(tmp_path: Path, go: Bench) -> None:
     assert said.exit_status == 1
     assert [fault.partition(":")[0] for fault in sorted(said.json())] == ["it", "max_age", "subjects"]
     file.write_text('{"name": ')
-    assert "is no JSON" in refusal(line).what
-    assert refusal(line.replace("_request", "_requests")).hint == "See them: %nats schema search"
+    refused(line, CommandError, "orders.json", "JSON")
+    refused(line.replace("_request", "_requests"), CommandError, "%nats schema search")
 
 
 def test_search_and_show(go: Bench) -> None:
@@ -73,4 +77,34 @@ def test_cheats(tmp_path: Path, go: Bench) -> None:
     assert {"kv", "stream", "service"} <= set(go("cheat --list").facts)
     go(f"cheat --save '{tmp_path}/cheats'")
     assert "\nnats kv put" in (tmp_path / "cheats" / "kv").read_text()
-    assert "There is no cheat for pub" in refusal("cheat pub").what
+    assert mentions(refusal("cheat pub").what, "pub")
+
+
+def test_options_of_a_request(go: Bench, snapshot) -> None:
+    kind = "io.nats.jetstream.api.v1.account_info_response"
+    (reply,) = go(f"schema request '$JS.API.INFO' --schema {kind} --show").notes
+    assert json.loads(reply)["type"] == kind
+    go("reply untyped '{}'")
+    table = {
+        "request '$JS.API.INFO' --schema other": kind,
+        "request untyped": "",
+        "search (": "(",
+        "info pub_ack": "io.nats.jetstream.api.v1.pub_ack_response",
+    }
+    assert all_refused(CommandError, table, "schema {}") == snapshot
+
+
+@pytest.mark.parametrize(
+    ("kind", "content", "field"),
+    [
+        ("stream_create_request", {"name": "S", "retention": "forever"}, "retention"),
+        ("stream_create_request", {"name": "S", "metadata": {"a": 1}}, "metadata.a"),
+        ("stream_create_request", {"name": "S", "placement": {"cluster": 1}}, "placement.cluster"),
+        ("consumer_pause_request", {"pause_until": 5}, "pause_until"),
+        ("stream_purge_response", {"success": True}, "it"),
+    ],
+)
+def test_a_wrong_field_is_named(tmp_path: Path, kind: str, content: dict, field: str) -> None:
+    (tmp_path / "a.json").write_text(json.dumps(content))
+    result = parse(f"schema validate io.nats.jetstream.api.v1.{kind} {tmp_path}/a.json").run()
+    assert [fault.partition(":")[0] for fault in result.json()] == [field]

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
-from natslab.errors import CommandError, Timeout
+from natslab.errors import CommandError, NatslabError, Timeout
 from natslab.lab import Lab
 from natslab.loop import run
+from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions
 
 pytestmark = [
     pytest.mark.usefixtures("shared"),
@@ -37,43 +39,40 @@ def test_info(lab: Lab) -> None:
 
 def test_names_that_are_not_there(lab: Lab) -> None:
     for verb in ("info", "purge"):
-        error = refusal(f"server account {verb} NOPE")
-        assert isinstance(error, CommandError)
-        assert error.what == "There is no account NOPE."
-        assert error.hint == "There are $G, A, LAB and SYS."
-    assert refusal("server account info A --host n9").what == "No server with the name n9 answers."
-    assert "There is no file x.zip." in refusal("server account info A --archive x.zip").what
+        refused(f"server account {verb} NOPE", CommandError, "NOPE", "$G", "A", "LAB", "SYS")
+    refused("server account info A --host n9", CommandError, "n9", "n1")
+    refused("server account info A --archive x.zip", NatslabError, "x.zip")
 
 
-def test_purge(lab: Lab) -> None:
-    assert repr(go("server account purge A -f")) == "A has no streams."
+def test_purge(lab: Lab, snapshot) -> None:
+    nothing = go("server account purge A -f")
+    assert nothing.facts == {"account": "A", "streams": []}
     go(f"js stream add ORDERS --subjects 'orders.>' --replicas {len(lab.servers)} --defaults")
     go("js consumer add ORDERS W --pull --defaults")
     go("js kv add CFG")
     go("pub orders.a x -J")
-    error = refusal("server account purge A")
-    assert error.what == "purge would remove KV_CFG and ORDERS of A for good."
-    assert error.hint == "Nothing was done. To do it: %nats server account purge A -f"
+    text = refused("server account purge A", CommandError, "KV_CFG", "ORDERS", "server account purge A -f")
     assert go("js stream info ORDERS").state.messages == 1
-    assert repr(go("server account purge SYS -f")) == "SYS has no streams."
+    assert go("server account purge SYS -f").facts["streams"] == []
     made = go("server account purge A -f")
-    assert repr(made) == "KV_CFG and ORDERS of A were removed."
+    assert made.facts["streams"] == ["KV_CFG", "ORDERS"]
     for name in lab.servers:
         assert not run(lab.fleet.streams(name))
     assert go("js stream ls --names --all").names == []
     go("js stream add ORDERS --subjects 'orders.>' --defaults")
     assert go("pub orders.a x -J").seq == 1
-    assert repr(go("server account purge A -f")) == "ORDERS of A was removed."
+    assert [repr(nothing), text, repr(made), repr(go("server account purge A -f"))] == snapshot
 
 
 def test_purge_without_a_majority(lab: Lab) -> None:
     """After the others: it is not known whether it still happens, and the sentence says so."""
     if len(lab.servers) == 1:
-        pytest.skip("one server decides alone")
+        go("js stream add ORDERS --subjects 'orders.>' --defaults")
+        assert go("server account purge A -f").facts["streams"] == ["ORDERS"]  # one server decides alone
+        return
     go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
     for name in ("n2", "n3"):
         lab.server(name).kill()
     error = refusal("server account purge A -f --on n1 --timeout 700ms")
     assert isinstance(error, Timeout)
-    assert error.what.endswith("and n1 is alone: n2 and n3 are down.")
-    assert error.hint.startswith("%natslab restart n2; %natslab restart n3")
+    assert mentions(error, "n1", "down", "%natslab restart n2", "%natslab restart n3")

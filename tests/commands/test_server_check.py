@@ -14,7 +14,9 @@ import pytest
 from natslab.commands.server.check_result import Check
 from natslab.errors import CommandError
 from natslab.lab import Lab
+from tests.kit.foreign import until
 from tests.kit.streams import go
+from tests.kit.wording import mentions, stable
 
 
 def check(line: str) -> Check:
@@ -36,100 +38,89 @@ def orders(shared: Lab) -> None:
     go("js kv put CFG gone 1")
     go("js kv del CFG gone -f")
     go("reply help.me 'yes, gladly'")
-    end = time.monotonic() + 10
-    while "2 consumers" not in str(check("jetstream").oks) and time.monotonic() < end:
-        time.sleep(0.02)  # that of the source comes a moment after the stream
+    until(lambda: go("account info").json()["jetstream"]["consumers"] == 2)  # the source's comes later
+    until(lambda: go("js stream state COPY").messages == 5)
 
 
-@pytest.mark.parametrize(
-    ("line", "status", "said"),
-    [
-        ("connection", "OK", "PING answered within 500ms"),
-        ("conn --rtt-warn 1us --rtt-critical 1h", "WARNING", "PING answered later than"),
-        ("conn --connect-critical 1us", "CRITICAL", "connected later than"),
-        ("stream --stream ORDERS", "OK", ""),
-        ("stream --stream ORDERS --msgs-warn 4 --msgs-critical 3", "OK", "5 messages"),
-        ("stream --stream ORDERS --msgs-warn 5", "WARNING", "5 messages"),
-        ("stream --stream ORDERS --msgs-critical 5", "CRITICAL", "5 messages"),
-        ("stream --stream ORDERS --subjects-warn 2 --subjects-critical 3", "WARNING", "2 subjects"),
-        ("stream --stream ORDERS --subjects-warn 3 --subjects-critical 1", "WARNING", "2 subjects"),
-        ("stream --stream ORDERS --subjects-warn 3 --subjects-critical 2", "CRITICAL", "2 subjects"),
-        ("stream --stream ORDERS --peer-expect 3", "CRITICAL", "it is not in a cluster"),
-        ("stream --stream COPY --min-sources 1 --lag-critical 3", "OK", "sources current"),
-        ("stream --stream COPY --min-sources 2", "CRITICAL", "1 source"),
-        ("stream --stream ORDRES", "CRITICAL", "There is no stream ORDRES"),
-        ("consumer --stream ORDERS --consumer W", "OK", "it is there"),
-        ("consumer --stream ORDERS --consumer W --outstanding-ack-critical 3", "OK", "Ack Pending: 2"),
-        ("consumer --stream ORDERS --consumer W --outstanding-ack-critical 2", "CRITICAL", "Ack Pending: 2"),
-        (
-            "consumer --stream ORDERS --consumer W --unprocessed-critical 3",
-            "CRITICAL",
-            "Unprocessed Messages: 3",
-        ),
-        ("consumer --stream ORDERS --consumer W --waiting-critical 5", "OK", "Waiting Pulls: 0"),
-        ("consumer --stream ORDERS --consumer W --last-delivery-critical 1h", "OK", "delivery within 3600s"),
-        (
-            "consumer --stream ORDERS --consumer W --last-delivery-critical 1ms",
-            "CRITICAL",
-            "no delivery for 1ms",
-        ),
-        ("consumer --stream ORDERS --consumer W --last-ack-critical 1h", "CRITICAL", "no ack yet"),
-        ("consumer --stream ORDERS --consumer W --pinned", "CRITICAL", "it pins nobody"),
-        ("consumer --stream ORDERS --consumer X", "CRITICAL", "ORDERS has no consumer X"),
-        (
-            "message --stream ORDERS --subject orders.a --content ^hel",
-            "OK",
-            "valid message on ORDERS > orders.a",
-        ),
-        ("message --stream ORDERS --subject orders.b --content ^hel", "CRITICAL", "does not match ^hel"),
-        ("message --stream ORDERS --subject orders.c", "CRITICAL", "no message found"),
-        ("message --stream ORDERS --age-warn 1ms --age-critical 1h", "WARNING", "older than 1ms"),
-        ("message --stream ORDERS --age-critical 1ms", "CRITICAL", "older than 1ms"),
-        ("message --stream ORDERS --body-timestamp", "CRITICAL", "the payload is no unix time"),
-        ("request --subject help.me --match-payload gladly", "OK", "valid answer"),
-        ("request --subject help.me --match-payload ^no", "CRITICAL", "the payload does not match ^no"),
-        (
-            "request --subject help.me --match-headers Status:ok",
-            "CRITICAL",
-            "the header Status does not match",
-        ),
-        ("request --subject nobody", "CRITICAL", "nobody answers on nobody"),
-        (
-            "request --subject help.me --response-warn 1us --response-critical 1h",
-            "WARNING",
-            "answer later than",
-        ),
-        ("jetstream", "OK", "3 streams, 2 consumers"),
-        (
-            "meta --expect 1 --lag-critical 1 --seen-critical 1s",
-            "CRITICAL",
-            "there is none: the server is alone",
-        ),
-        ("server --name n1 --js-required --auth-required", "OK", "JetStream is on"),
-        ("server --name n1 --tls-required", "CRITICAL", "TLS is off"),
-        ("server --name n1 --tls-cert-warn 1d", "CRITICAL", "it has no TLS certificate"),
-        ("server --name n1 --conn-warn 1 --conn-critical 1000", "WARNING", "Connections: "),
-        ("server --name n1 --conn-warn 1000 --conn-critical 1", "WARNING", "Connections: "),
-        ("server --name n1 --mem-critical 1000", "CRITICAL", "Memory usage in bytes"),
-        ("server --name n1 --uptime-warn 1h", "WARNING", "up for less than 3600s"),
-        ("server --name n9", "CRITICAL", "No server with the name n9 answers"),
-        ("kv --bucket CFG --key a", "OK", "a has a value"),
-        ("kv --bucket CFG --key b", "CRITICAL", "b has no value"),
-        ("kv --bucket CFG --key gone", "CRITICAL", "gone has no value"),
-        ("kv --bucket CFG --values-warn 1 --values-critical 9", "WARNING", "2 values"),
-        ("kv --bucket CFG --values-warn 9 --values-critical 2", "CRITICAL", "2 values"),
-        ("kv --bucket NOPE", "CRITICAL", "NOPE"),
-    ],
+CONSUMER = "consumer --stream ORDERS --consumer W"
+#: The status of each check, and the facts that it names. Limits that no busy machine reaches are 1h.
+CHECKS = {
+    "conn SLOW": "OK PING",
+    "conn SLOW --rtt-warn 1us": "WARNING PING",
+    "conn SLOW --connect-critical 1us": "CRITICAL",
+    "stream --stream ORDERS": "OK",
+    "stream --stream ORDERS --msgs-warn 4 --msgs-critical 3": "OK 5",
+    "stream --stream ORDERS --msgs-warn 5": "WARNING 5",
+    "stream --stream ORDERS --msgs-critical 5": "CRITICAL 5",
+    "stream --stream ORDERS --subjects-warn 2 --subjects-critical 3": "WARNING 2",
+    "stream --stream ORDERS --subjects-warn 3 --subjects-critical 1": "WARNING 2",
+    "stream --stream ORDERS --subjects-warn 3 --subjects-critical 2": "CRITICAL 2",
+    "stream --stream ORDERS --peer-expect 3": "CRITICAL cluster",
+    "stream --stream COPY --min-sources 1 --lag-critical 3": "OK sources",
+    "stream --stream COPY --min-sources 2": "CRITICAL 1",
+    "stream --stream COPY --seen-critical 1h": "OK sources",
+    "stream --stream COPY --seen-critical 1ns": "CRITICAL sources",
+    "stream --stream ORDRES": "CRITICAL ORDRES",
+    CONSUMER: "OK",
+    f"{CONSUMER} --outstanding-ack-critical 3": "OK 2",
+    f"{CONSUMER} --outstanding-ack-critical 2": "CRITICAL 2",
+    f"{CONSUMER} --unprocessed-critical 3": "CRITICAL 3",
+    f"{CONSUMER} --waiting-critical 5": "OK 0",
+    f"{CONSUMER} --last-delivery-critical 1h": "OK 3600s",
+    f"{CONSUMER} --last-delivery-critical 1ms": "CRITICAL 1ms",
+    f"{CONSUMER} --last-ack-critical 1h": "CRITICAL ack",
+    f"{CONSUMER} --pinned": "CRITICAL",
+    "consumer --stream ORDERS --consumer X": "CRITICAL ORDERS X",
+    "message --stream ORDERS --subject orders.a --content ^hel": "OK ORDERS orders.a",
+    "message --stream ORDERS --subject orders.b --content ^hel": "CRITICAL ^hel",
+    "message --stream ORDERS --subject orders.c": "CRITICAL",
+    "message --stream ORDERS --age-warn 1ms --age-critical 1h": "WARNING 1ms",
+    "message --stream ORDERS --age-critical 1ms": "CRITICAL 1ms",
+    "message --stream ORDERS --body-timestamp": "CRITICAL",
+    "request --subject help.me --match-payload gladly": "OK",
+    "request --subject help.me --match-payload ^no": "CRITICAL ^no",
+    "request --subject help.me --match-headers Status:ok": "CRITICAL Status ok",
+    "request --subject nobody": "CRITICAL nobody",
+    "request --subject help.me --response-warn 1us --response-critical 1h": "WARNING",
+    "jetstream": "OK 3 2",
+    "meta --expect 1 --lag-critical 1 --seen-critical 1s": "CRITICAL",
+    "server --name n1 --js-required --auth-required": "OK JetStream",
+    "server --name n1 --tls-required": "CRITICAL TLS",
+    "server --name n1 --tls-cert-warn 1d": "CRITICAL TLS",
+    "server --name n1 --conn-warn 1 --conn-critical 1000": "WARNING Connections",
+    "server --name n1 --conn-warn 1000 --conn-critical 1": "WARNING Connections",
+    "server --name n1 --mem-critical 1000": "CRITICAL Memory",
+    "server --name n1 --uptime-warn 1h": "WARNING 3600s",
+    "server --name n9": "CRITICAL n9",
+    "kv --bucket CFG": "OK 2",
+    "kv --bucket CFG --key a": "OK a",
+    "kv --bucket CFG --key b": "CRITICAL b",
+    "kv --bucket CFG --key gone": "CRITICAL gone",
+    "kv --bucket CFG --values-warn 1 --values-critical 9": "WARNING 2",
+    "kv --bucket CFG --values-warn 9 --values-critical 2": "CRITICAL 2",
+    "kv --bucket NOPE": "CRITICAL NOPE",
+}
+SLOW = " ".join(
+    f"--{step}-{level} 1h" for step in ("connect", "rtt", "req") for level in ("warn", "critical")
 )
-def test_what_it_says(line: str, status: str, said: str) -> None:
-    made = check(line)
-    assert made.status == status
-    assert made.ok == (status == "OK")
-    found = {"OK": made.oks, "WARNING": made.warnings, "CRITICAL": made.criticals}[status]
-    assert any(said in text for text in found) if said else not found
-    text = repr(made)
-    assert text.startswith(f"{status} {made.name}")
-    assert not re.search(r"=\d+\.\d+s", text), "times only where they are asked for"
+
+
+def test_status_and_facts_of_each_check(snapshot) -> None:
+    texts = {}
+    for command, expected in CHECKS.items():
+        status, *facts = expected.split()
+        result = check(command.replace("SLOW", SLOW))
+        assert (result.status, result.exit_status) == (status, ["OK", "WARNING", "CRITICAL"].index(status)), (
+            command
+        )
+        assert result.ok == (status == "OK")
+        sentences = {"OK": result.oks, "WARNING": result.warnings, "CRITICAL": result.criticals}[status]
+        assert mentions(" ".join(sentences), *facts), command
+        assert repr(result).startswith(f"{status} {result.name}")
+        texts[command] = stable(
+            repr(result), r"(?<=Connections: )\d+", r"(?<=bytes: )\S+", r"(?<=storage=)\d+"
+        )
+    assert texts == snapshot
 
 
 def test_limits_in_the_metadata() -> None:
@@ -190,26 +181,27 @@ class TestCredential:
         return path
 
     @pytest.mark.parametrize(
-        ("left", "flags", "status", "said"),
+        ("left", "flags", "status"),
         [
-            (3600, "", "OK", "valid"),
-            (3600, "--validity-warn 2h", "WARNING", "expires in less than 7200s"),
-            (3600, "--validity-warn 3h --validity-critical 2h", "CRITICAL", "expires in less than 7200s"),
-            (-1, "", "CRITICAL", "expired"),
-            (0, "", "CRITICAL", "never expires"),
-            (0, "--no-require-expiry", "OK", "never expires"),
+            (3600, "", "OK"),
+            (3600, "--validity-warn 2h", "WARNING"),
+            (3600, "--validity-warn 3h --validity-critical 2h", "CRITICAL"),
+            (-1, "", "CRITICAL"),
+            (0, "", "CRITICAL"),
+            (0, "--no-require-expiry", "OK"),
         ],
     )
-    def test_until_when(self, tmp_path: Path, left: int, flags: str, status: str, said: str) -> None:
+    def test_until_when(self, tmp_path: Path, left: int, flags: str, status: str, snapshot) -> None:
         path = self.creds(tmp_path, **({"exp": int(time.time()) + left} if left else {}))
         made = check(f"credential --credential {path} {flags}")
         assert made.status == status
-        assert said in [*made.oks, *made.warnings, *made.criticals][0]
+        assert repr(made) == snapshot
 
     def test_no_credentials(self, tmp_path: Path) -> None:
         (tmp_path / "x").write_text("nothing")
-        assert check(f"credential --credential {tmp_path}/x").criticals == [f"{tmp_path}/x holds no user JWT"]
-        (tmp_path / "y").write_text("BEGIN NATS USER JWT-----\na.b.c\n------END")
+        (problem,) = check(f"credential --credential {tmp_path}/x").criticals
+        assert mentions(problem, tmp_path / "x", "JWT")
+        (tmp_path / "y").write_text("BEGIN NATS USER JWT-----\na.b.c\n------END")  # not a message
         assert check(f"credential --credential {tmp_path}/y").status == "CRITICAL"
         assert check(f"credential --credential {tmp_path}/nowhere").exit_status == 2
 
@@ -218,7 +210,8 @@ def test_a_dead_server_is_critical_and_no_error(lab: Lab) -> None:
     lab.server("n1").kill()
     try:
         assert check("connection").status == "CRITICAL"
-        assert check("server --name n1").criticals == ["n1 is down"]
+        (problem,) = check("server --name n1").criticals
+        assert mentions(problem, "n1", "down")
     finally:
         lab.server("n1").start()
 

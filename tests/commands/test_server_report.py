@@ -12,10 +12,13 @@ from typing import Any
 import pytest
 
 from natslab.commands.server.request import Answers
-from natslab.errors import ClientError
+from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.lab import Lab
 from natslab.loop import run
+from tests.kit.foreign import until
+from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 pytestmark = pytest.mark.lab(servers=3)
 
@@ -31,10 +34,24 @@ def orders(shared: Lab) -> None:
     go("js consumer add ORDERS W --pull --defaults")
     go("pub orders.a hello -J --count 4")
     go("pub mem hello -J")
+    # An acknowledgement needs only a majority, and the reports ask every server.
+    until(
+        lambda: all(
+            (jsz["consumers"], jsz["messages"]) == (1, 5) for jsz in (ask(shared, n, "jsz") for n in NAMES)
+        )
+    )
 
 
 def ask(lab: Lab, server: str, what: str, **body: Any) -> dict[str, Any]:
     return run(lab.fleet.ask(server, what, **body))
+
+
+def close_reason(lab: Lab, server: str, cid: int) -> str:
+    """Return why the server closed that connection. It records this some time after closing it."""
+    (reason,) = until(
+        lambda: [c["reason"] for c in ask(lab, server, "connz", state=1)["connections"] if c["cid"] == cid]
+    )
+    return str(reason)
 
 
 class TestReports:
@@ -46,7 +63,9 @@ class TestReports:
         sick = go("server report health --stream NOPE")
         assert [row[3] for row in sick.rows if row[0]] == ["error (404)"] * 3
         assert any("not found" in row[5] for row in sick.rows)
-        assert len(go("server report health --host n2").rows) == 1
+        one = go("server report health --host n2 --trace")
+        assert len(one.rows) == 1 and not one.notes, "servers that were not asked are not missed"
+        assert "HEALTHZ" in one.wire[0] and "account" not in one.wire[0]
 
     def test_routes(self, lab: Lab) -> None:
         made = go("server report routes")
@@ -64,9 +83,10 @@ class TestReports:
         assert go("server report routes --sort subs").columns[-1] == "Subs"
         assert {f["to"] for f in made} == set(NAMES)
 
-    def test_gateways_and_leafnodes_where_there_are_none(self, lab: Lab) -> None:
-        assert repr(go("server report gateways")).startswith("There are no gateways")
-        assert repr(go("server report leafnodes")) == "There are no leafnodes"
+    def test_gateways_and_leafnodes_where_there_are_none(self, lab: Lab, snapshot) -> None:
+        reports = [go(f"server report {kind}") for kind in ("gateways", "leafnodes")]
+        assert not any(report.rows for report in reports)
+        assert [repr(report) for report in reports] == snapshot
 
     def test_jetstream(self, lab: Lab) -> None:
         made = go("server report jetstream")
@@ -134,7 +154,7 @@ class TestReports:
         assert each == {n: sum(row[1] == n for row in made.rows) for n in each}
         sent = go("server report connections --account A --sort in-msgs --top 2")
         assert sent.columns == ["Name", "Server", "Cluster", "Account", "In Msgs"]
-        assert sent.parts[0].title == "Top 2 Connections out of 4 by in-msgs"
+        assert mentions(sent.parts[0].title, 2, 4, "in-msgs")
         assert [c["in_msgs"] for c in sent] == sorted(c["in_msgs"] for c in sent)
         least = go("server report connections --account A --sort in-msgs --top 1 --reverse")
         assert least[0]["in_msgs"] == max(c["in_msgs"] for c in made)
@@ -147,7 +167,7 @@ class TestReports:
     def test_connections_of_natslab_itself(self, lab: Lab) -> None:
         assert not [c for c in go("server report connections") if c["name"].startswith("natslab ")]
         hidden = go("server report connections").notes
-        assert hidden == ["natslab's own connections are not shown; --all shows them."]
+        assert len(hidden) == 1 and mentions(hidden[0], "--all")
         every = go("server report connections --all")
         assert [c for c in every if c["name"] == "natslab sys"]
         assert {row[0] for row in go("server report accounts --all").rows} >= {"A", "SYS", "LAB"}
@@ -167,14 +187,16 @@ class TestReports:
         found = go("server report connections --account A --subject quiet.here")
         assert [c["name"] for c in found] == ["quiet"]
         assert go("server report connections --username sys --all --host n2").rows[0][1] == "n2"
+        server, cid = lab.hub.clients["quiet"].server, lab.hub.clients["quiet"].client_id
         lab.kill_client("quiet")
+        assert close_reason(lab, server, cid) == "Client Closed"
         closed = go("server report connections --state closed --account A")
         assert closed.columns[-1] == "Reason"
         row = next(row for row in closed.rows if row[0] == "quiet")
         assert row[-1] == "Client Closed"
         assert go("server report connections --state closed --closed-reason 'client.*'").rows
         assert not go("server report connections --state closed --closed-reason kicked").rows
-        assert "no regular expression" in refusal("server report connections --closed-reason '('").what
+        refused("server report connections --closed-reason '('", CommandError, "--closed-reason")
 
     def test_accounts(self, lab: Lab) -> None:
         made = go("server report accounts --full")
@@ -189,7 +211,7 @@ class TestReports:
         ]
         assert made.rows[0][:2] == ["A", str(len(lab.hub.clients))]
         assert "CID" not in go("server report accounts A").columns
-        assert refusal("server report accounts NOPE").what == "The account NOPE has no connection."
+        refused("server report accounts NOPE", CommandError, "NOPE")
 
     @pytest.mark.parametrize("what", ["cpu", "mem"])
     def test_usage(self, lab: Lab, what: str) -> None:
@@ -204,7 +226,8 @@ class TestReports:
         level = int(go("js stream info TTL").config.metadata["_nats.req.level"])
         made = go(f"server report downgrade {level - 1}")
         assert made.rows == [["A", "TTL", "", str(level)]]
-        assert repr(go(f"server report downgrade {level}")) == f"Nothing needs more than API level {level}"
+        nothing = go(f"server report downgrade {level}")
+        assert not nothing.rows and mentions(repr(nothing), level)
         assert [row[1] for row in go(f"server report downgrade {level} --all").rows] == [
             "MEM", "ORDERS", "ORDERS", "TTL",
         ]  # fmt: skip
@@ -230,10 +253,8 @@ class TestReports:
             NAMES
         )
 
-    def test_a_filter_that_matches_nobody(self, lab: Lab) -> None:
-        error = refusal("server report routes --host n9")
-        assert error.what == "No server with the name n9 answers."
-        assert error.hint == "There are n1, n2 and n3."
+    def test_a_filter_that_matches_nobody(self, lab: Lab, snapshot) -> None:
+        assert refused("server report routes --host n9", CommandError, "n9", *NAMES) == snapshot
         assert "cluster WEST" in refusal("server report jetstream --cluster WEST").what
 
 
@@ -259,7 +280,7 @@ class TestRequests:
         made = go(f"server request {line}")
         assert isinstance(made, Answers)
         assert made.names == NAMES
-        assert re.fullmatch(r"3 servers answered \w+: n1, n2 and n3", repr(made))
+        assert mentions(repr(made), 3, *NAMES)
         assert all(key in a.facts for a in made) if key else all(a.facts for a in made)
         assert [a["server"]["name"] for a in json.loads(repr(go(f"server request {line} --json")))] == NAMES
 
@@ -294,48 +315,41 @@ class TestRequests:
         client = lab.hub.clients["victim"]
         server, cid = client.server, client.client_id
         made = go(f"server request kick {cid} {server}")
-        assert repr(made) == f"{server} disconnected the client {cid} (victim)"
-        reasons = [
-            c["reason"]
-            for c in ask(lab, server, "connz", state=1)["connections"]
-            if c["cid"] == cid and c["name"] == "victim"
-        ]
-        assert reasons == ["Kicked"]
-        assert "no such client" in refusal("server request kick 99999 n1").what
-        assert refusal("server request kick 1 n9").hint == "There are n1, n2 and n3."
+        assert made.facts == {"server": server, "cid": cid, "name": "victim"}
+        assert mentions(repr(made), server, cid, "victim")
+        assert close_reason(lab, server, cid) == "Kicked"
+        refused("server request kick 99999 n1", ClientError, "no such client")
+        refused("server request kick 1 n9", CommandError, "n9", *NAMES)
 
-    def test_profile(self, lab: Lab, tmp_path: Path) -> None:
+    def test_profile(self, lab: Lab, tmp_path: Path, snapshot) -> None:
         made = go(f"server request profile heap {tmp_path}")
-        assert repr(made) == f"The profile heap of n1, n2 and n3 was written to {tmp_path}"
+        assert list(made.facts["files"]) == NAMES and stable(repr(made)) == snapshot
         for name, path in made.facts["files"].items():
             assert path.endswith(name)
             assert gzip.decompress(Path(path).read_bytes())
-        assert refusal(f"server request profile nope {tmp_path}").hint.startswith("There are allocs, ")
-        assert "cannot be written" in refusal(f"server request profile heap {tmp_path}/nowhere").what
+        refused(f"server request profile nope {tmp_path}", CommandError, "nope", "allocs")
+        refused(f"server request profile heap {tmp_path}/nowhere", NatslabError, "nowhere")
 
 
 class TestOthers:
-    def test_reload(self, lab: Lab) -> None:
-        error = refusal("server config reload n1")
-        assert error.hint == "Nothing was done. To do it: %nats server config reload n1 -f"
-        assert repr(go("server config reload n1 -f")) == "n1 read its configuration again"
+    def test_reload(self, lab: Lab, snapshot) -> None:
+        refused("server config reload n1", CommandError, "%nats server config reload n1 -f")
+        assert repr(go("server config reload n1 -f")) == snapshot
         assert any("Reloaded" in line.text for line in lab.server("n1").log(since=5))
         assert not any("Reloaded" in line.text for line in lab.server("n2").log(since=5))
-        assert repr(go(f"server config reload {ask(lab, 'n2', 'varz')['server_id']} -f")).startswith(
-            "n2 read"
-        )
-        assert refusal("server config reload n9 -f").hint == "There are n1, n2 and n3."
+        assert go(f"server config reload {ask(lab, 'n2', 'varz')['server_id']} -f").facts == {"server": "n2"}
+        refused("server config reload n9 -f", CommandError, "n9", *NAMES)
 
     def test_graph(self, lab: Lab) -> None:
         text = repr(go("server graph n2"))
         assert text.startswith("Server n2:")
         assert "Connections: " in text
         assert "of 1.0 GiB" in repr(go("server graph n2 --jetstream"))
-        assert refusal("server graph n9").hint == "There are n1, n2 and n3."
+        refused("server graph n9", CommandError, "n9", *NAMES)
 
     def test_balance(self, lab: Lab) -> None:
         assert "-f" in refusal("server cluster balance").hint
-        assert "needs the account" in refusal("server cluster balance --subject a -f").what
+        refused("server cluster balance --subject a -f", CommandError, "--subject", "--account")
         for i in range(9):
             go(f"sub even.{i} --as even{i} --on n1")
         held = {
@@ -350,11 +364,8 @@ class TestOthers:
         assert made.facts["before"] == held
         moved = made.facts["moved"]
         assert len(moved) == sum(max(0, n - most) for n in held.values())
-        assert repr(made).startswith(f"{len(moved)} of {sum(held.values())} connections ")
-        kicked = {
-            c["cid"] for c in ask(lab, "n1", "connz", state=1)["connections"] if c["reason"] == "Kicked"
-        }
-        assert {m["cid"] for m in moved if m["server"] == "n1"} <= kicked
+        assert mentions(repr(made), len(moved), sum(held.values()), most)
+        assert {close_reason(lab, m["server"], m["cid"]) for m in moved} == {"Kicked"}
         assert not [m for m in moved if m["name"].startswith("natslab ")]
         go("natslab stop")
 
@@ -381,15 +392,96 @@ class TestOthers:
 
 
 class TestChecks:
-    def test_meta(self, lab: Lab) -> None:
+    def test_meta(self, lab: Lab, snapshot) -> None:
         leader = go("server request jetstream --leader")[0].name
         made = go("server check meta --expect 3 --lag-critical 100 --seen-critical 10s")
-        assert (made.status, made.oks) == ("OK", [f"3 peers led by {leader}"])
+        assert made.status == "OK" and by_role(repr(made), leader=leader) == snapshot
         made = go("server check meta --expect 5 --lag-critical 100 --seen-critical 10s")
-        assert made.criticals == ["3 peers of expected 5"]
+        assert len(made.criticals) == 1 and mentions(made.criticals[0], 3, 5)
 
-    def test_replicas(self, lab: Lab) -> None:
+    def test_replicas(self, lab: Lab, snapshot) -> None:
         made = go("server check stream --stream ORDERS --peer-expect 3 --peer-lag-critical 10")
-        assert (made.status, made.oks) == ("OK", ["3 replicas", "replicas are current"])
-        assert go("server check stream --stream ORDERS --peer-expect 5").criticals == ["3 replicas of 5"]
+        assert made.status == "OK" and repr(made) == snapshot
+        (problem,) = go("server check stream --stream ORDERS --peer-expect 5").criticals
+        assert mentions(problem, 3, 5)
         assert go("server check jetstream").ok
+
+
+class TestOptions:
+    def test_fewer_servers_than_expected_are_noted(self, lab: Lab) -> None:
+        for command in ("ls", "ping"):
+            (note,) = go(f"server {command} 4").notes
+            assert mentions(note, 4, 3)
+        ping = go("server ping --id --graph")
+        assert [row[2] for row in ping.rows] == [ask(lab, name, "varz")["server_id"] for name in NAMES]
+        assert len(ping.notes) == 1
+
+    def test_the_list_is_sorted_by_number_and_has_the_json_of_the_cli(self, lab: Lab) -> None:
+        for n in range(10):
+            go(f"sub a --as crowd{n} --on n1")
+        counts = [record["connections"] for record in go("server ls --sort conns")]
+        assert counts == sorted(counts) and counts[0] < 10 <= counts[-1]
+        assert [entry["statsz"]["active_servers"] for entry in go("server ls --json").cli_json()] == [3] * 3
+
+    def test_info(self, lab: Lab, snapshot) -> None:
+        assert stable(repr(go("server info n2")), r"(?<=Version: ).*") == snapshot
+        assert go(f"server info {ask(lab, 'n3', 'varz')['server_id']}").name == "n3"
+        refused("server info n9", CommandError, "n9", *NAMES)
+        refused(f"server info {'N' * 56}", CommandError, *NAMES)
+
+    def test_contradicting_flags(self, lab: Lab, snapshot) -> None:
+        table = {
+            "report health --consumer W": "--consumer --stream",
+            "report connections --filter true --closed-reason x": "--filter --closed-reason",
+            "request variables --host elsewhere": "elsewhere",
+            "request accounts --account NOPE": "n1 n2 n3",
+        }
+        assert all_refused(NatslabError, table, "server {}") == snapshot
+
+    def test_filters(self, lab: Lab) -> None:
+        go("pub a b --as chosen")
+        assert [c["name"] for c in go("server report connections --filter 'conn.name == \"chosen\"'")] == [
+            "chosen"
+        ]
+        assert "chosen" in [c["name"] for c in go("server report accounts A")]
+        names = [row[0] for row in go("server report accounts --all").rows]
+        assert names == sorted(names)
+        assert all(mentions(row[3], 200) for row in go("server report health --stream ORDERS").rows)
+
+    def test_connections_by_uptime(self, lab: Lab) -> None:
+        for name in ("older", "newer"):
+            go(f"sub a --as {name} --on n1")
+        names = [c["name"] for c in go("server report connections --sort uptime --host n1")]
+        assert names[:2] == ["newer", "older"]
+
+    def test_a_profile_that_a_server_refuses(self, lab: Lab, tmp_path: Path) -> None:
+        refused(f"server request profile cpu {tmp_path}", ClientError, "n1")
+        assert not list(tmp_path.iterdir())
+
+    def test_requests_are_traced(self, lab: Lab) -> None:
+        wire = go("server config reload n1 -f --trace").wire
+        assert [entry[:3] for entry in wire] == [">>>", *["<<<"] * 3, ">>>", "<<<"]
+        assert mentions(wire[0], "$SYS.REQ.SERVER.PING.STATSZ") and "RELOAD" in wire[-2]
+
+    def test_balance_moves_only_the_chosen_connections(self, lab: Lab) -> None:
+        for n in range(3):
+            go(f"sub stay --as stay{n} --on n1")
+        for flags in ("--kind Leafnode", "--idle 1h"):
+            assert go(f"server cluster balance 1ms {flags} -f").facts == {
+                "moved": [],
+                "before": dict.fromkeys(NAMES, 0),
+            }
+
+    def test_watch_sorts_and_sums(self, lab: Lab) -> None:
+        go("pub a b --count 3000")
+        busiest = go("server watch servers --sort recvm -n 1").stop().latest
+        assert len(busiest.rows) == 1 and busiest.rows[0][busiest.columns.index("Routes")] == "2"
+        accounts = go("server watch accounts --sort recvm").stop().latest.facts
+        received = [account["received"]["msgs"] for account in accounts.values()]
+        assert received == sorted(received, reverse=True) and accounts["A"]["received"]["msgs"] >= 3000
+        assert accounts["SYS"]["servers"] == 3
+
+
+def test_a_slow_server_of_the_lab_is_waited_for(lab: Lab) -> None:
+    lab.delay("n1", "n3", 0.25)  # its reply comes after the pause that ends the wait for unknown servers
+    assert go("server request variables --on n1").names == NAMES

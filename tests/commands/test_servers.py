@@ -5,7 +5,6 @@ from __future__ import annotations
 import configparser
 import re
 import threading
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -17,8 +16,9 @@ from natslab.errors import NatslabError, Timeout
 from natslab.lab import Lab
 from natslab.magics.editor.complete import complete
 from natslab.tape import event
+from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go
-from tests.kit.streams import refusal as refused
+from tests.kit.wording import mentions
 
 WaitFor = Callable[..., float]
 
@@ -35,17 +35,18 @@ def passed_over(text: str) -> str:
     return re.sub(rule["regex"], rule["replace"], text)
 
 
-def refusal(line: str) -> tuple[str, str]:
-    """The sentence and the hint that a line gives in place of a result."""
-    error = refused(line)
-    assert error.what.endswith((".", "?")) and error.hint
-    return error.what, error.hint
+def refusal(line: str, *facts: object) -> str:
+    """The stable text of a refusal, which has a hint."""
+    text = refused(line, NatslabError, *facts)
+    problem, _hint = text.splitlines()
+    assert problem.endswith((".", "?"))
+    return text
 
 
 @pytest.fixture(scope="module")
 def shared() -> Iterator[Lab]:
     try:
-        assert says("natslab up --servers 3") == "The lab is up: n1, n2 and n3."
+        go("natslab up --servers 3")
         go("nats stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
         go("nats stream add ALONE --subjects alone --replicas 1 --defaults")
         go("nats consumer add ORDERS W --pull --defaults")
@@ -70,10 +71,10 @@ def led(request: pytest.FixtureRequest, wait_for: WaitFor) -> None:
     wait_for(leaders, 30)
 
 
-def test_up_again_says_so(lab: Lab) -> None:
-    assert says("natslab up --servers 3") == "The lab is already up: n1, n2 and n3."
-    assert refusal("natslab up --servers 5")[0] == "Another lab is up in this kernel."
-    assert refusal("natslab super EAST=1 WEST=1")[0] == "Another lab is up in this kernel."
+def test_up_again_says_so(lab: Lab, snapshot) -> None:
+    assert says("natslab up --servers 3") == snapshot
+    assert refusal("natslab up --servers 5") == refusal("natslab super EAST=1 WEST=1") == snapshot
+    assert natslab.current() is lab
 
 
 def test_who_is_meant(lab: Lab) -> None:
@@ -87,65 +88,68 @@ def test_who_is_meant(lab: Lab) -> None:
     go("nats pub orders.new x --on leader(ORDERS)")
 
 
-@pytest.mark.parametrize(
-    ("line", "say"),
-    [
-        ("natslab kill n9", "neither a server nor a client called 'n9'"),
-        ("natslab kill leader(NONE)", "no stream called 'NONE'"),
-        ("natslab kill leader(ORDERS,X)", "no consumer called 'X'"),
-        ("natslab kill leader(", "says no server"),
-        ("natslab kill follower(ALONE)", "ALONE has no followers"),
-        ("natslab freeze", "Which server?"),
-        ("natslab cut n1", "two servers"),
-        ("natslab cut n1 n2 n3", "two servers"),
-        ("natslab cut n1 n1", "no wire to itself"),
-        ("natslab cut n1 n9", "no server called 'n9'"),
-        ("natslab cut --isolate n9", "no server called 'n9'"),
-        ("natslab cut n2 --isolate n1", "stands beside it"),
-        ("natslab cut --isolate C1", "No wire leads away from C1"),
-        ("natslab delay n1 n2", "is no time"),
-        ("natslab delay n1 n2 0s", "delay of nothing"),
-        ("natslab delay n1 n2 2m", "more than servers bear"),
-        ("natslab delay", "two servers and a time"),
-        ("natslab heal", "nothing to heal"),
-        ("natslab heal n1 n2", "nothing to heal"),
-        ("natslab heal n1 n2 n3", "two ends"),
-        ("natslab remove", "Which server?"),
-        ("natslab remove n9", "no server called 'n9'"),
-        ("natslab add n1", "'n1' already"),
-        ("natslab add --cluster X", "no cluster 'X'"),
-        ("nats stream add TOO --subjects too --replicas 5 --defaults", "5"),
-    ],
-)
-def test_wrong_input(lab: Lab, line: str, say: str) -> None:
-    assert say in refusal(line)[0]
+def test_wrong_input(lab: Lab, snapshot) -> None:
+    table = {
+        "kill n9": "n9 n1 n2 n3",
+        "kill leader(NONE)": "NONE",
+        "kill leader(ORDERS,X)": "X",
+        "kill leader(": "leader(",
+        "kill follower(ALONE)": "ALONE",
+        "freeze": "",
+        "freeze n2 n3": "n3",
+        "isolate n1": "--isolate",
+        "cut n1": "cut",
+        "cut n1 n2 n3": "cut",
+        "cut n1 n1": "n1",
+        "cut n1 n9": "n9",
+        "cut --isolate n9": "n9",
+        "cut n2 --isolate n1": "n1 n2",
+        "cut --isolate C1": "C1",
+        "delay n1 n2": "n2",
+        "delay n1 n2 0s": "heal",
+        "delay n1 n2 2m": "120 30s",
+        "delay": "delay",
+        "heal": "",
+        "heal n1 n2": "n1 n2",
+        "heal n1 n2 n3": "",
+        "remove": "remove",
+        "remove n9": "n9",
+        "add n1": "n1",
+        "add --cluster X": "X",
+        "term n1 --reason tired": "--reason",
+        "term ORDERS W": "SEQ",
+    }
+    texts = all_refused(NatslabError, table, "natslab {}")
+    assert all(len(text.splitlines()) == 2 for text in texts.values()), "each has a hint"
+    texts["kill follower(ALONE)"] = by_role(texts["kill follower(ALONE)"])
+    assert {command: text.splitlines()[0] for command, text in texts.items()} == snapshot
+    assert {server.state for server in lab.fleet.servers.values()} == {"up"}
     assert len(lab.servers) == 3
     assert [link.state for link in lab.fleet.links.values()] == ["open"] * 3
 
 
-def test_a_stream_is_not_lost_with_its_server(lab: Lab) -> None:
+def test_a_stream_is_not_lost_with_its_server(lab: Lab, snapshot) -> None:
     holder = lab.leader("ALONE")
-    assert refusal(f"natslab remove {holder}")[0] == f"Only {holder} has ALONE, which would be lost."
+    assert by_role(refusal(f"natslab remove {holder}", holder, "ALONE")) == snapshot
 
 
-def test_wires(lab: Lab, wait_for: WaitFor) -> None:
+def test_wires(lab: Lab, wait_for: WaitFor, snapshot) -> None:
     head = lab.tape.head
-    assert says("natslab cut n2 n1") == "The wire between n2 and n1 is cut. Heal: %natslab heal n2 n1"
-    assert refusal("natslab cut n1 n2")[0] == "The wire between n1 and n2 is cut already."
-    assert refusal("natslab hold n1 n2")[0] == "The wire between n1 and n2 is cut already."
+    texts = [says("natslab cut n2 n1"), refusal("natslab cut n1 n2", "n1", "n2", "cut")]
+    assert refusal("natslab hold n1 n2") == texts[1]
     assert ["n1-n2", "wire, cut"] in go("natslab status").rows
-    assert says("natslab heal n1 n2") == (
-        "The wire between n1 and n2 is whole again. Replicas that were cut off catch up in up to 18 s."
-    )
-    assert says("natslab hold n1 n3") == "The wire between n1 and n3 is held. Heal: %natslab heal n1 n3"
-    assert says("natslab delay n1 n3 80ms") == (
-        "The wire between n1 and n3 is 80 ms long each way now. Heal: %natslab heal n1 n3"
-    )
-    assert says("natslab heal") == "Every wire is whole again."
-    assert says("natslab delay --isolate n2 20ms") == (
-        "The wires of n2 to n1 and n3 are 20 ms long each way now. Heal: %natslab heal n2"
-    )
-    assert says("natslab heal n2") == "The wires of n2 to n1 and n3 are whole again."
+    for command, changed in {
+        "heal n1 n2": {"n1 n2": "open"},
+        "hold n1 n3": {"n1 n3": "held"},
+        "delay n1 n3 80ms": {"n1 n3": "delayed"},
+        "heal": {"n1 n3": "open"},
+        "delay --isolate n2 20ms": {"n1 n2": "delayed", "n2 n3": "delayed"},
+        "heal n2": {"n1 n2": "open", "n2 n3": "open"},
+    }.items():
+        result = go(f"natslab {command}")
+        assert {f"{link['a']} {link['b']}": link["state"] for link in result.facts["wires"]} == changed
+        texts.append(repr(result))
+    assert texts == snapshot
     wait_for(lambda: all(link.connected for link in lab.fleet.links.values()), 10)
     told = [
         (one.a, one.b, one.state, one.delay)
@@ -172,68 +176,46 @@ def test_who_waits_in_vain_is_told_of_the_wire(lab: Lab) -> None:
         go("natslab cut n1 n3")
         with pytest.raises(Timeout) as late:
             heard.wait(count=1, timeout=0.05)
-        assert late.value.hint == "The wire between n1 and n3 is cut: %natslab picture topology"
+        assert mentions(late.value.hint, "n1", "n3", "cut", "%natslab picture topology")
     finally:
         heard.stop()
         go("natslab heal")
 
 
-def test_isolated_and_healed(lab: Lab) -> None:
+def test_isolated_and_healed(lab: Lab, snapshot) -> None:
     old = lab.leader("ORDERS")
-    others = " and ".join(name for name in lab.servers if name != old)
     first = says("natslab cut --isolate 'leader(ORDERS)'")
-    assert first == (
-        f"{old}, the leader of ORDERS, is isolated: its wires to {others} are cut. "
-        f"If it led anything, the others have another leader in 3 to 11 s. Heal: %natslab heal {old}"
-    )
-    assert passed_over(first) == "SERVER the leader of ORDERS"
-    healed = says("natslab heal")
-    assert healed == "Every wire is whole again. Replicas that were cut off catch up in up to 18 s."
-    assert says("natslab cut --isolate n1") == (
-        "n1 is isolated: its wires to n2 and n3 are cut. "
-        "If it led anything, the others have another leader in 3 to 11 s. Heal: %natslab heal n1"
-    )
-    what, hint = refusal("natslab cut --isolate n1")
-    assert what == "Every wire of n1 is cut already." and "%natslab heal n1" in hint
+    assert {pair for pair, link in lab.fleet.links.items() if link.state == "cut"} == {
+        pair for pair in lab.fleet.links if old in pair
+    }
+    assert old not in passed_over(first)
+    texts = [
+        by_role(first, leader=old),
+        passed_over(first),
+        says("natslab heal"),
+        says("natslab cut --isolate n1"),
+    ]
+    assert [*texts, refusal("natslab cut --isolate n1", "%natslab heal n1")] == snapshot
     go("natslab heal n1")
 
 
-def test_a_fault_says_what_follows(lab: Lab) -> None:
+def test_a_fault_says_what_follows(lab: Lab, snapshot) -> None:
     followers = lab.followers("ORDERS")
-    assert says(f"natslab freeze {followers[0]}") == (
-        f"{followers[0]} is frozen. What it led gets another leader in 3 to 11 s. "
-        f"Let it go on: %natslab thaw {followers[0]}"
-    )
-    assert says("natslab thaw") == f"{followers[0]}, which was frozen, goes on."
+    texts = [
+        by_role(says(line), frozen=followers[0])
+        for line in (f"natslab freeze {followers[0]}", "natslab thaw")
+    ]
     ended = says("natslab term 'follower(ORDERS)'")
     (one,) = [name for name in lab.servers if lab.fleet.servers[name].state == "down"]
-    assert one in followers and ended == (
-        f"{one}, a follower of ORDERS, has ended. What it led gets another leader at once. "
-        f"Start it again: %natslab restart {one}"
-    )
-    left = [name for name in lab.servers if lab.fleet.servers[name].state == "up"]
-    assert says(f"natslab kill {left[0]}") == (
-        f"{left[0]} is dead. 1 of 3 is left, no majority: JetStream takes nothing there. "
-        f"Start it again: %natslab restart {left[0]}"
-    )
-    what, hint = refusal(f"natslab kill {left[1]}")
-    assert what == f"{left[1]} is the last server that runs: nothing would answer any more."
-    assert "--force" in hint and lab.fleet.servers[left[1]].state == "up"
-    assert refusal("natslab restart")[0].startswith("Which server?")
-    go(f"natslab restart {left[0]}")
-    assert says("natslab restart") == (
-        f"{one}, which was down, is up again. It catches up with the others in up to 3 s."
-    )
-
-
-def test_words_that_mean_no_server(lab: Lab) -> None:
-    assert refusal("natslab kill n7") == (
-        "There is neither a server nor a client called 'n7' here.", "There are n1, n2, n3 and you."
-    )  # fmt: skip
-    assert refusal("natslab freeze n2 n3")[1] == "One at a time: %natslab freeze n3"
-    assert refusal("natslab isolate n1")[1] == "To cut all wires of a server: %natslab cut --isolate n1"
-    assert refusal("natslab kill 'leader(FOO)'")[0] == "There is no stream called 'FOO'."
+    assert one in followers
+    second, last = [name for name in lab.servers if lab.fleet.servers[name].state == "up"]
+    later = [ended, says(f"natslab kill {second}"), refusal(f"natslab kill {last}", last, "--force")]
+    assert lab.fleet.servers[last].state == "up"
+    refusal("natslab restart", one, second)
+    go(f"natslab restart {second}")
+    later.append(says("natslab restart"))
     assert {server.state for server in lab.fleet.servers.values()} == {"up"}
+    assert texts + [by_role(text, first=one, second=second, last=last) for text in later] == snapshot
 
 
 def test_completion(lab: Lab) -> None:
@@ -249,13 +231,12 @@ def test_completion(lab: Lab) -> None:
     assert words("add --cluster ") == ["C1"]
 
 
-def test_a_server_more_and_less(lab: Lab) -> None:
+def test_a_server_more_and_less(lab: Lab, snapshot) -> None:
     head = lab.tape.head
-    assert says("natslab add") == (
-        "n4 has joined: n1, n2, n3 and n4.\n"
-        "Note: 4 servers need 3 for a majority: no more than 1 may be lost, as with 3."
-    )
-    assert says("natslab remove n4") == "n4 is no longer in the lab. n1, n2 and n3 are left."
+    texts = [says("natslab add")]
+    assert list(lab.servers) == ["n1", "n2", "n3", "n4"]
+    assert [*texts, says("natslab remove n4")] == snapshot
+    assert list(lab.servers) == ["n1", "n2", "n3"]
     told = [
         (one.name, one.state)
         for one in lab.tape.between(head, lab.tape.head)
@@ -267,71 +248,61 @@ def test_a_server_more_and_less(lab: Lab) -> None:
     assert {(one.a, one.b) for one in gone} == {("n1", "n4"), ("n2", "n4"), ("n3", "n4")}
 
 
-def test_the_other_shapes() -> None:
+def test_the_other_shapes(snapshot) -> None:
     """After the lab of the module: only one is up at a time."""
     if natslab.labs.lab is not None:
         go("natslab down")
-    shapes = [
-        (
-            "natslab up --cluster",
-            "The lab is up: n1.\nNote: JetStream of a cluster waits for a second server: %natslab add",
-        ),
-        (
-            "natslab up --servers 2 --no-wires",
-            "The lab is up: n1 and n2.\nNote: 2 servers need 2 for a majority: none may be lost, as with 1.",
-        ),
-        ("natslab leaf hub edge1", "The lab is up: hub and edge1."),
-        ("natslab super EAST=1 WEST=1", "The lab is up: EAST-n1 and WEST-n1."),
-    ]
-    for line, want in shapes:
+    texts = {}
+    for line, names in {
+        "natslab up --cluster": ["n1"],
+        "natslab up --servers 2 --no-wires": ["n1", "n2"],
+        "natslab leaf hub edge1": ["hub", "edge1"],
+    }.items():
         try:
-            assert says(line) == want
-            assert says(line).startswith("The lab is already up")
+            texts[line] = [says(line)]
+            lab = natslab.current()
+            assert list(lab.servers) == names
+            assert not go(line).notes and natslab.current() is lab
             if "no-wires" in line:
-                assert "no wires" in refusal("natslab cut n1 n2")[0]
+                texts[line].append(refusal("natslab cut n1 n2", "wires"))
             if "leaf" in line:
-                assert says("natslab cut edge1 hub").startswith("The wire between edge1 and hub is cut.")
-                assert says("natslab heal") == "Every wire is whole again."
+                texts[line] += [says("natslab cut edge1 hub"), says("natslab heal")]
         finally:
             go("natslab down")
+    assert texts == snapshot
 
 
-@pytest.mark.parametrize(
-    ("line", "say"),
-    [
-        ("natslab up --servers 10", "10 servers is not possible"),
-        ("natslab super", "two clusters at least"),
-        ("natslab super EAST", "does not say how many"),
-        ("natslab super EAST=x WEST=1", "does not say how many"),
-        ("natslab super EAST=3 EAST=3", "there twice"),
-        ("natslab super EAST=3", "two clusters at least"),
-        ("natslab super EAST=9 WEST=9", "more than this lab holds"),
-        ("natslab super 1=1 2=1", "cannot name a cluster"),
-        ("natslab leaf", "a hub and an edge"),
-        ("natslab leaf hub", "has no leafnodes"),
-        ("natslab leaf hub hub", "one name"),
-        ("natslab leaf a/b c", "cannot name a server"),
-    ],
-)
-def test_shapes_that_make_no_sense(line: str, say: str) -> None:
+def test_shapes_that_make_no_sense(snapshot) -> None:
     if natslab.labs.lab is not None:
         go("natslab down")
-    assert say in refusal(line)[0]
+    table = {
+        "super": "",
+        "super EAST": "EAST",
+        "super EAST=x WEST=1": "EAST=x",
+        "super EAST=3 EAST=3": "EAST",
+        "super EAST=3": "",
+        "super EAST=9 WEST=9": "18",
+        "super 1=1 2=1": "1",
+        "leaf": "hub",
+        "leaf hub": "hub",
+        "leaf hub hub": "",
+        "leaf a/b c": "a/b",
+    }
+    assert all_refused(NatslabError, table, "natslab {}") == snapshot
     assert natslab.labs.lab is None
 
 
-def test_what_is_waited_for_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
-    """In the thread of who waits, when it lasts, and taken away afterwards."""
+def test_a_slow_start_reports_what_it_waits_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The report comes on the caller's thread and is cleared afterwards."""
     if natslab.labs.lab is not None:
         go("natslab down")
     told: list[tuple[str, int]] = []
     front.use(front.Front(tell=lambda said: told.append((said, threading.get_ident()))))
     monkeypatch.setattr(front, "MOMENT", 0.0)
-    began = time.monotonic()
     try:
-        go("natslab super EAST=1 WEST=1")  # elects no leader within a second
-        assert time.monotonic() - began > 0.5
-        assert told[0][0].startswith("Waiting: ") and told[-1][0] == ""
+        result = go("natslab super EAST=1 WEST=1")  # elects no leader within a second
+        assert [server["name"] for server in result.facts["servers"]] == ["EAST-n1", "WEST-n1"]
+        assert told[0][0] and told[-1][0] == ""
         assert {thread for _, thread in told} == {threading.get_ident()}
     finally:
         front.use(None)

@@ -7,6 +7,7 @@ from nats.micro import add_service
 from nats.micro.request import Request
 
 from natslab.lab import Lab
+from tests.kit.refusals import assert_message, cases
 from tests.kit.streams import Bench, refusal
 
 ADD = "def handle(msg): return sum(msg.json())"
@@ -73,31 +74,31 @@ def test_an_error_is_counted_and_told(calc, go: Bench) -> None:
     assert int(go("service stats calc").rows[0][4]) == before + 1
 
 
-def test_info(calc, go: Bench) -> None:
+def test_info(calc, go: Bench, snapshot) -> None:
     shown = go("service info shop")
     assert shown.info["endpoints"][0]["subject"] == "shop.v2.sell"
     assert "team: a" in repr(shown)
     assert go("service info shop --endpoint '^x'").info["endpoints"] == []
-    assert "one of 2 instances" in repr(go("service info calc"))
+    assert_message(go("service info calc").notes, snapshot, 2)
 
 
-def test_an_echo_ends_with_its_handle(go: Bench) -> None:
+def test_an_echo_ends_with_its_handle(go: Bench, snapshot) -> None:
     handle = go("service serve demo -H by:me")
     (reply,) = go("service request demo echo hello").replies
     assert (reply.text, reply.headers["by"], handle.count) == ("hello", "me", 1)
     handle.stop()
-    assert refusal("service info demo").what == "No service demo is there."
+    assert_message(refusal("service info demo"), snapshot, "demo")
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
+@cases(
+    "line, facts",
     [
-        ("service serve 'a b'", "'a b' cannot be the name of a service or endpoint."),
-        ("service request calc sub 1", "The service calc has no endpoint sub."),
-        ("service info calc nope", "The service calc has no instance nope."),
-        ("service info calc --endpoint '('", "'(' is no regular expression: "),
-        ("service ls 'a b'", "'$SRV.INFO.a b'"),
+        ("service serve 'a b'", "a b"),
+        ("service request calc sub 1", "calc"),
+        ("service info calc nope", "calc", "nope"),
+        ("service info calc --endpoint '('", "("),
+        ("service ls 'a b'", "$SRV.INFO.a b"),
     ],
 )
-def test_refused(calc, line: str, what: str) -> None:
-    assert what in refusal(line).what
+def test_refused(calc, line: str, facts, snapshot) -> None:
+    assert_message(refusal(line), snapshot, *facts)

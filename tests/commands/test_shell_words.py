@@ -14,6 +14,7 @@ from hypothesis import strategies as st
 from natslab.commands.cli import shell_words
 from natslab.errors import CommandError
 from natslab.text import command
+from tests.kit.refusals import cases, raises
 
 DOCUMENTED = Path(__file__).parents[1] / "data" / "documented-commands.txt"
 
@@ -108,8 +109,8 @@ def test_what_was_quoted_comes_back(said: list[str]) -> None:
 
 
 @pytest.mark.parametrize("line", ["pub x 'it", 'pub x "it', "pub x it's", "'", '"\\"'])
-def test_an_open_quote_names_itself(line: str) -> None:
-    with pytest.raises(CommandError, match="quote is opened"):
+def test_an_open_quote_names_itself(line: str, snapshot) -> None:
+    with raises(CommandError, snapshot):
         shell_words.split(line)
 
 
@@ -125,9 +126,13 @@ def test_a_semicolon_hides_the_output(line: str, bare: str, hidden: bool) -> Non
     assert shell_words.unfinished(line) == (bare, hidden)
 
 
-def test_a_last_backslash() -> None:
-    with pytest.raises(CommandError, match="backslash"):
+def test_a_last_backslash(snapshot) -> None:
+    with raises(CommandError, snapshot):
         shell_words.split("pub x \\")
+
+
+def test_script_line_of_one_word():
+    assert shell_words.script("rtt\nrtt\n") == [(1, "rtt"), (2, "rtt")]
 
 
 def test_script() -> None:
@@ -173,23 +178,23 @@ class TestFill:
         raw = bytes(range(256))
         assert shell_words.as_bytes(shell_words.fill("{=raw}", {"raw": raw})) == raw
 
-    def test_outside_of_a_notebook(self) -> None:
-        with pytest.raises(CommandError, match="no notebook"):
+    def test_outside_of_a_notebook(self, snapshot) -> None:
+        with raises(CommandError, snapshot):
             shell_words.fill("{=x}")
         shell_words.set_names(lambda: {"x": 3})
         assert shell_words.fill("{=x}") == "3"
 
-    @pytest.mark.parametrize(
-        ("word", "say"),
+    @cases(
+        "word, facts",
         [
-            ("{=x", "not a Python expression"),
-            ("{=}", "not a"),
+            "{=x",
+            "{=}",
             ("{=nope}", "NameError"),
-            ("{=1/0}", "ZeroDivision"),
+            "{=1/0}",
         ],
     )
-    def test_what_fails(self, word: str, say: str) -> None:
-        with pytest.raises(CommandError, match=say):
+    def test_what_fails(self, word: str, facts, snapshot) -> None:
+        with raises(CommandError, snapshot, *facts):
             shell_words.fill(word, {})
 
     def test_braces_of_an_expression_are_its_own(self) -> None:
@@ -197,8 +202,8 @@ class TestFill:
         assert shell_words.without_sign(["{=f'{city}!'}"], names) == []
         assert len(shell_words.without_sign(["{=f'{city}!'}{city}"], names)) == 1
 
-    def test_half_a_character(self) -> None:
-        with pytest.raises(CommandError, match="half of a character"):
+    def test_half_a_character(self, snapshot) -> None:
+        with raises(CommandError, snapshot):
             shell_words.as_bytes("\ud800")
 
 

@@ -9,9 +9,12 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from natslab.errors import ClientError
 from natslab.lab import Lab
 from natslab.loop import run
-from tests.kit.streams import Bench, refusal
+from tests.kit.ports import closed_port
+from tests.kit.refusals import refused
+from tests.kit.streams import Bench
 
 
 class Proxy:
@@ -67,7 +70,7 @@ def proxy(request: pytest.FixtureRequest) -> Iterator[tuple[Proxy, int]]:
     run(made.stop())
 
 
-def test_a_line_goes_through_a_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, int]) -> None:
+def test_a_line_goes_through_a_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
     made, port = proxy
     address = urlsplit(lab.url)
     inside = lab.url.replace("127.0.0.1", "inside")  # a name that only the proxy knows
@@ -76,20 +79,18 @@ def test_a_line_goes_through_a_proxy(go: Bench, lab: Lab, proxy: tuple[Proxy, in
     go("pub a hello")
     assert heard.wait().messages[0].data == b"hello"
     assert made.asked == [("inside", address.port)] * 2
-    error = refusal(f"rtt -s nats://127.0.0.1:1 --socks-proxy 127.0.0.1:{port}")
-    assert error.what == "The proxy does not connect to 127.0.0.1:1: nothing listens there."
+    with closed_port() as closed:
+        command = f"rtt -s nats://127.0.0.1:{closed} --socks-proxy 127.0.0.1:{port}"
+        assert refused(command, ClientError, f"127.0.0.1:{closed}") == snapshot
 
 
 @pytest.mark.parametrize("proxy", [b"sue:s3cret"], indirect=True)
-def test_a_proxy_with_a_login(go: Bench, lab: Lab, proxy: tuple[Proxy, int]) -> None:
+def test_a_proxy_with_a_login(go: Bench, lab: Lab, proxy: tuple[Proxy, int], snapshot) -> None:
     where = f"127.0.0.1:{proxy[1]}"
     assert go(f"rtt 1 -s {lab.url} --socks-proxy socks5://sue:s3cret@{where}")
-    assert (
-        refusal(f"rtt -s {lab.url} --socks-proxy socks5://sue:x@{where}").what
-        == "The proxy refused the login."
-    )
+    assert refused(f"rtt -s {lab.url} --socks-proxy socks5://sue:x@{where}", ClientError, "proxy") == snapshot
 
 
 def test_no_proxy(lab: Lab) -> None:
     server = urlsplit(lab.url)
-    assert "is no SOCKS5 proxy" in refusal(f"rtt --socks-proxy 127.0.0.1:{server.port} --timeout 500ms").what
+    refused(f"rtt --socks-proxy 127.0.0.1:{server.port}", ClientError, "SOCKS5")

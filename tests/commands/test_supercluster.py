@@ -6,10 +6,14 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
+from natslab.errors import ClientError, LabError, NatslabError
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.magics.editor.complete import complete
+from natslab.servers.clients.jsapi import JetStreamError
+from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(start=Lab.supercluster, sizes={"EAST": 2, "WEST": 2})
 
@@ -38,19 +42,19 @@ def test_reports(lab: Lab) -> None:
     assert go("server request gateways --accounts")["EAST-n1"].data.outbound_gateways.WEST
 
 
-def test_placement(lab: Lab) -> None:
+def test_placement(lab: Lab, snapshot) -> None:
     made = go("js stream add ORDERS --subjects 'orders.>' --replicas 2 --cluster WEST --defaults")
     assert made.cluster.name == "WEST"
     row = go("js stream report").rows[0]
     assert row[2] == "cluster: WEST"
     assert {n.rstrip("*") for n in row[-1].split(", ")} == {"WEST-n1", "WEST-n2"}
     assert go("js stream report --cluster EAST").rows == []
-    error = refusal("js stream add X --subjects x --replicas 3 --cluster WEST --defaults")
-    assert "cluster WEST has 2 servers" in error.what
-    error = refusal("js stream add X --subjects x --replicas 3 --defaults")
-    assert "no cluster has more than 2 servers" in error.what
-    error = refusal("js stream add X --subjects x --cluster NORTH --defaults")
-    assert error.hint == "There are EAST and WEST."
+    table = {
+        "--replicas 3 --cluster WEST": "WEST 2",
+        "--replicas 3": "2",
+        "--cluster NORTH": "NORTH EAST WEST",
+    }
+    assert all_refused(JetStreamError, table, "js stream add X --subjects x {} --defaults") == snapshot
     moved = go("js stream edit ORDERS --cluster EAST -f")
     assert "placement: {cluster: WEST} -> {cluster: EAST}" in repr(moved)
 
@@ -72,17 +76,14 @@ def whole(lab: Lab) -> Iterator[None]:
         lab.heal()
 
 
-def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float]) -> None:
+def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
     """Named by their clusters; each goes on with its own streams, and neither can make another."""
     for cluster in ("EAST", "WEST"):
         go(f"js stream add {cluster} --subjects {cluster} --replicas 2 --cluster {cluster} --defaults")
     between = {pair for pair in lab.fleet.links if pair[0][:4] != pair[1][:4]}
     assert len(between) == 4
     said = go("natslab cut EAST WEST")
-    assert repr(said) == (
-        "The 4 wires between EAST and WEST are cut. Clients use the streams of their own cluster; "
-        "none can be made or changed: that takes 3 of all 4 servers. Heal: %natslab heal EAST WEST"
-    )
+    assert mentions(repr(said), 3, 4, "%natslab heal EAST WEST") and repr(said) == snapshot
     states = {pair: link.state for pair, link in lab.fleet.links.items()}
     assert {pair for pair, state in states.items() if state == "cut"} == between
     for name in ("EAST-n1", "WEST-n2"):
@@ -90,36 +91,31 @@ def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float]
         assert run(lab.fleet.ask(name, "routez"))["num_routes"] == 1, "nothing else was cut"
         assert go(f"pub {name[:4]} x -J --on {name}").seq == 1
     error = refusal("pub EAST x -J --on WEST-n1")
-    assert error.what.startswith("Stream EAST decides nothing without 2 of its 2 servers, and none is there")
-    assert error.hint == "%natslab heal; or ask the others, who decide: --on EAST-n1"
-    error = refusal("js stream add NEW --subjects new --defaults --on EAST-n1 --timeout 1s")
-    assert "without 3 of its 4 servers" in error.what and "cut off from EAST-n1" in error.what
-    assert refusal("natslab cut WEST EAST").what == "Every wire between WEST and EAST is cut already."
-    assert refusal("natslab cut WEST EAST").hint == "Make it whole first: %natslab heal WEST EAST"
-    assert repr(go("natslab heal WEST EAST")) == "The 4 wires between WEST and EAST are whole again."
+    assert mentions(error, "EAST", 2, "%natslab heal", "--on EAST-n1") and error.what == snapshot
+    refused(
+        "js stream add NEW --subjects new --defaults --on EAST-n1 --timeout 1s", ClientError, 3, 4, "WEST-n1"
+    )
+    assert refused("natslab cut WEST EAST", LabError, "%natslab heal WEST EAST") == snapshot
+    assert repr(go("natslab heal WEST EAST")) == snapshot
     assert {link.state for link in lab.fleet.links.values()} == {"open"}
     wait_for(lambda: "WEST" in run(lab.fleet.ask("EAST-n1", "gatewayz"))["outbound_gateways"], 10)
 
 
-def test_a_cluster_and_a_server(lab: Lab) -> None:
-    said = repr(go("natslab cut --isolate EAST"))
-    assert said.startswith("EAST is isolated: its wires to WEST are cut. Clients use the streams of")
-    assert said.endswith(" Heal: %natslab heal EAST")
-    assert repr(go("natslab heal WEST")) == "The wires of WEST to EAST are whole again."
-    assert repr(go("natslab hold EAST-n1 WEST")) == (
-        "The 2 wires between EAST-n1 and WEST are held. Heal: %natslab heal EAST-n1 WEST"
-    )
-    assert repr(go("natslab delay EAST WEST 20ms")) == (
-        "The 4 wires between EAST and WEST are 20 ms long each way now. Heal: %natslab heal EAST WEST"
-    )
-    assert repr(go("natslab heal")) == "Every wire is whole again."
-    assert refusal("natslab heal EAST WEST").what == (
-        "Every wire between EAST and WEST is whole: there is nothing to heal."
-    )
-    error = refusal("natslab cut EAST NORTH")
-    assert error.what == "There is neither a server nor a cluster called 'NORTH' in this lab."
-    assert error.hint == "There are EAST, WEST, EAST-n1, EAST-n2, WEST-n1 and WEST-n2."
-    assert refusal("natslab cut EAST EAST").what == "EAST has no wires to itself."
+def test_a_cluster_and_a_server(lab: Lab, snapshot) -> None:
+    texts = []
+    for command, states in {
+        "cut --isolate EAST": ["cut"] * 4,
+        "heal WEST": ["open"] * 4,
+        "hold EAST-n1 WEST": ["held"] * 2,
+        "delay EAST WEST 20ms": ["delayed"] * 4,
+        "heal": ["open"] * 4,
+    }.items():
+        result = go(f"natslab {command}")
+        assert [link["state"] for link in result.facts["wires"]] == states
+        texts.append(repr(result))
+    assert texts == snapshot
+    table = {"heal EAST WEST": "EAST WEST", "cut EAST NORTH": "NORTH WEST-n2", "cut EAST EAST": "EAST"}
+    assert all_refused(NatslabError, table, "natslab {}") == snapshot
 
 
 def test_a_click_on_the_gateways_means_all(lab: Lab, wait_for: Callable[..., float]) -> None:

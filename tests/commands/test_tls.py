@@ -8,13 +8,16 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from cryptography import x509
 
 from natslab import Lab, labs
-from natslab.errors import ClientError
+from natslab.errors import ClientError, LabError, ServerError
 from natslab.tape.event import Raft, Snap
 from tests.kit.agreeing import agree
 from tests.kit.foreign import until
+from tests.kit.refusals import all_refused
 from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
 
 
 @pytest.fixture(autouse=True)
@@ -29,10 +32,17 @@ def up(line: str) -> Lab:
     return labs.current()
 
 
-def refused(lab: Lab, **options: object) -> str:
+def refused(lab: Lab, **options: object) -> ClientError:
     with pytest.raises(ClientError) as raised:
         lab.do(lab.connect("late", **options))
-    return raised.value.what
+    return raised.value
+
+
+def cause(*errors: ClientError) -> str:
+    """The one cause and remedy that several failed handshakes have in common."""
+    assert all(mentions(error.what, "TLS") for error in errors)
+    (text,) = {f"{error.what.rpartition(': ')[2]}\n{error.hint}" for error in errors}
+    return text
 
 
 @pytest.mark.parametrize(
@@ -49,7 +59,7 @@ def test_verbs_and_pictures_are_those_of_any_lab(flags: str) -> None:
     with up(f"up {flags}") as lab:
         assert [repr(go(line)) for line in lines] == plain
         go(f"bench pub s --msgs 10 {'--nats-py' if 'users' in flags else ''}")
-        assert go("stream info S").json()["state"]["messages"] >= 12
+        until(lambda: go("stream info S").json()["state"]["messages"] >= 12)
         assert [node.up for node in lab.survey.overview.servers] == [True]
         assert {one["tls_version"] for one in lab.server("n1").report("connz")["connections"]} == {"1.3"}
     assert not lab.certificates.ca.exists()
@@ -73,23 +83,18 @@ def test_without_wires_servers_speak_mutual_tls(shape: str, kinds: list[str]) ->
 
 
 @pytest.mark.parametrize(
-    ("flags", "why"),
-    [
-        ("--valid 1d --age 2d", "has expired"),
-        ("--starts-in 1h", "is not valid yet"),
-        ("--san nats.example.com", "is not valid for '127.0.0.1'"),
-        ("--ca other", "is from a CA that this client does not trust"),
-    ],
+    "flags",
+    ["--valid 1d --age 2d", "--starts-in 1h", "--san nats.example.com", "--ca other"],
+    ids=["expired", "early", "name", "ca"],
 )
-def test_a_bad_server_certificate_stops_new_connections_only(flags: str, why: str) -> None:
+def test_a_bad_server_certificate_stops_new_connections_only(flags: str, snapshot) -> None:
     lab = up("up --tls")
     go("pub a hi")
     go(f"%natslab cert issue bad {flags}")
     go("%natslab cert rotate bad")
     go("pub a hi")
-    assert why in refusal("pub a hi --as new").what
-    assert why in refusal("pub a hi --context natslab").what
-    assert why in refused(lab)
+    errors = [refusal("pub a hi --as new"), refusal("pub a hi --context natslab"), refused(lab)]
+    assert cause(*errors) == snapshot
     go("%natslab cert rotate n1")
     assert int(go("account tls --as new").json()["chain"][0]["serial"], 16) == lab.certificates["n1"].serial
 
@@ -101,34 +106,39 @@ def test_after_a_restart_with_an_expired_certificate_lines_say_so_until_it_is_me
     go("%natslab cert rotate old")
     lab.do(lab.fleet.server("n1").restart())
     until(lambda: lab.hub.clients["you"].locked_out)
-    for line in ("pub a hi", "bench pub a --msgs 1"):
-        assert "its certificate has expired" in refusal(line).what
-    assert "has expired" in repr(go("server check server --name n1 --tls-cert-warn 1d"))
+    assert mentions(cause(refusal("pub a hi"), refusal("bench pub a --msgs 1")), "expired")
+    (problem,) = go("server check server --name n1 --tls-cert-warn 1d").criticals
+    assert mentions(problem, "expired")
     go("%natslab cert rotate n1")
     go("stream ls")
 
 
-def test_a_bad_client_certificate() -> None:
+def test_a_bad_client_certificate(snapshot) -> None:
     lab = up("up --mutual")
     own = lab.certificates
     go(f"pub a hi --user app --tlscert {own['n1'].cert} --tlskey {own['n1'].key}")
-    assert "none was shown" in refusal(f"pub a hi --user app --tlsca {own.ca}").what
-    assert "none was shown" in refusal(f"pub a hi --tlsca {own.ca}").what
-    assert "none was shown" in refused(lab, tls=own.context())
-    for bad, why in (
-        (own.issue("old", valid=60, starts=-3600), "has expired"),
-        (own.issue("early", starts=3600), "not valid yet"),
-        (own.issue("foreign", ca="other"), "the server does not trust"),
+    errors = [refusal(f"pub a hi {flags} --tlsca {own.ca}") for flags in ("--user app", "")]
+    texts = {"none": cause(*errors, refused(lab, tls=own.context()))}
+    assert mentions(texts["none"], "--tlscert")
+    for bad in (
+        own.issue("old", valid=60, starts=-3600),
+        own.issue("early", starts=3600),
+        own.issue("foreign", ca="other"),
     ):
-        assert why in refusal(f"pub a hi --tlscert {bad.cert} --tlskey {bad.key}").what
-        assert why in refused(lab, tls=own.context(bad.name))
+        error = refusal(f"pub a hi --tlscert {bad.cert} --tlskey {bad.key}")
+        texts[bad.name] = cause(error, refused(lab, tls=own.context(bad.name)))
+    assert texts == snapshot
 
 
-def test_a_key_that_does_not_match() -> None:
+def test_a_key_that_does_not_match(snapshot) -> None:
     lab = up("up --tls")
     new, old = lab.certificates.issue("new"), lab.certificates["n1"]
-    assert "does not match" in refusal(f"pub a hi --tlscert {new.cert} --tlskey {old.key}").what
-    assert "does not match" in refusal("%natslab cert rotate new --key n1").what
+    errors = (
+        refusal(f"pub a hi --tlscert {new.cert} --tlskey {old.key}"),
+        refusal("%natslab cert rotate new --key n1"),
+    )
+    assert all(mentions(error, "new", "n1") for error in errors)
+    assert [stable(error) for error in errors] == snapshot
     go("%natslab restart n1")
     assert go("account tls").json()["chain"][0]["subject"] == "CN=n1"
 
@@ -136,29 +146,29 @@ def test_a_key_that_does_not_match() -> None:
 def test_nobody_waits_for_ever_for_silence() -> None:
     lab = up("up --tls")
     go("sub q")
-    assert "answer" in refusal("bench service request q --msgs 1 --timeout 200ms").what
+    assert mentions(refusal("bench service request q --msgs 1 --timeout 200ms"), "0.2", "--timeout")
     client = lab.do(lab.connect("ann"))
     go("%natslab freeze n1")
     lab.do(asyncio.wait_for(client.close(), 20))
     go("%natslab thaw n1")
 
 
-def test_bad_input() -> None:
+def test_bad_input(snapshot) -> None:
     with up("up"):
         assert "--tls" in refusal("%natslab cert ls").hint
     up("up --tls")
-    for words, what in (
-        ("issue ../x", "cannot name"),
-        ("issue x --ca a/b", "cannot name"),
-        ("issue x --san 'é é'", "subject alternative name"),
-        ("issue x --valid 0", "cannot be valid"),
-        ("rotate x", "no certificate called"),
-    ):
-        assert what in refusal(f"%natslab cert {words}").what
+    table = {
+        "issue ../x": "../x",
+        "issue x --ca a/b": "a/b",
+        "issue x --san 'é é'": "é",
+        "issue x --valid 0": "",
+        "rotate x": "x n1",
+    }
+    assert all_refused(LabError, table, "%natslab cert {}") == snapshot
     assert go("%natslab cert ls").rows == [["n1", "127.0.0.1, localhost", "lab", "valid", "n1"]]
 
 
-def test_verify_and_map_takes_the_user_from_the_certificate() -> None:
+def test_verify_and_map_takes_the_user_from_the_certificate(snapshot) -> None:
     lab = up("up --mutual")
     lab.configure('tls {verify_and_map: true}\naccounts {A {users: [{user: "till@shop.example"}]}}')
     till = lab.certificates.issue("till", ["till@shop.example"])
@@ -168,11 +178,11 @@ def test_verify_and_map_takes_the_user_from_the_certificate() -> None:
     assert lab.view("trust").state.row("till@shop.example").user.method == "certificate"
     typo = lab.certificates.issue("typo", ["till@shop.exmaple"])
     error = refusal(f"pub a hi --tlscert {typo.cert} --tlskey {typo.key}")
-    assert "none of its names is a user: till@shop.exmaple" in error.what
-    assert "Did you mean till@shop.example?" in error.hint
+    assert error.reason == "unknown user" and mentions(error.what, "till@shop.exmaple")
+    assert mentions(error.hint, "till@shop.example")
     plain = ssl.create_default_context(cafile=typo.ca)
     plain.load_cert_chain(typo.cert, typo.key)
-    assert "it has to name a user" in refused(lab, tls=plain)
+    assert stable(refused(lab, tls=plain)) == snapshot
 
 
 def test_token_websocket_and_mqtt_clients_get_through_mutual_tls() -> None:
@@ -211,3 +221,19 @@ def test_pictures_stay_true_when_the_store_gets_encrypted() -> None:
     blocks = [path.read_bytes() for path in lab.fleet.folder.rglob("*.blk")]
     assert blocks and not any(b"before" in block or b"afterwards" in block for block in blocks)
     assert "only for this test" not in lab.server("n1").conf()
+
+
+def test_certificates_with_a_uri_a_missing_part_and_after_the_lab() -> None:
+    lab = up("up --tls --no-watch")
+    issued = lab.certificates.issue("till", ["spiffe://shop/till"])
+    extensions = x509.load_pem_x509_certificate(issued.cert.read_bytes()).extensions
+    (name,) = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    assert name == x509.UniformResourceIdentifier("spiffe://shop/till")
+    assert mentions(refusal(f"rtt --tlskey {issued.key} -s {lab.login['servers'][0]}"), "--tlscert")
+    issued.cert.write_text("damaged")
+    error = refusal("%natslab cert rotate till")
+    assert isinstance(error, ServerError) and mentions(error, "PEM")
+    go("pub a hi --as new")
+    lab.down()
+    with pytest.raises(LabError, match="%natslab up --tls"):
+        lab.certificates.issue("late")

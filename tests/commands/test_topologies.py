@@ -9,15 +9,15 @@ from pathlib import Path
 import pytest
 
 import natslab
-from natslab.errors import NatslabError
-from tests.kit.streams import go, refusal
+from natslab.errors import CommandError, LabError, NatslabError
+from natslab.servers.process.ports import free_port
+from tests.kit.refusals import refused
+from tests.kit.streams import go
 
 
 @pytest.mark.parametrize("shape", ["super EAST=1 WEST=1", "leaf hub edge1"])
-def test_they_reach_the_servers(shape: str, tmp_path: Path) -> None:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        port = probe.getsockname()[1]
+def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Path) -> None:
+    port = free_port()
     flags = f"--store {tmp_path / 'kept'} --port {port} --http --no-watch --no-wires --max-payload 64k"
     try:
         go(f"natslab {shape} {flags}")
@@ -31,25 +31,17 @@ def test_they_reach_the_servers(shape: str, tmp_path: Path) -> None:
                 pass
             assert Path(said["jetstream"]["config"]["store_dir"]).is_relative_to(tmp_path / "kept" / name)
         assert not lab.fleet.links
-        assert repr(go(f"natslab {shape} {flags}")).startswith("The lab is already up")
-        assert refusal(f"natslab {shape}").what == "Another lab is up in this kernel."
+        go(f"natslab {shape} {flags}")
+        refused(f"natslab {shape}", LabError, "%natslab down")
+        assert natslab.current() is lab
         go("pub a b")
         assert not [e for e in lab.tape.between(0, lab.tape.head) if type(e).__name__ != "Mark"]
-    finally:
-        go("natslab down")
 
-
-@pytest.mark.parametrize(("shape", "where"), [("super EAST=1 WEST=1", "WEST-n1"), ("leaf hub e", "e")])
-def test_streams_are_kept(shape: str, where: str, tmp_path: Path) -> None:
-    line = f"natslab {shape} --store {tmp_path}"
-    domain = "--js-domain e" if "leaf" in shape else ""
-    place = "" if domain else "--cluster WEST"
-    try:
-        go(line)
-        go(f"js stream add KEPT --subjects kept --defaults {place} {domain}")
-        go(f"pub kept x -J --on {where}")
+        domain = f"--js-domain {second}" if "leaf" in shape else ""
+        go(f"js stream add KEPT --subjects kept --defaults {domain or '--cluster WEST'}")
+        go(f"pub kept x -J --on {second}")
         go("natslab down")
-        go(line)
+        go(f"natslab {shape} --store {tmp_path / 'kept'}")
         end = time.monotonic() + 30
         while True:  # its servers elect
             try:
@@ -64,6 +56,6 @@ def test_streams_are_kept(shape: str, where: str, tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("shape", ["up", "super EAST=1 WEST=1", "leaf hub edge1"])
 def test_what_makes_no_sense(shape: str) -> None:
-    assert refusal(f"natslab {shape} --port 99999").what == "99999 is not a port."
-    assert refusal(f"natslab {shape} --max-payload 1G").what.startswith("--max-payload must be")
+    refused(f"natslab {shape} --port 99999", CommandError, 99999)
+    refused(f"natslab {shape} --max-payload 1G", CommandError, "--max-payload")
     assert natslab.labs.lab is None

@@ -12,6 +12,7 @@ from natslab.commands.cli.leader_balance import spread
 from natslab.commands.cli.leadership import Lead
 from natslab.commands.cli.quorum import sentence
 from natslab.servers.cluster.reachability import Wire, reached
+from tests.kit.wording import mentions
 
 UP = {"n1": "up", "n2": "up", "n3": "up"}
 
@@ -62,50 +63,27 @@ def test_between_clusters_one_gateway_is_enough() -> None:
 
 
 @pytest.mark.parametrize(
-    ("members", "away", "what", "hint"),
+    ("members", "away", "remedy"),
     [
-        (
-            "n1 n2 n3",
-            {"n2": "down", "n3": "frozen"},
-            "JetStream decides nothing without 2 of its 3 servers, and n1 is alone: "
-            "n2 is down and n3 is frozen.",
-            "%natslab restart n2; %natslab thaw n3",
-        ),
-        (
-            "n1 n2 n3",
-            {"n2": "cut off from n1", "n3": "cut off from n1"},
-            "JetStream decides nothing without 2 of its 3 servers, and n1 is alone: "
-            "n2 and n3 are cut off from n1.",
-            "%natslab heal",
-        ),
-        (
-            "n1 n2 n3 n4 n5",
-            {"n3": "down", "n4": "down", "n5": "down"},
-            "JetStream decides nothing without 3 of its 5 servers, and only 2 are there: "
-            "n3, n4 and n5 are down.",
-            "%natslab restart n3; %natslab restart n4; %natslab restart n5",
-        ),
-        (
-            "n1 n2 n3 n4",
-            {"n2": "down", "n3": "down", "n4": "frozen"},
-            "JetStream decides nothing without 3 of its 4 servers, and n1 is alone: "
-            "n2 and n3 are down, and n4 is frozen.",
-            "%natslab restart n2; %natslab restart n3; %natslab thaw n4",
-        ),
-        (  # a group of two, of which n1 is none
-            "n2 n3",
-            {"n2": "down"},
-            "JetStream decides nothing without 2 of its 2 servers, and only 1 is there: n2 is down.",
-            "%natslab restart n2",
-        ),
-        ("n2", {"n2": "down"}, "JetStream is only on n2: n2 is down.", "%natslab restart n2"),
-        ("n1 n2 n3", {"n3": "down"}, "", ""),
-        ("n1 n2 n3", {"n9": "down"}, "", ""),
-        ("", {"n1": "down"}, "", ""),
+        ("n1 n2 n3", {"n2": "down", "n3": "frozen"}, "restart n2; thaw n3"),
+        ("n1 n2 n3", {"n2": "cut off from n1", "n3": "cut off from n1"}, "heal"),
+        ("n1 n2 n3 n4 n5", {"n3": "down", "n4": "down", "n5": "down"}, "restart n3; restart n4; restart n5"),
+        ("n1 n2 n3 n4", {"n2": "down", "n3": "down", "n4": "frozen"}, "restart n2; restart n3; thaw n4"),
+        ("n2 n3", {"n2": "down"}, "restart n2"),
+        ("n2", {"n2": "down"}, "restart n2"),
     ],
+    ids=["mixed", "cut", "five", "four", "two", "one"],
 )
-def test_the_sentence(members: str, away: dict[str, str], what: str, hint: str) -> None:
-    assert sentence("JetStream", members.split(), away, "n1") == ((what, hint) if what else None)
+def test_a_lost_majority_is_explained(members: str, away: dict[str, str], remedy: str, snapshot) -> None:
+    problem, hint = sentence("JetStream", members.split(), away, "n1")
+    assert mentions(problem, "JetStream", *away, *away.values())
+    assert hint.replace("%natslab ", "") == remedy
+    assert problem == snapshot
+
+
+@pytest.mark.parametrize(("members", "down"), [("n1 n2 n3", "n3"), ("n1 n2 n3", "n9"), ("", "n1")])
+def test_a_majority_needs_no_explanation(members: str, down: str) -> None:
+    assert sentence("JetStream", members.split(), {down: "down"}, "n1") is None
 
 
 NAMES = ("n1", "n2", "n3", "n4")

@@ -14,27 +14,35 @@ import pytest
 
 import natslab
 from natslab import Lab, NatslabError
+from natslab.errors import LabError
 from natslab.servers.cluster.configuring import configure
 from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
 from natslab.servers.process import binary, releases
 from natslab.text import release
 from tests.kit.foreign import go, until
+from tests.kit.refusals import refused
+from tests.kit.wording import stable
 
 
-def test_a_downgrade_says_what_it_costs():
+def test_a_downgrade_says_what_it_costs(snapshot):
     with Lab.up() as lab:
         n1 = lab.server("n1")
         for name, flags in ("FAST", "--allow-fast"), ("RAM", "--storage memory"):
             go(f"stream add {name} --subjects {name} {flags} --defaults")
             go(f"pub {name} x -J")
         pid = n1.pid
-        for to, why in ("2.12", "level 3, too low for FAST"), ("2.14", "only replica of RAM"):
-            with pytest.raises(NatslabError, match=why):
-                n1.upgrade(to)
+        refused("natslab upgrade n1 --to 2.12", LabError, "FAST", 3)
+        refused("natslab upgrade n1 --to 2.14", LabError, "RAM")
         n1.upgrade()
         assert n1.pid == pid
-        done = n1.upgrade("2.12", force=True)
-        assert (done.lost, done.unsupported, n1.report("varz")["version"]) == (["RAM"], ["FAST"], "2.12.8")
+        result = go("natslab upgrade n1 --to 2.12 -f")
+        done = result.facts
+        assert (done["lost"], done["unsupported"], n1.report("varz")["version"]) == (
+            ["RAM"],
+            ["FAST"],
+            "2.12.8",
+        )
+        assert repr(result) == snapshot
         with pytest.raises(NatslabError):
             go("pub FAST x -J")
         n1.stop()
@@ -46,7 +54,7 @@ def test_a_setting_that_is_too_new_leaves_the_server_running():
     with Lab.up() as lab:
         lab.configure("server_metadata { rack: one }")
         pid = lab.server("n1").pid
-        with pytest.raises(NatslabError, match=r"refuses the configuration.*server_metadata"):
+        with pytest.raises(NatslabError, match="server_metadata"):
             lab.server("n1").upgrade("2.11", force=True)
         assert lab.server("n1").pid == pid
 
@@ -56,18 +64,18 @@ def test_one_at_a_time_and_the_picture_tells_them_apart():
         name, other = lab.followers()
         assert "mixed versions" not in lab.view("topology").svg()
         lab.server(name).stop()
-        with pytest.raises(NatslabError, match=f"cannot count on {name}"):
+        with pytest.raises(NatslabError, match=name):
             lab.server(other).upgrade()
         lab.server(name).upgrade()
         drawn = lab.view("topology").svg()
         assert (drawn.count(">2.14.6<"), drawn.count(f">{natslab.server_version()}<")) == (2, 1)
 
 
-def test_an_old_leafnode_finds_its_hub():
+def test_an_old_leafnode_finds_its_hub(snapshot):
     with Lab.leafnodes(version="2.14", watch=False) as lab:
         assert lab.server("edge1").report("leafz")["leafs"]
-    with Lab.leafnodes(watch=False) as lab, pytest.raises(NatslabError, match="advertises no address"):
-        lab.server("edge1").upgrade("2.14")
+    with Lab.leafnodes(watch=False):
+        assert refused("natslab upgrade edge1 --to 2.14", LabError) == snapshot
 
 
 @pytest.mark.parametrize("series", releases.PINNED)
@@ -77,9 +85,10 @@ def test_api_levels_are_those_that_servers_report(series):
 
 
 @pytest.mark.parametrize("asked", ["", "2.13", "2.10", "2.10.26", "../2.14", "2.14.6 --pre", 2.14])
-def test_what_is_no_version(asked):
-    with pytest.raises(NatslabError, match=r"not a known version|too old|not text"):
+def test_what_is_no_version(asked, snapshot):
+    with pytest.raises(NatslabError) as caught:
         releases.resolve(asked)
+    assert stable(caught.value.what) == snapshot
 
 
 def test_the_cache_fills_from_two_sides_and_serves_offline(tmp_path, monkeypatch):

@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from natslab.errors import CommandError
 from natslab.lab import Lab
-from tests.kit.streams import Bench, refusal
+from tests.kit.refusals import all_refused
+from tests.kit.streams import Bench
 
 Waiting = Callable[..., float]
 
@@ -34,9 +36,9 @@ def test_a_cell_shows_the_newest(go: Bench, wait_for: Waiting, monkeypatch: pyte
     seen = go("server watch servers")
     seen._ipython_display_()
     wait_for(lambda: shown)
-    assert f"It goes on: %natslab stop {seen.id}" in shown[0]
+    assert f"%natslab stop {seen.id}" in shown[0]
     seen.stop()
-    assert "It goes on" not in shown[-1]
+    assert "%natslab stop" not in shown[-1]
 
 
 def test_accounts_servers_and_requests(go: Bench, wait_for: Waiting) -> None:
@@ -53,7 +55,7 @@ def test_accounts_servers_and_requests(go: Bench, wait_for: Waiting) -> None:
 def test_a_report_again(go: Bench) -> None:
     seen = go("server report connections --watch 1")
     go("pub a b --as newcomer")
-    seen.wait(count=seen.count + 2)
+    seen.wait(30, count=seen.count + 2)
     assert "newcomer" in repr(seen)
     seen.stop()
 
@@ -61,8 +63,8 @@ def test_a_report_again(go: Bench) -> None:
 def test_the_rate_of_a_subscription(go: Bench, wait_for: Waiting) -> None:
     seen = go("sub {s} --graph --count 300")
     go("pub {s} x --count 200")
-    wait_for(lambda: "200  █" in repr(seen))
-    assert f"sub {go.subject}: 200 messages" in repr(seen)
+    wait_for(lambda: f"sub {go.subject}: 200 messages" in repr(seen))
+    assert f"{max(seen.json()['seconds'])}  █" in repr(seen)  # the 200 may fall into two seconds
     go("pub {s} x --count 100")
     wait_for(lambda: seen.ended)
     assert sum(seen.json()["seconds"]) == seen.heard.count == 300
@@ -79,16 +81,13 @@ def test_top(go: Bench, lab: Lab, tmp_path: Path) -> None:
     assert written.facts["server"]["server_name"] == "n1"
 
 
-@pytest.mark.parametrize(
-    ("line", "what"),
-    [
-        ("top n9", "No server with the name n9"),
-        ("top n1 --output x --delimiter ,,", "one character"),
-        ("server watch api requests --account (", "no regular expression"),
-    ],
-)
-def test_what_cannot_be(go: Bench, line: str, what: str) -> None:
-    assert what in refusal(line).what
+def test_bad_input_is_refused(lab: Lab, snapshot) -> None:
+    table = {
+        "top n9": "n9",
+        "top n1 --output x --delimiter ,,": "--delimiter",
+        "server watch api requests --account (": "--account",
+    }
+    assert all_refused(CommandError, table) == snapshot
 
 
 def test_traffic_is_counted_by_kind(go: Bench, wait_for: Waiting) -> None:
@@ -98,3 +97,19 @@ def test_traffic_is_counted_by_kind(go: Bench, wait_for: Waiting) -> None:
     go("request help me")
     wait_for(lambda: seen.json() == {"messages": 5, "requests": 1, "replies": 1})
     assert seen.stop().ended and seen.heard.ended
+
+
+def test_requests_are_filtered_by_account_and_ordered(go: Bench, wait_for: Waiting) -> None:
+    go.make()
+    others = go("server watch api requests --account '^B$'")
+    watching = go("server watch api requests --account '^A$' --reverse")
+    for subject in ("STREAM.INFO.{S}", "STREAM.INFO.{S}", "STREAM.PURGE.{S}"):
+        go.api(subject)
+    wait_for(lambda: [row[0] for row in watching.latest.rows] == ["STREAM.PURGE", "STREAM.INFO"], 20)
+    assert not others.counts
+
+
+def test_top_shows_addresses_and_subscriptions(go: Bench) -> None:
+    go("sub news.eu --as reader")
+    (row,) = [row for row in go("top n1 --max-refresh 1 --subs").latest.rows if "reader" in row]
+    assert row[0].startswith("127.0.0.1:") and row[-1] == "news.eu"

@@ -6,16 +6,32 @@ import re
 import xml.etree.ElementTree as ET
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.drawing.header import headline
+from natslab.drawing import glyphs
+from natslab.drawing.header import header, headline
 from natslab.drawing.legend import FOOT, foot, legend_marks
 from natslab.drawing.pen import label
-from natslab.drawing.scene import NARROW, RISE, Circle, Flight, Group, Legend, Path, Rect, Scene, Text, walk
-from natslab.drawing.shapes import path_points, points_path
+from natslab.drawing.scene import (
+    NARROW,
+    RISE,
+    Action,
+    Circle,
+    Flight,
+    Group,
+    Legend,
+    Path,
+    Rect,
+    Scene,
+    Text,
+    read_only,
+    walk,
+)
+from natslab.drawing.shapes import arrow_head, path_points, points_path
 from natslab.drawing.svg import to_svg, unknown_classes
-from natslab.drawing.text import fit, shorten, text_width, wrapped
+from natslab.drawing.text import fit, shorten, text_of, text_width, wrapped
+from tests.kit.seeded import seeded
 from tests.views.pictures import assert_legible
 
 NASTY = '<script>alert("x")</script><img src=x onerror=alert(1)>&amp;\x00\x1b‮\ud800'
@@ -27,7 +43,7 @@ def sample(text: str = "orders.new") -> Scene:
         title="Routing",
         height=220,
         servers=[("n1", "up"), ("n2", "down"), ("n3", "frozen")],
-        sources="seen by the server's message trace",
+        sources="sources of this sample",
         sentence=[(text, "mono"), (" reached 2 of 3 subscriptions.", "")],
         note=[("Nobody else listens.", "")],
         marks=[
@@ -63,7 +79,7 @@ def test_foreign_text_stays_text() -> None:
     assert '<script>alert("x")</script>' in texts
 
 
-@settings(max_examples=200, deadline=None)
+@seeded(200)
 @given(st.text(max_size=60))
 def test_any_text_gives_a_well_formed_still(text: str) -> None:
     ET.fromstring(to_svg(sample(text)))
@@ -123,7 +139,7 @@ def test_words_are_broken_between_words() -> None:
     assert lines[0][0] == runs[0]
 
 
-@settings(max_examples=200, deadline=None)
+@seeded(200)
 @given(st.lists(st.tuples(st.text(max_size=30), st.sampled_from(["t15", "t15 mono"])), max_size=4))
 def test_broken_lines_fit_whatever_they_say(runs: list[tuple[str, str]]) -> None:
     lines = wrapped(runs, 150, 2)
@@ -155,9 +171,49 @@ def test_a_narrow_picture_begins_higher_and_its_legend_has_lines() -> None:
 
 def test_a_long_headline_stays_above_a_narrow_picture() -> None:
     scene = narrow()
-    scene.sentence = [("n1 leads the meta group in term 1, and of the others nobody knows anything.", "")]
+    scene.sentence = [("A sample headline, long enough for a narrow picture to wrap it in two lines.", "")]
     scene.note = [("word " * 30, "")]
     scene.marks = [label("first", 24, 128, "Meta group", "t14 w6")]
     assert_legible(scene)
     told = [m for m in headline(scene) if isinstance(m, Group)]
     assert [(m.key, len(m.marks)) for m in told] == [("sentence", 2), ("note", 2)]
+
+
+def test_read_only_marks_keep_only_commands_that_change_nothing() -> None:
+    kill, info = Action("natslab kill n1", "Kill"), Action("nats server info", "Info", reads=True)
+    button = Group(key="button", marks=[], classes="button", actions=[kill])
+    menu = Group(key="menu", marks=[button], classes="menu ink", actions=[kill])
+    both = Group(key="both", marks=[], classes="menu", actions=[kill, info])
+    kept = [(mark.key, mark.classes, mark.actions) for mark in walk(read_only([menu, both]))]
+    assert kept == [("menu", "ink", []), ("both", "menu", [info])]
+
+
+def test_a_single_point_has_no_path_and_no_arrow() -> None:
+    assert points_path([(1, 1)]) == arrow_head("M1 1") == ""
+
+
+def test_unknown_classes_of_text_runs_are_found() -> None:
+    scene = sample()
+    scene.marks = [label("word", 24, 128, [("x", "t12 blink")])]
+    assert unknown_classes(scene) == {"blink"}
+
+
+def test_a_narrow_header_cuts_a_long_name_and_drops_the_servers_for_its_badge() -> None:
+    scene = Scene(
+        view="demo", title="Demo", height=130, width=NARROW, lab="production-" * 6, servers=[("n1", "up")]
+    )
+    assert_legible(scene)
+    assert "head/n1" in {mark.key for mark in header(scene)}
+    scene.foreign = True
+    assert "head/n1" not in {mark.key for mark in header(scene)}
+
+
+def test_a_deadline_that_is_unknown_or_over_has_no_level() -> None:
+    def looks(level: float | None) -> list[str]:
+        return [mark.classes for mark in glyphs.message("m", "flight", 0, 0, 8, level=level)]
+
+    assert len(looks(0.0)) < len(looks(0.5)) and "inferred" in looks(None)[-1]
+
+
+def test_a_binary_payload_is_shown_as_its_size() -> None:
+    assert text_of(bytes(range(8)), 8).startswith("8 ")

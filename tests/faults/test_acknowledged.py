@@ -21,7 +21,7 @@ from natslab.loop import loop, run
 from natslab.tape.event import End, Event, Leader, Link, Mark, Server, Store
 from tests.faults.chaos import Chaos
 from tests.faults.history import Publisher, contents, explained, judge
-from tests.kit.clusters import agrees, ask, events, led, told_once
+from tests.kit.clusters import agrees, ask, events, led, rejoined, told_once
 
 pytestmark = pytest.mark.lab(servers=3, fresh=True)
 
@@ -103,6 +103,7 @@ def test_what_was_acknowledged_is_there(lab: Lab, seconds: float, seed: int) -> 
     agrees(lab, "ORDERS", "worker", timeout=30)
     told_once(lab, "ORDERS", acks_too=False)
     told = events(lab)
+    rejoined(lab, "ORDERS")
     there = run(contents(lab, "ORDERS"))
     read = {e.seq: e.payload for e in told if isinstance(e, Store) and not e.client and e.stream == "ORDERS"}
     assert read == there, said

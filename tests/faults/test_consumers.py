@@ -44,7 +44,7 @@ class Replicated(Consumers):
     def step_down(self, consumer: bool) -> None:
         if not self.config:
             return
-        self.log.append(f"the leader of the {'consumer' if consumer else 'stream'} steps down")
+        self.log.append(f"{'consumer' if consumer else 'stream'} leader steps down")
         what = f"CONSUMER.LEADER.STEPDOWN.{self.stream}.{self.consumer}"
         ask(self.lab, what if consumer else f"STREAM.LEADER.STEPDOWN.{self.stream}")
         time.sleep(0.1)

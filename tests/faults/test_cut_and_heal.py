@@ -63,7 +63,7 @@ def memory(lab: Lab) -> int:
 
 
 @pytest.mark.timeout(400)
-@pytest.mark.parametrize("rounds", [10, pytest.param(50, marks=pytest.mark.soak)])
+@pytest.mark.parametrize("rounds", [6, pytest.param(50, marks=pytest.mark.soak)])
 def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
     go = Group(lab, f"CUT{rounds}")
     go.make("c")

@@ -78,6 +78,24 @@ def led(lab: Lab, stream: str, consumer: str | None = None) -> str:
     return str(leader)
 
 
+def rejoined(lab, stream):
+    """Wait until every server is back in the meta group and has a current replica of the stream.
+
+    A leader needs only a majority. A new consumer with one replica is placed on any of the stream's servers,
+    and if that one has not reconnected since a cut, the request to create it is never answered.
+    """
+    lab.do(lab.fleet.ready())
+    end = time.monotonic() + 60
+    while True:
+        cluster = ask(lab, f"STREAM.INFO.{stream}")["cluster"]
+        if cluster.get("leader") and all(
+            peer["current"] and not peer.get("lag") for peer in cluster["replicas"]
+        ):
+            return
+        assert time.monotonic() < end, cluster
+        time.sleep(0.05)
+
+
 def other(lab: Lab, *names: str) -> str:
     """A server that is none of these."""
     return next(name for name in lab.servers if name not in names)

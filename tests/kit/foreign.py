@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import os
 import subprocess
-import time
 from pathlib import Path
 
 import nats
@@ -18,6 +17,7 @@ from natslab.loop import run
 from natslab.servers.clients.workload import Workload
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
+from tests.kit.waiting import wait_until
 
 PASSWORD = "s3cr3t-pw"
 WATCHER, VIEWER = READ_ONLY.replace("CHANGE_ME", PASSWORD).split("# in your account")
@@ -32,11 +32,7 @@ async def quiet(_):
 
 
 def until(condition, timeout=30.0, pause=0.05):
-    end = time.monotonic() + timeout
-    while not (found := condition()):
-        assert time.monotonic() < end, f"not within {timeout} s"
-        time.sleep(pause)
-    return found
+    return wait_until(condition, timeout, pause)
 
 
 class ExternalServers:

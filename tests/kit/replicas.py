@@ -21,6 +21,9 @@ from natslab.servers.config.server import LEARNER
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.tape.tape import Tape
 from natslab.views import raft
+from natslab.views.raft.focus import behind
+from natslab.views.raft.state import candidate, leaders, reach
+from tests.kit.waiting import wait_until
 
 TAPE = Path(__file__).parents[1] / "data" / "raft.tape"
 
@@ -96,10 +99,7 @@ class Trio:
 
     def until(self, true: Callable[[], object], seconds: float = 30.0) -> None:
         """Wait for it."""
-        end = time.monotonic() + seconds
-        while not true():
-            assert time.monotonic() < end, f"it stayed: {self.view.describe()}\n{self.told()}"
-            time.sleep(0.05)
+        wait_until(true, seconds, 0.05, lambda: f"it stayed: {self.view.describe()}\n{self.told()}")
 
     def told(self) -> str:
         """The story so far."""
@@ -111,7 +111,19 @@ class Trio:
 
     def even(self) -> None:
         """Wait until all three have everything."""
-        self.until(lambda: "all 3 have everything" in self.view.describe(), 40)
+
+        def caught_up() -> bool:
+            state = self.state
+            group = state.group("ORDERS")
+            return (
+                len(leaders(state, group)) == 1
+                and candidate(group) is None
+                and all(len(reach(state, group, name)) == 3 for name in group.peers)
+                and all(member.log.last == group.commit for member in group.members.values())
+                and not behind(state, group)
+            )
+
+        self.until(caught_up, 40)
 
     def says(self, server: str) -> dict[str, Any]:
         """What that server says of the group now."""

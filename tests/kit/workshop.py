@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 import subprocess
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -24,7 +25,7 @@ MINUTES = {name: int(minutes) for name, _, minutes in _ROWS}
 _TRIES = {**{f"seat{n}": ("right",) for n in range(1, 5)}, "seat5": ("wrong", "right"), "seat6": ("wrong",)}
 
 
-def hold(room: Path, python: Path) -> None:
+def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None:
     """Hand out, play and report, all with the natslab that is installed for this Python."""
     (line,) = re.findall(r"^natslab (.+)$", TEXT, re.MULTILINE)
 
@@ -42,13 +43,13 @@ def hold(room: Path, python: Path) -> None:
             Learner(folder, _TRIES[seat], option=number, python=python).play(name, skip=titles)
         return folder
 
-    with ThreadPoolExecutor(len(_TRIES)) as pool:
-        folders = list(pool.map(attend, range(len(_TRIES)), _TRIES))
+    with ThreadPoolExecutor(len(seats)) as pool:
+        folders = list(pool.map(attend, range(len(seats)), seats))
 
     report = natslab(["progress", *map(str, folders)], room)
     tables = re.split(r"^Lesson ", report, flags=re.MULTILINE)[1:]
     for name, table in zip(CUTS, tables, strict=True):
-        for seat in _TRIES:
+        for seat in seats:
             assert re.search(_row(name, seat), table), f"{seat} in lesson {table}"
     assert "(right)" in report.partition("split the room")[2], report
 

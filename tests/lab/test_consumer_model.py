@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
-import os
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -28,11 +27,11 @@ from nats.aio.msg import Msg
 
 from natslab.lab import Lab
 from natslab.loop import run
+from natslab.tape.event import Ack
 from tests.kit.agreeing import agree, call
 
 ACK_WAIT = 0.4  # seconds
 MAX_DELIVER = 3
-EXAMPLES = 200 if os.environ.get("NATSLAB_SOAK") else 25
 
 _numbers = itertools.count(1)
 
@@ -62,6 +61,8 @@ class Consumers(RuleBasedStateMachine):
     lab: Lab
     storage = "file"
     replicas = 1
+    ack_wait = ACK_WAIT
+    max_deliver = MAX_DELIVER
 
     def __init__(self) -> None:
         super().__init__()
@@ -93,12 +94,12 @@ class Consumers(RuleBasedStateMachine):
             "deliver_policy": deliver,
             "filter_subject": f"{self.stream}.a" if one else f"{self.stream}.>",
             "ack_policy": ack,
-            "ack_wait": int(ACK_WAIT * 1e9),
-            "max_deliver": MAX_DELIVER,
+            "ack_wait": int(self.ack_wait * 1e9),
+            "max_deliver": self.max_deliver,
             "max_ack_pending": max_ack_pending,
         }
         if backoff:
-            self.config["backoff"] = [int(ACK_WAIT * 1e9), int(2 * ACK_WAIT * 1e9)]
+            self.config["backoff"] = [int(self.ack_wait * 1e9), int(2 * self.ack_wait * 1e9)]
         stream = {"name": self.stream, "subjects": [f"{self.stream}.>"], "storage": self.storage}
         self.ask(f"STREAM.CREATE.{self.stream}", stream | {"num_replicas": self.replicas})
         for i in range(before):
@@ -142,7 +143,7 @@ class Consumers(RuleBasedStateMachine):
             seq, attempt = msg.metadata.sequence.stream, msg.metadata.num_delivered
             assert seq not in self.over, "an acked message never comes again"
             assert attempt == self.attempts.get(seq, 0) + 1, "each delivery counts, and none twice"
-            assert attempt <= MAX_DELIVER
+            assert attempt <= self.max_deliver
             self.log.append(f"got {seq}, attempt {attempt}")
             self.attempts[seq] = attempt
             self.held[seq] = msg
@@ -155,13 +156,18 @@ class Consumers(RuleBasedStateMachine):
 
     @rule(which=st.integers(0, 9))
     def ack(self, which: int) -> None:
-        if (seq := self._choose(which)) is not None:
-            self.log.append(f"ack {seq}")
-            run(self.held.pop(seq).ack_sync(timeout=3))
+        if (seq := self._answer(which, b"+ACK")) is not None:
+            self._settled(seq)
+
+    def _settled(self, seq):
+        """Record what an ack or a term of this message has settled."""
+        if self.config["ack_policy"] == "all":
+            # The server discards the answer to a delivery that is older than the one acked last.
+            floor = self.ask(f"CONSUMER.INFO.{self.stream}.{self.consumer}")["ack_floor"]["stream_seq"]
+            self.over |= {s for s in self.attempts if s <= floor}
+        else:
             self.over.add(seq)
-            if self.config["ack_policy"] == "all":
-                self.over |= {s for s in self.attempts if s < seq}
-                self.held = {s: msg for s, msg in self.held.items() if s > seq}
+        self.held = {s: msg for s, msg in self.held.items() if s not in self.over}
 
     @rule(which=st.integers(0, 9), delay=st.sampled_from([0.0, 0.1]))
     def nak(self, which: int, delay: float) -> None:
@@ -170,8 +176,7 @@ class Consumers(RuleBasedStateMachine):
     @rule(which=st.integers(0, 9))
     def term(self, which: int) -> None:
         if (seq := self._answer(which, b"+TERM broken")) is not None:
-            self.over.add(seq)
-            del self.held[seq]
+            self._settled(seq)
 
     @rule(which=st.integers(0, 9))
     def progress(self, which: int) -> None:
@@ -182,8 +187,8 @@ class Consumers(RuleBasedStateMachine):
 
         async def send(reply: str) -> None:
             client = await self.lab.client("worker")
-            await client.publish(reply, body)
-            await client.sync()
+            # The server queues answers, so a flush would let the next pull overtake this one.
+            await client.request(reply, body, timeout=10)
 
         if seq is not None:
             self.log.append(f"{body.decode()} {seq}")
@@ -193,7 +198,7 @@ class Consumers(RuleBasedStateMachine):
     @rule()
     def wait(self) -> None:
         """Ask until something that was not answered comes again."""
-        if self.paused or not any(n < MAX_DELIVER for s, n in self.attempts.items() if s in self.held):
+        if self.paused or not any(n < self.max_deliver for s, n in self.attempts.items() if s in self.held):
             return
         for _ in range(200):
             got = self._fetch(1)
@@ -267,13 +272,14 @@ async def _breathe() -> None:
     await asyncio.sleep(0.02)
 
 
-def play(machine: type[Consumers], examples: int, **of: Any) -> None:
-    """Run the machine with these attributes, e.g. its lab, so often."""
+def play(machine: type[Consumers], examples: int, *, seeded: bool = False, **of: Any) -> None:
+    """Run the machine with these attributes, e.g. its lab, so often; `seeded`: the same steps every time."""
     run_state_machine_as_test(  # type: ignore[no-untyped-call]
         type(machine.__name__, (machine,), of),
         settings=settings(
             max_examples=examples,
             stateful_step_count=10,
+            derandomize=seeded,
             deadline=None,
             database=None,
             phases=[Phase.generate],  # a real server does not do the same twice: nothing to shrink
@@ -282,7 +288,80 @@ def play(machine: type[Consumers], examples: int, **of: Any) -> None:
     )
 
 
-@pytest.mark.timeout(120 + 5 * EXAMPLES)
 @pytest.mark.parametrize("storage", ["file", "memory"])
 def test_the_view_and_the_server_agree_whatever_is_done(lab: Lab, storage: str) -> None:
-    play(Consumers, EXAMPLES, lab=lab, storage=storage)
+    play(Consumers, 10, seeded=True, lab=lab, storage=storage)
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(1200)
+@pytest.mark.parametrize("storage", ["file", "memory"])
+def test_the_view_and_the_server_agree_on_random_steps(lab, storage):
+    play(Consumers, 200, lab=lab, storage=storage)
+
+
+def ignored_answers(lab, stream):
+    events = lab.tape.between(0, lab.tape.head)
+    return [(e.verb, e.seq) for e in events if isinstance(e, Ack) and e.stream == stream and e.ignored]
+
+
+def test_ack_all_discards_older_deliveries_after_a_crash(lab):
+    """Terminating the redelivery of 1 lifts the floor's consumer sequence above the delivery of 2."""
+    model = type("Scripted", (Consumers,), {"lab": lab})()
+    for step in (
+        lambda: model.start(before=4, deliver="all", max_ack_pending=3, one=False, backoff=True, ack="all"),
+        lambda: model.term(5),
+        lambda: model.fetch(3),
+        lambda: model.restart(hard=True),
+        model.wait,  # fetch(1), as soon as ack_wait has passed
+        lambda: model.progress(9),
+        lambda: model.term(0),
+        lambda: model.nak(delay=0.1, which=6),
+        lambda: model.publish(3, "a"),
+        lambda: model.ack(4),
+    ):
+        step()
+        model._agrees()
+    assert model.attempts == {1: 2, 2: 1, 3: 1}
+    assert lab.view("acks", model.stream).state.totals(model.stream, model.consumer).ack_pending == 2
+    assert ignored_answers(lab, model.stream) == [("nak", 2), ("ack", 2)]
+
+
+#: Ack policy, steps, then the expected ack pending, redelivered and discarded answers. `max_deliver` is 2.
+SCRIPTS = {
+    "old-ack": ("all", "fetch 3, nak 1, fetch 1, ack 1, ack 2", 2, 0, [("ack", 2)]),
+    "old-term": ("all", "fetch 3, nak 1, fetch 1, ack 1, progress 3, term 3", 2, 0, [("term", 3)]),
+    "newer-ack": ("all", "fetch 3, nak 1, fetch 1, ack 1, fetch 2, ack 4", 1, 0, []),
+    "nak-keeps-floor": ("all", "fetch 3, nak 1, fetch 1, nak 1, ack 2", 1, 0, []),
+    "term-settles-earlier": ("all", "fetch 3, term 2", 1, 0, []),
+    "explicit-out-of-order": ("explicit", "fetch 3, nak 1, fetch 1, ack 1, ack 2", 1, 0, []),
+    "exhausted": ("explicit", "fetch 3, nak 2, fetch 1, nak 2, fetch 1", 3, 1, []),
+    "exhausted-then-acked": ("explicit", "fetch 3, nak 2, fetch 1, nak 2, fetch 1, ack 2", 3, 0, []),
+    "exhausted-below-ack": ("all", "fetch 5, nak 2, fetch 1, nak 2, fetch 1, ack 3", 2, 0, []),
+}
+
+
+@pytest.mark.parametrize("storage", ["file", "memory"])
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_view_follows_the_servers_ack_rules(lab, name, storage):
+    policy, script, pending, redelivered, ignored = SCRIPTS[name]
+    model = type(
+        "Scripted", (Consumers,), {"lab": lab, "storage": storage, "ack_wait": 600, "max_deliver": 2}
+    )()
+    model.start(before=5, deliver="all", max_ack_pending=1000, one=False, backoff=False, ack=policy)
+    model._agrees()
+    for action, number in map(str.split, script.split(",")):
+        if action == "fetch":
+            model.fetch(int(number))
+        else:
+            which = sorted(model.held).index(int(number))
+            model.nak(which, 0.0) if action == "nak" else getattr(model, action)(which)
+    model._agrees()
+    totals = lab.view("acks", model.stream).state.totals(model.stream, model.consumer)
+    assert (totals.ack_pending, totals.redelivered) == (pending, redelivered)
+    assert ignored_answers(lab, model.stream) == ignored
+    reader = lab.view("stream", model.stream).state.streams[model.stream].readers[model.consumer]
+    letters = lab.view("deadletters", model.stream).state.letters.values()
+    for _, seq in ignored:
+        assert reader.hands[seq].state == "out"
+        assert seq not in [letter.seq for letter in letters]

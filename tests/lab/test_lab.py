@@ -92,7 +92,7 @@ def test_any_client_connects_with_the_url_or_the_login(lab: Lab) -> None:
         await one.flush()
         await one.flush()  # one is no barrier
         await two.publish("greet", b"hello")
-        got = (await sub.next_msg(timeout=2)).data
+        got = (await sub.next_msg(timeout=30)).data
         await one.close()
         await two.close()
         return [got]
@@ -119,7 +119,7 @@ def test_nobody_is_let_in_without_the_password(lab: Lab) -> None:
     async def go() -> None:
         port = lab.login["servers"][0].rpartition(":")[2]
         await nats.connect(
-            f"nats://127.0.0.1:{port}", allow_reconnect=False, connect_timeout=1, max_reconnect_attempts=0,
+            f"nats://127.0.0.1:{port}", allow_reconnect=False, connect_timeout=30, max_reconnect_attempts=0,
             error_cb=quiet,
         )  # fmt: skip
 
@@ -212,7 +212,7 @@ def test_a_lab_without_a_watcher_sends_nothing_extra() -> None:
             await raw.flush()
             await raw.flush()  # one is no barrier
             await client.publish("a", b"x")
-            headers = (await sub.next_msg(timeout=2)).headers
+            headers = (await sub.next_msg(timeout=30)).headers
             await raw.close()
             await client.close()
             return headers

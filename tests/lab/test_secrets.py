@@ -57,6 +57,7 @@ def unpacked(data):
 )
 def test_all_works_and_no_secret_is_shown(mode, tmp_path, monkeypatch, capfd, caplog):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("natslab.playback.html_page.LOOKED_AT", 8)
     shown, secrets = {}, {GUESS, AT_REST}
 
     def go(line, body=None):
@@ -81,7 +82,9 @@ def test_all_works_and_no_secret_is_shown(mode, tmp_path, monkeypatch, capfd, ca
             go(line)
         shown |= {name: str(lab.view(name).picture()._repr_mimebundle_()) for name in views.names()}
         secrets |= secrets_of(lab)
-        files = {path.name: path.read_bytes() for path in (lab.save("tape"), lab.export("page.html"))}
+        # A page is made from the tape alone, and drawing every view along it takes seconds.
+        page = lab.export("page.html", ["routing", "trust", "wire"])
+        files = {path.name: path.read_bytes() for path in (lab.save("tape"), page)}
     with zipfile.ZipFile("audit.zip") as archive:
         files |= {name: archive.read(name) for name in archive.namelist()}
     shown["printed"] = "".join(capfd.readouterr()) + caplog.text

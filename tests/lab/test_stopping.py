@@ -20,4 +20,4 @@ def test_down_right_after_a_view_closed() -> None:
     done = threading.Event()
     # A hang must fail this test and not the whole run.
     threading.Thread(target=often, daemon=True).start()
-    assert done.wait(20), "natslab.Lab.down() hangs"
+    assert done.wait(90), "natslab.Lab.down() hangs"

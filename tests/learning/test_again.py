@@ -8,8 +8,11 @@ import pytest
 
 from natslab.errors import CommandError
 from natslab.learning import again
+from tests.kit.wording import stable
 
-CELL = "copies: for n in 3, 4\n{n} listen. How many copies?\n- 1\n- {n}\n---\n%nats pub a b\nn"
+CELL = (
+    "copies: for n in 3, 4\n{n} listen. How many copies?\n- 1\n- {n}\n---\n%nats pub a b\nn"  # not a message
+)
 PREDICT = "%%natslab predict copies\nFive listen. How many copies?\n- 1\n- 5"
 ANSWER = "%%natslab answer copies {=n}\nThe server sent {}.\n1: The server makes them.\n5: One for each."
 
@@ -29,34 +32,35 @@ def test_each_value_makes_a_question_and_its_run() -> None:
 
 def test_a_reason_of_the_lesson_serves_the_option_at_its_place() -> None:
     three = again.questions(lesson(CELL), "copies")[1]
-    assert three.answer == "The server sent {}.\n1: The server makes them.\n3: One for each."
+    assert three.answer == "The server sent {}.\n1: The server makes them.\n3: One for each."  # not a message
     own = again.questions(lesson(f"{CELL}\n---\nThere were {{}} for {{n}}."), "copies")[1]
-    assert own.answer == "There were {} for 3."
+    assert own.answer == "There were {} for 3."  # not a message
 
 
 def test_values_may_be_words_and_pairs() -> None:
     cell = "x: for who, n in ('ann', 1), ('ben', 2)\nHow often does {who} get it?\n---\nn"
     assert [one.bet.text for one in again.read(cell)] == [
-        "How often does ann get it?",
-        "How often does ben get it?",
+        "How often does ann get it?",  # not a message
+        "How often does ben get it?",  # not a message
     ]
 
 
 @pytest.mark.parametrize(
-    ("was", "now", "said"),
+    ("was", "now"),
     [
-        ("for n in 3, 4", "for n in 3", "values"),
-        ("for n in 3, 4", "for n in n, 4", "values"),
-        ("for n in 3, 4", "for n, m in 3, 4", "values"),
-        ("{n} listen", "{m} listen", "{m}"),
-        ("---", "", "no lines that answer"),
-        ("- 1\n- {n}", "- 1\n- {n - n + 1}", "two different options"),
-        ("- 1\n", "- 1\n- 2\n", "3 options, and had 2"),
+        pytest.param("for n in 3, 4", "for n in 3", id="one value"),
+        pytest.param("for n in 3, 4", "for n in n, 4", id="variable as value"),
+        pytest.param("for n in 3, 4", "for n, m in 3, 4", id="missing pairs"),
+        pytest.param("{n} listen", "{m} listen", id="unknown variable"),
+        pytest.param("---", "", id="missing code"),
+        pytest.param("- 1\n- {n}", "- 1\n- {n - n + 1}", id="equal options"),
+        pytest.param("- 1\n", "- 1\n- 2\n", id="extra option"),
     ],
 )
-def test_what_cannot_be_read_is_refused_in_a_sentence(was: str, now: str, said: str) -> None:
-    with pytest.raises(CommandError, match=said) as e:
+def test_invalid_variant_is_refused(was: str, now: str, snapshot) -> None:
+    with pytest.raises(CommandError) as e:
         again.questions(lesson(CELL.replace(was, now, 1)), "copies")
+    assert stable(e.value) == snapshot
     assert e.value.hint
 
 

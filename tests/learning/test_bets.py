@@ -13,6 +13,7 @@ from natslab.commands.learning.task import TaskCard
 from natslab.errors import CommandError
 from natslab.learning import bets, lessons
 from natslab.learning.tasks import Task, Verdict
+from tests.kit.wording import mentions
 
 COPIES = (
     "Five clients listen. The publisher sends one message. How many copies leave the server?\n- 1\n- 5\n- 6"
@@ -22,7 +23,7 @@ COPIES = (
 def test_a_question_and_its_setting() -> None:
     bet = bets.read("copies", COPIES)
     assert (bet.kind, bet.options) == ("one", ["1", "5", "6"])
-    assert bet.question == "How many copies leave the server?"
+    assert bet.question == "How many copies leave the server?"  # not a message
     assert bet.setting == "Five clients listen. The publisher sends one message."
 
 
@@ -59,17 +60,16 @@ def test_a_choice_can_be_changed_and_taken_back() -> None:
     assert several.said == ["b", "a"]
 
 
-def test_a_verdict_has_both_and_a_reason_for_what_was_said() -> None:
+def test_a_verdict_has_both_and_a_reason_for_what_was_said(snapshot) -> None:
     bet = bets.read("copies", COPIES)
     body = "The server sent {}.\n1: One copy leaves the publisher.\n5: One for each."
     alone = bets.answer(bet, ["5"], body)
     assert (alone.verdict(), alone.why(), alone.right) == ("The server sent 5.", ["One for each."], False)
     bet.say("1")
     wrong = bets.answer(bet, ["5"], body)
-    assert (wrong.verdict(), wrong.why()) == (
-        "You said 1. The server sent 5.",
-        ["One copy leaves the publisher."],
-    )
+    assert mentions(wrong.verdict(), 1, "The server sent 5.") and not wrong.right
+    assert wrong.verdict() == snapshot
+    assert wrong.why() == ["One copy leaves the publisher."]  # not a message
     bet.say("5")
     assert bets.answer(bet, ["5"], body).right
 
@@ -77,7 +77,7 @@ def test_a_verdict_has_both_and_a_reason_for_what_was_said() -> None:
 def test_words_that_were_said_stand_out() -> None:
     bet = bets.read("gone", "What becomes of it?\n- kept for later\n- gone")
     bet.say("kept for later")
-    assert bets.answer(bet, ["gone"], "It was {}.").verdict() == 'You said "kept for later". It was gone.'
+    assert mentions(bets.answer(bet, ["gone"], "It was {}.").verdict(), '"kept for later"', "It was gone.")
 
 
 def test_of_several_each_wrong_name_has_its_reason() -> None:
@@ -89,17 +89,17 @@ def test_of_several_each_wrong_name_has_its_reason() -> None:
         ["billing", "audit"],
         "It went to {}.\nstats: one token.\nbilling: a * in the middle.\naudit: all.",
     )
-    assert answer.verdict() == "You said stats and audit. It went to billing and audit."
-    assert answer.why() == ["stats: one token.", "billing: a * in the middle."]
+    assert mentions(answer.verdict(), "stats and audit", "It went to billing and audit")
+    assert answer.why() == ["stats: one token.", "billing: a * in the middle."]  # not a message
     bet.said = ["audit", "billing"]
-    assert answer.why() == ["a * in the middle.", "all."], "who is right is told why as well"
+    assert answer.why() == ["a * in the middle.", "all."]  # not a message
 
 
 def test_chance_is_held_against_its_band() -> None:
     bet = bets.read("share", "How many of 100 does one worker of two get?")
     bet.say("48")
     answer = bets.answer(bet, ["53"], "It got {}.", "35-65")
-    assert answer.right and answer.facts() == "It got 35 to 65."
+    assert answer.right and answer.facts() == "It got 35 to 65."  # not a message
     bet.say("100")
     assert not answer.right
     with pytest.raises(CommandError):

@@ -59,7 +59,7 @@ def test_the_solution_of_a_task_is_the_last_above_its_check() -> None:
 def test_what_a_lesson_asks_is_understood_without_it() -> None:
     bet = "%%natslab predict copies\nFive clients listen. How many copies leave the server?\n- 1\n- 5"
     assert [one.about for one in editions.asked(notebook(bet))] == [
-        "Five clients listen. How many copies leave the server?"
+        "Five clients listen. How many copies leave the server?"  # not a message
     ]
 
 

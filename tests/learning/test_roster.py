@@ -12,6 +12,7 @@ from click.testing import CliRunner
 from natslab.cli import main
 from natslab.learning import editions, progress
 from natslab.learning.lessons import authors, named, shipped
+from tests.kit.wording import mentions
 
 PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")
 
@@ -49,7 +50,7 @@ def test_what_cannot_be_read_is_named_and_hides_nobody():
     )
     said = natslab("progress class class/cem absent")
     assert said.exit_code == 1
-    assert "cannot be read as a lesson" in said.stderr and "absent is no folder" in said.stderr
+    assert mentions(said.stderr, ".ipynb", "absent")
     assert re.findall(r"^(ann|ben|cem|dora) ", said.stdout, re.MULTILINE) == ["ann", "ben", "cem", "dora"]
 
 

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from natslab.learning import editions, lessons, sections
+from tests.kit.wording import mentions
 
 
 def cell(kind: str, source: str, *tags: str) -> dict[str, Any]:
@@ -35,11 +36,12 @@ def test_a_section_reaches_from_its_heading_to_the_next() -> None:
     ]
 
 
-def test_a_lesson_says_its_minutes_once() -> None:
+def test_a_lesson_says_its_minutes_once(snapshot) -> None:
     made = sections.with_minutes(OWN)
     first, second = (one["source"] for one in made["cells"][1:3])
-    assert "*About 2 min to begin · the whole lesson 6 min, 3 without what can be skipped*" in first
-    assert second.endswith("Gate\n\n*About 1 min*\n\n## Your turn\n\n*About 3 min · can be skipped*\n\nPark.")
+    assert mentions(first, "2 min", "6 min", 3)
+    assert mentions(second, "1 min", "3 min")
+    assert f"{first}\n{second}".replace("word ", "") == snapshot
     assert sections.with_minutes(made) == made
 
 

@@ -41,7 +41,7 @@ def test_a_gap_that_was_run_is_nothing_tried() -> None:
 
 def test_without_a_lab() -> None:
     def look() -> None:
-        raise LabError("There is no lab.", "Start one: %natslab up")
+        raise LabError("There is no lab.", "Start one: %natslab up")  # not a message
 
     found = tasks.judge(tasks.read("x", "assert look()"), {"look": look})
     assert (found.state, found.detail) == ("no lab", "Start one: %natslab up")

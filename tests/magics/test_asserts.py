@@ -7,6 +7,7 @@ import ast
 import pytest
 
 from natslab.magics.asserts import Explained
+from tests.kit.wording import mentions
 
 
 def failed(cell: str) -> str:
@@ -17,18 +18,20 @@ def failed(cell: str) -> str:
 
 
 @pytest.mark.parametrize(
-    ("cell", "said"),
+    ("cell", "facts"),
     [
-        ("x = 4\nassert x == 3", "Expected x == 3, but x is 4."),
-        ("x = [2]\nassert len(x) > 1 and x", "Expected len(x) > 1 and x, but len(x) is 1."),
-        ("def f(y):\n  assert y > 3\nf(2)", "Expected y > 3, but y is 2."),
-        ("assert False", "This does not hold: False."),
-        ("x = 1\nassert x == 2, 'why'", "why"),
+        pytest.param("x = 4\nassert x == 3", ["x == 3", 4], id="variable"),
+        pytest.param("x = [2]\nassert len(x) > 1 and x", ["len(x) > 1 and x"], id="call"),
+        pytest.param("def f(y):\n  assert y > 3\nf(2)", ["y > 3", 2], id="local variable"),
+        pytest.param("assert False", ["False"], id="constant"),
+        pytest.param("x = 1\nassert x == 2, 'why'", ["why"], id="own message"),
     ],
 )
-def test_what_did_not_hold(cell: str, said: str) -> None:
-    assert failed(cell) == said
+def test_failed_assert_shows_its_values(cell: str, facts: list[object], snapshot) -> None:
+    assert mentions(failed(cell), *facts)
+    assert failed(cell) == snapshot
 
 
 def test_what_may_do_something_is_not_done_again() -> None:
-    assert failed("x = iter([1, 2])\nassert next(x) == 3") == "This does not hold: next(x) == 3."
+    message = failed("x = iter([1, 2])\nassert next(x) == 3")
+    assert mentions(message, "next(x) == 3") and not mentions(message, 1) and not mentions(message, 2)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 import warnings
 from collections.abc import Iterator
 
@@ -12,7 +11,8 @@ from IPython.core.interactiveshell import InteractiveShell
 from natslab.commands import parse
 from natslab.lab import Lab
 from natslab.magics import register
-from natslab.magics.editor.complete import complete
+from natslab.magics.editor.complete import complete, fragment, line_of
+from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
 
 
@@ -26,7 +26,7 @@ def busy(shared: Lab) -> None:
 
 @pytest.fixture
 def ip() -> Iterator[InteractiveShell]:
-    shell = InteractiveShell()
+    shell = InteractiveShell(config=WITHOUT_HISTORY)
     shell.Completer.use_jedi = False
     register.load(shell)
     yield shell
@@ -83,13 +83,12 @@ def test_names_of_the_lab(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("busy")
-def test_it_is_quick(lab: Lab) -> None:
+def test_completion_is_limited_in_size_and_time(lab: Lab, monkeypatch) -> None:
     parse("pub 'many.{{Count}}' x --count 1500").run()
     lab.settle()
-    begun = time.monotonic()
-    found = names("nats", "pub many.")
-    assert time.monotonic() - begun < 0.2  # twice the budget, on a busy machine
-    assert len(found) == 200
+    assert len(names("nats", "pub many.")) == 200
+    monkeypatch.setattr("natslab.magics.editor.complete._BUDGET", -1)
+    assert names("nats", "pub many.") == []
 
 
 @pytest.mark.parametrize(
@@ -120,3 +119,19 @@ def test_other_lines_are_not_ours(ip: InteractiveShell, text: str) -> None:
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         assert not any(c.text == "publish" for c in ip.Completer.completions(text, len(text)))
+
+
+def test_completion_of_aliases_choices_and_files() -> None:
+    assert "rm" in names("js", "stream r")
+    assert names("js", "stream lis") == ["list"]
+    assert complete("nats", "pub --no-such-flag=") == complete("nats", "pub --quiet=") == ([], False)
+    assert complete("js", "stream restore ") == ([], False), "files are left to IPython"
+
+
+def test_escaped_space_stays_in_the_word() -> None:
+    assert fragment(r"pub my\ sub") == ("pub ", "my sub")
+
+
+def test_unfinished_magic_name_is_left_to_ipython() -> None:
+    assert line_of("%nats", "%nats", 0) == ("", "")
+    assert line_of("%nats ", "%nats ", 0) == ("nats", "")

@@ -6,6 +6,7 @@ import pytest
 
 from natslab.commands.cli import shell_words
 from natslab.magics.editor import lines
+from tests.kit.wording import mentions
 
 
 def marked(cell: str) -> list[str]:
@@ -50,7 +51,7 @@ def test_wrong_words_are_found(cell: str, wrong: list[str]) -> None:
 
 def test_it_says_what_is_wrong_and_what_to_do() -> None:
     (found,) = lines.check("%nats pub a b --cuont 3")
-    assert found["what"] == "There is no flag '--cuont' for publish."
+    assert mentions(found["what"], "--cuont", "publish")
     assert found["hint"] == "Did you mean --count?"
 
 

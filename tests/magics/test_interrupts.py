@@ -10,6 +10,8 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.magics import interrupts
+from tests.kit.shell import ipython
+from tests.kit.wording import mentions
 
 
 class Interrupted:
@@ -19,7 +21,7 @@ class Interrupted:
 
 @pytest.fixture
 def ip() -> Iterator[Any]:
-    ip = InteractiveShell.instance()
+    ip = ipython()
     take_back = interrupts.take_on(ip)
     yield ip
     take_back()
@@ -27,10 +29,10 @@ def ip() -> Iterator[Any]:
     InteractiveShell.clear_instance()
 
 
-def test_a_cell(ip: Any, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_cell(ip: Any, capsys: pytest.CaptureFixture[str], snapshot) -> None:
     ip.push({"result": Interrupted()})
     assert isinstance(ip.run_cell("result").error_in_exec, KeyboardInterrupt)
-    assert "Interrupted while the result was being shown.\nThe line" in capsys.readouterr().out
+    assert capsys.readouterr().out.partition(": ")[2] == snapshot  # behind the prompt
     ip.run_cell("while True:\n    raise KeyboardInterrupt")
     assert "Traceback" in capsys.readouterr().out
 
@@ -46,4 +48,4 @@ def test_a_cell_that_awaits(ip: Any, capsys: pytest.CaptureFixture[str]) -> None
         await cell
 
     asyncio.run(interrupted())
-    assert capsys.readouterr().out.startswith("Interrupted: the cell waited in 'await asyncio.sleep(60)'.")
+    assert mentions(capsys.readouterr().out.splitlines()[0], "await asyncio.sleep(60)")

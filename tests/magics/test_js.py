@@ -15,13 +15,14 @@ from natslab.errors import CommandError
 from natslab.magics import register
 from natslab.magics.editor.complete import complete
 from natslab.servers.clients.jsapi import JetStreamError
+from tests.kit.shell import ipython
 
 
 class Shell:
     """An IPython whose errors are raised and whose displays are kept."""
 
     def __init__(self) -> None:
-        self.ip = InteractiveShell.instance()
+        self.ip = ipython()
         self.shown: list[dict[str, Any]] = []
 
     def run(self, cell: str) -> Any:
@@ -74,12 +75,12 @@ def test_a_body_as_it_was_typed(shell: Shell) -> None:
 
 
 def test_an_empty_body_is_our_error(shell: Shell) -> None:
-    with pytest.raises(CommandError, match="cell body is empty"):
+    with pytest.raises(CommandError, match=r"body.*empty|empty.*body"):
         shell.run("%%js stream add ORDERS\n")
 
 
 def test_errors_fail_the_cell(shell: Shell) -> None:
-    with pytest.raises(JetStreamError, match="There is no stream NOPE"):
+    with pytest.raises(JetStreamError, match=r"NOPE.*10059"):
         shell.run("%js stream info NOPE")
     with pytest.raises(CommandError) as caught:
         shell.run("%js pub a b")

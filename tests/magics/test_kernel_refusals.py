@@ -8,6 +8,8 @@ from typing import Any
 import pytest
 from jupyter_client.manager import start_new_kernel
 
+from tests.kit.wording import mentions
+
 Cell = Callable[[str], tuple[str, list[str]]]
 START = """
 %load_ext natslab
@@ -62,87 +64,74 @@ def refused(cell: Cell, line: str) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("line", "what", "hint"),
+    ("line", "facts"),
     [
-        ("%natslab up --servers 5", "Another lab is up in this kernel.", "%natslab down"),
-        ("%natslab up --servers 0", "--servers: 0 is less than 1.", "%natslab up --help"),
-        ("%natslab cut --isolate n9", "There is no server called 'n9' in this lab.", "n1, n2 and n3"),
-        ("%natslab cut --isolate", "--isolate needs a value.", "%natslab cut --help"),
-        ("%natslab cut C1 C1", "C1 has no wires to itself.", "Name two clusters"),
-        ("%natslab heal", "Every wire is whole: there is nothing to heal.", "%natslab status"),
-        ("%natslab heal n1 n2", "The wire between n1 and n2 is whole: there is nothing to heal.", ""),
-        ("%natslab heal n9", "There is no server called 'n9' in this lab.", "n1, n2 and n3"),
-        ("%natslab thaw n1", "Server n1 is up.", "%natslab freeze n1"),
-        ("%natslab kill n9", "There is neither a server nor a client called 'n9' here.", "n1, n2"),
-        ("%natslab kill leader(NONE)", "There is no stream called 'NONE'.", "There is"),
-        ("%natslab add n2", "There is a server 'n2' already.", "another name"),
-        (
-            "%js stream add S --subjects s --replicas 4 --defaults",
-            "Stream S is to have 4 replicas, each on a server of its own, and this lab has 3 servers",
-            "Ask for fewer: --replicas 3",
-        ),
-        ("%js stream add S --subjects s --replicas 9 --defaults", "Stream S cannot be like that: ", ""),
-        (
-            "%js stream add S --subjects s --replicas x --defaults",
-            "--replicas: 'x' is not a whole number.",
-            "",
-        ),
+        ("%natslab up --servers 5", "%natslab down"),
+        ("%natslab up --servers 0", "--servers|0|%natslab up --help"),
+        ("%natslab cut --isolate n9", "n9|n1|n2|n3"),
+        ("%natslab cut --isolate", "--isolate|%natslab cut --help"),
+        ("%natslab cut C1 C1", "C1"),
+        ("%natslab heal", "%natslab status"),
+        ("%natslab heal n1 n2", "n1|n2"),
+        ("%natslab heal n9", "n9|n1|n2|n3"),
+        ("%natslab thaw n1", "%natslab freeze n1"),
+        ("%natslab kill n9", "n9|n1|n2"),
+        ("%natslab kill leader(NONE)", "NONE"),
+        ("%natslab add n2", "n2"),
+        ("%js stream add S --subjects s --replicas 4 --defaults", "S|4|--replicas 3"),
+        ("%js stream add S --subjects s --replicas 9 --defaults", "S"),
+        ("%js stream add S --subjects s --replicas x --defaults", "--replicas|x"),
     ],
 )
-def test_a_line_that_makes_no_sense(cell: Cell, line: str, what: str, hint: str) -> None:
-    said = refused(cell, line)
-    assert said[0].startswith(what)
-    assert hint in said[1]
+def test_a_line_that_makes_no_sense(cell: Cell, line: str, facts: str, snapshot) -> None:
+    error = refused(cell, line)
+    assert mentions(error, *facts.split("|"))
+    assert error == snapshot
 
 
-def test_what_was_done_already(cell: Cell) -> None:
+def test_what_was_done_already(cell: Cell, snapshot) -> None:
     assert cell("%natslab cut n1 n2")[0] == "ok"
-    assert refused(cell, "%natslab cut n2 n1") == [
-        "The wire between n2 and n1 is cut already.", "Make it whole first: %natslab heal n2 n1",
-    ]  # fmt: skip
+    errors = [refused(cell, "%natslab cut n2 n1")]
+    assert mentions(errors[0], "%natslab heal n2 n1")
     assert cell("%natslab cut --isolate n1")[0] == "ok"
-    assert refused(cell, "%natslab cut --isolate n1")[0] == "Every wire of n1 is cut already."
-    assert refused(cell, "%natslab delay --isolate n1 1s")[0] == "Every wire of n1 is cut already."
+    errors += [refused(cell, "%natslab cut --isolate n1"), refused(cell, "%natslab delay --isolate n1 1s")]
     assert cell("%natslab heal n1")[0] == "ok"
-    assert refused(cell, "%natslab heal n1")[0] == "Every wire of n1 is whole: there is nothing to heal."
+    errors.append(refused(cell, "%natslab heal n1"))
+    assert all(mentions(error, "n1") for error in errors)
+    assert errors == snapshot
 
 
-def test_the_last_server_and_none(cell: Cell) -> None:
+def test_the_last_server_and_none(cell: Cell, snapshot) -> None:
+    errors = {}
+
+    def assert_refused(line: str, *facts: str) -> None:
+        errors[line] = refused(cell, line)
+        assert mentions(errors[line], *facts)
+
     assert cell("%natslab kill n1")[0] == "ok"
-    assert refused(cell, "%natslab kill n1")[0] == "Server n1 is down."
-    assert refused(cell, "%natslab freeze n1")[0] == "Server n1 is down."
-    assert "1 of 3 is left, no majority" in cell("%natslab kill n2")[1][0]
+    assert_refused("%natslab kill n1", "n1", "down")
+    assert_refused("%natslab freeze n1", "n1", "down")
+    assert mentions(cell("%natslab kill n2")[1][0], "1 of 3", "majority")
     for verb in ("kill", "term", "freeze"):
-        said = refused(cell, f"%natslab {verb} n3")
-        assert said[0] == "n3 is the last server that runs: nothing would answer any more."
-        assert "--force" in said[1]
-    assert refused(cell, "%natslab remove n3")[0].startswith("n3 cannot be removed now")
-    assert refused(cell, "%natslab add")[0].startswith("n4 cannot join now")
+        assert_refused(f"%natslab {verb} n3", "n3", "--force")
+    assert_refused("%natslab remove n3", "n3")
+    assert_refused("%natslab add", "n4")
     assert cell("%natslab kill n3 --force")[0] == "ok"
     for line in ("%nats pub s x", "%nats pub s x -J", "%js stream ls", "%js kv get A b"):
-        assert refused(cell, line) == [
-            "n1, n2 and n3 are down.",
-            "Start them again: %natslab restart n1; %natslab restart n2",
-        ]
-    assert refused(cell, "%natslab restart") == ["Which server? n1, n2 and n3 are down.", "Name one."]
+        assert_refused(line, "n3", "%natslab restart n1", "%natslab restart n2")
+    assert_refused("%natslab restart", "n1", "n2", "n3")
     for name in ("n1", "n2", "n3"):
         assert cell(f"%natslab restart {name}")[0] == "ok"
+    assert errors == snapshot
 
 
-def test_even_sizes_are_allowed_and_told_what_they_cost(cell: Cell) -> None:
+def test_even_sizes_are_allowed_and_told_what_they_cost(cell: Cell, snapshot) -> None:
     cell("%natslab down")
-    for size, cost in (
-        (2, "Note: 2 servers need 2 for a majority: none may be lost, as with 1."),
-        (4, "Note: 4 servers need 3 for a majority: no more than 1 may be lost, as with 3."),
-    ):
+    for size, majority in ((2, 2), (4, 3)):
         status, lines = cell(f"%natslab up --servers {size}")
-        assert status == "ok" and lines[-1] == cost
+        assert status == "ok" and mentions(lines[-1], size, majority, size - 1, "majority")
+        assert lines[-1] == snapshot
         cell("%natslab down")
-    assert refused_without_a_lab(cell, "%natslab heal") == refused_without_a_lab(cell, "%natslab kill n1")
-
-
-def refused_without_a_lab(cell: Cell, line: str) -> list[str]:
-    status, lines = cell(line)
-    assert status == "error"
-    assert lines == ["There is no lab in this kernel.", "Start one: %natslab up"]
-    return lines
+    for line in ("%natslab heal", "%natslab kill n1"):
+        status, lines = cell(line)
+        assert status == "error" and len(lines) == 2 and mentions(lines[1], "%natslab up")

@@ -16,6 +16,8 @@ from jupyter_client.manager import KernelManager
 from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError
 
+from natslab.errors import Cancelled
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -217,10 +219,7 @@ def test_an_interrupt_cancels_and_leaves_the_lab(kernel: Kernel) -> None:
         reply = kernel.end(message)
         assert time.monotonic() - begun < 5
         assert reply["status"] == "error" and reply["ename"] == "Cancelled", (code, reply)
-        assert reply["traceback"] == [
-            "Interrupted: the command was cancelled.",
-            "The lab is as it was; what was already sent is sent.",
-        ]
+        assert reply["traceback"] == str(Cancelled()).splitlines()
     assert kernel.value(OTHERS) == clients
     assert kernel.run("%nats pub mute again\n%nats rtt\nassert not mute.ended")["status"] == "ok"
     assert kernel.value("natslab.current().server('n1').state") == "'up'"
@@ -245,4 +244,4 @@ def test_nothing_is_left_when_the_kernel_ends(
     begun = time.monotonic()
     kernel.manager.shutdown_kernel(now=False)
     assert time.monotonic() - begun < 4
-    wait_for(lambda: not alive(pid) and not folder.exists(), 3)
+    wait_for(lambda: not alive(pid) and not folder.exists())

@@ -8,12 +8,14 @@ from typing import Any
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
-from natslab.errors import CommandError, LabError, NotProved
+from natslab.errors import CommandError, LabError, NatslabError, NotProved
+from tests.kit.shell import ipython
+from tests.kit.wording import mentions
 
 
 @pytest.fixture(scope="module")
 def ip() -> Iterator[Any]:
-    shell = InteractiveShell.instance()
+    shell = ipython()
     shell.run_cell("%load_ext natslab")
     yield shell
     shell.run_cell("%unload_ext natslab")
@@ -49,24 +51,21 @@ def test_the_body_is_a_cell(ip: Any, cell: Callable[..., str]) -> None:
 
 
 @pytest.mark.parametrize(
-    ("body", "said"),
+    ("body", "facts"),
     [
-        ("got = [1]\nassert got == [1, 1]", "Expected got == [1, 1], but got is [1]."),
-        (
-            "got = [1]\nassert got == [], 'nobody is told'",
-            "Expected got == [] (nobody is told), but got is [1].",
-        ),
-        ("assert missing == 1", "There is no missing yet: the cell that makes it has not run."),
-        ("got = {}\nassert got['a'] == 1", "assert got['a'] == 1 fails: KeyError: 'a'"),
+        pytest.param("got = [1]\nassert got == [1, 1]", ["got == [1, 1]", "[1]"], id="values"),
+        pytest.param("got = [1]\nassert got == [], 'why'", ["got == []", "why", "[1]"], id="own message"),
+        pytest.param("assert missing == 1", ["missing"], id="undefined name"),
+        pytest.param("got = {}\nassert got['a'] == 1", ["got['a'] == 1", "KeyError"], id="exception"),
     ],
 )
 def test_what_does_not_hold_is_a_failed_assert_and_two_sentences(
-    cell: Callable[..., str], body: str, said: str
+    cell: Callable[..., str], body: str, facts: list[str], snapshot
 ) -> None:
     assert issubclass(NotProved, AssertionError)
-    assert cell(body, NotProved).splitlines() == [
-        said, "Start the lesson over: restart the kernel, and run the cells from the top, each once."
-    ]  # fmt: skip
+    problem, hint = cell(body, NotProved).splitlines()
+    assert mentions(problem, *facts)
+    assert [problem, hint] == snapshot
 
 
 def test_a_cell_that_ran_twice_is_named_as_it_was_typed(ip: Any, cell: Callable[..., str]) -> None:
@@ -79,11 +78,11 @@ def test_a_cell_that_ran_twice_is_named_as_it_was_typed(ip: Any, cell: Callable[
 
 
 def test_an_answer_knows_that_nothing_has_run_since_its_bet(
-    ip: Any, capsys: pytest.CaptureFixture[str]
+    ip: Any, capsys: pytest.CaptureFixture[str], snapshot
 ) -> None:
     ip.run_cell("%%natslab predict n\nHow many?\n- 1\n- 2", store_history=True)
     early = ip.run_cell("%%natslab answer n 2\nIt was {}.", store_history=True)
-    assert "Nothing has run since the bet" in str(early.error_in_exec)
+    assert isinstance(early.error_in_exec, NatslabError) and str(early.error_in_exec) == snapshot
     ip.run_cell("x = 1", store_history=True)
     ip.run_cell("%%natslab answer n 2\nIt was {}.", store_history=True).raise_error()
 

@@ -19,6 +19,7 @@ from natslab.commands.cli import shell_words
 from natslab.errors import CommandError, NoResponders
 from natslab.lab import current
 from natslab.magics import register
+from tests.kit.shell import WITHOUT_HISTORY, ipython
 
 ROOT = Path(__file__).parents[2]
 
@@ -27,7 +28,7 @@ class Shell:
     """An IPython whose errors are raised and whose displays are kept."""
 
     def __init__(self) -> None:
-        self.ip = InteractiveShell.instance()
+        self.ip = ipython()
         self.shown: list[str] = []
 
     def run(self, cell: str) -> Any:
@@ -88,7 +89,7 @@ def test_other_magics_and_code_are_left_alone(shell: Shell) -> None:
 
 def test_a_cell_is_taken_byte_for_byte(shell: Shell) -> None:
     shell.run("h = %nats sub cell")
-    for body in (
+    bodies = (
         "hello",
         ">>> 1 + 1\n2",
         "\n\n  a\n",
@@ -96,9 +97,10 @@ def test_a_cell_is_taken_byte_for_byte(shell: Shell) -> None:
         '{"a": {"b": 1}}',
         "$HOME {x} {{y}}",
         "#",
-    ):
+    )
+    for count, body in enumerate(bodies, 1):
         shell.run("%%nats pub cell --no-templates\n" + body)
-        shell.ip.user_ns["h"].wait(2, count=1)
+        shell.ip.user_ns["h"].wait(30, count=count)
         assert shell.ip.user_ns["h"].messages[-1].text in (body, body.removesuffix("\n")), body
 
 
@@ -133,9 +135,9 @@ def test_braces_that_lack_their_sign(shell: Shell) -> None:
     assert "nothing" not in shell.said
     assert "Count" not in shell.said
     shell.run("%nats pub a $order.$KV -q\n1")
-    assert "$order was taken as it is" in shell.said
+    assert "$order" in shell.said and "{=order}" in shell.said
     shell.run("%%nats pub a -q\n{=order}")
-    assert "a cell body is taken as it is" in shell.said
+    assert "cell body" in shell.said
 
 
 def test_python_in_a_line_keeps_its_quotes(shell: Shell) -> None:
@@ -193,7 +195,7 @@ def test_errors_are_errors(shell: Shell) -> None:
 
 @pytest.mark.parametrize("cell", ["%%nats pub x", "%%nats pub x\n", "%%natslab reload\n", "\n\n%%nats pub x"])
 def test_an_empty_body_is_our_error(shell: Shell, cell: str) -> None:
-    with pytest.raises(CommandError, match="cell body is empty"):
+    with pytest.raises(CommandError, match=r"body.*empty|empty.*body"):
         shell.run(cell)
 
 
@@ -214,7 +216,7 @@ def test_quiet_shows_nothing(shell: Shell) -> None:
 
 
 def test_load_twice_and_unload() -> None:
-    ip = InteractiveShell()
+    ip = InteractiveShell(config=WITHOUT_HISTORY)
     ip.find_cell_magic("js")  # IPython loads its own when they are first looked up
     before = {kind: dict(found) for kind, found in ip.magics_manager.magics.items()}
     cleanup, transformers = list(ip.input_transformers_cleanup), list(ip.ast_transformers)

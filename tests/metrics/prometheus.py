@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import os
 import re
 import shutil
 import subprocess
@@ -11,7 +10,7 @@ import urllib.request
 
 from tests.kit.foreign import until
 
-WANTED = bool(shutil.which("prometheus") or os.environ.get("CI"))
+INSTALLED = bool(shutil.which("prometheus"))
 
 
 def get(url, token=""):

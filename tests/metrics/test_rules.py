@@ -15,6 +15,7 @@ from natslab.tape.event import Snap
 from natslab.views import alerts
 from tests.kit.foreign import go, until
 from tests.metrics import prometheus
+from tests.plugins.missing_programs import require
 from tests.views.pictures import check
 
 pytestmark = pytest.mark.lab(servers=3, watch=False)
@@ -29,7 +30,7 @@ def query(shared, tmp_path_factory):
     metrics = shared.metrics(speed=SPEED)
     metrics.tune("reconnects", threshold=60)  # a busy machine cannot make 300 in so short a window
     folder = tmp_path_factory.mktemp("prometheus")
-    with prometheus.scraping(metrics, folder) if prometheus.WANTED else contextlib.nullcontext() as asking:
+    with prometheus.scraping(metrics, folder) if prometheus.INSTALLED else contextlib.nullcontext() as asking:
         yield asking
 
 
@@ -150,10 +151,8 @@ def connections(lab):
         yield
 
 
-@pytest.mark.skipif(
-    not prometheus.WANTED, reason="Prometheus is not installed: natslab alone judges the rules"
-)
 def test_prometheus_takes_every_metric(query, lab):
+    require("prometheus")  # without it, the other tests check only natslab's own evaluation of the rules
     names = {line.split()[2] for line in lab.metrics().text().splitlines() if line.startswith("#")}
     until(lambda: names <= {one["metric"]["__name__"] for one in query('{job="nats"}')})
 

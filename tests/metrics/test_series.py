@@ -7,8 +7,8 @@ from nats.js.api import StreamSource
 
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
-from natslab.sources.metrics import surveyor
-from natslab.sources.metrics.reports import of_attached
+from natslab.sources.metrics import exporter, surveyor
+from natslab.sources.metrics.reports import Report, of_attached
 from natslab.sources.metrics.samples import Sample, exposition, grouped
 from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import Foreign, go, until
@@ -88,3 +88,10 @@ def test_a_large_report_behind_a_leafnode_is_cut_and_flagged(tmp_path):
         assert "Leafnode connection closed" not in hub.log() + edge.log()
     assert [sample.labels for sample in scrape["natslab_jsz_partial"]] == [{"server_name": "edge"}]
     assert [sample.value for sample in scrape["nats_stream_consumer_count"]] == [150]
+
+
+def test_a_server_whose_jsz_is_missing_has_no_jetstream_series():
+    report = Report({"server_name": "e1", "connections": 3}, {}, {})
+    lines = exposition(grouped(exporter.samples(report))).splitlines()
+    assert 'gnatsd_varz_connections{server_id="e1"} 3' in lines
+    assert not [line for line in lines if "jetstream" in line]

@@ -13,6 +13,7 @@ from IPython.utils.capture import capture_output
 from natslab.commands.learning import own_run
 from natslab.learning import again, bets, editions
 from natslab.learning.lessons import shipped
+from tests.kit.shell import WITHOUT_HISTORY, ipython
 
 
 def named(path: Path) -> list[str]:
@@ -26,7 +27,9 @@ LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if named(path)]
 
 @pytest.fixture(scope="module")
 def shell() -> Iterator[InteractiveShell]:
-    yield InteractiveShell.instance()
+    shell = ipython()
+    yield shell
+    shell.run_line_magic("unload_ext", "natslab")
     InteractiveShell.clear_instance()
 
 

@@ -10,7 +10,6 @@ import pytest
 
 from natslab.learning import editions, lessons
 from natslab.learning.sections import sections
-from tests.kit import workshop
 from tests.kit.learner import Learner
 
 
@@ -18,13 +17,13 @@ def cuts() -> Iterator[object]:
     for path in sorted(lessons.shipped().glob("*.ipynb")):
         titles = [one.title for one in sections(json.loads(path.read_bytes())) if one.skippable]
         if titles:
-            marks = [] if path.name in workshop.CUTS else [pytest.mark.soak]
-            yield pytest.param(path.name, titles, id=f"{path.stem}-together", marks=marks)
+            yield pytest.param(path.name, titles, id=f"{path.stem}-together")
         if len(titles) > 1:
             for title in titles:
-                yield pytest.param(path.name, [title], id=f"{path.stem}-{title}", marks=pytest.mark.soak)
+                yield pytest.param(path.name, [title], id=f"{path.stem}-{title}")
 
 
+@pytest.mark.soak  # `make test` tries the cuts of the ninety-minute workshop: test_workshop.py
 @pytest.mark.parametrize(("name", "titles"), list(cuts()))
 def test_the_rest_of_the_lesson_holds(name: str, titles: list[str], tmp_path: Path) -> None:
     book = editions.learners(json.loads((lessons.shipped() / name).read_bytes()))

@@ -1,4 +1,4 @@
-"""What every lesson has; that it runs is proved by `natslab test`, which compares every output."""
+"""The structure of every lesson; `test_lessons.py` runs them."""
 
 from __future__ import annotations
 

@@ -24,6 +24,7 @@ def test_the_page_has_the_lessons_minutes_and_only_cuts_that_they_allow() -> Non
     assert f": {shortest} minutes." in workshop.TEXT
 
 
-@pytest.mark.timeout(600)  # thirty kernels, beside other tests
-def test_six_learners_at_once_of_whom_two_make_mistakes(tmp_path: Path) -> None:
-    workshop.hold(tmp_path, Path(sys.executable))
+@pytest.mark.timeout(600)
+def test_two_learners_who_make_mistakes_finish_the_workshop(tmp_path: Path) -> None:
+    """One corrects each mistake and one does not. `tests/test_package.py` has a class of six, in soak."""
+    workshop.hold(tmp_path, Path(sys.executable), ["seat5", "seat6"])

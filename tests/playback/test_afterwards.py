@@ -39,6 +39,7 @@ def test_an_early_picture_is_not_spoiled_by_what_comes_later(
     sheet: pages.Sheet, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("natslab.tape.tape.RING", 100)
+    monkeypatch.setattr(pages, "LOOKED_AT", 60)
     tape = Tape()
     view = Recording(tape).view("routing")
     tape.append(Server(name="n1", state="up"))
@@ -55,7 +56,8 @@ def test_an_early_picture_is_not_spoiled_by_what_comes_later(
     assert (track["t1"], track["pubs"], [sign["n"] for sign in track["signs"]]) == (12.0, [], [1])
 
 
-def test_the_time_line_of_a_page_says_who_led(sheet: pages.Sheet) -> None:
+def test_the_time_line_of_a_page_says_who_led(sheet: pages.Sheet, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "LOOKED_AT", 10)
     place = natslab.open(TAPE).view("raft", "ORDERS").picture()._repr_mimebundle_()[pages.PLACE]
     assert sheet.carried()[f"{place['tape']}-{place['to']}"]["bands"]
 
@@ -79,7 +81,7 @@ def test_a_demo_opens_with_the_views_that_were_shown(tmp_path: Path) -> None:
     ipython(tmp_path, "%load_ext natslab", *demo, documented("%natslab save"))
     assert Tape.open(tmp_path / "demo").views == (("queue", "jobs"), ("topology",))
     shown = ipython(tmp_path, documented("import natslab; natslab.open"))
-    assert re.findall(r"\[(\w+)\] the live view", shown) == ["queue", "topology"]
+    assert re.findall(r"\[([a-z]+)\] ", shown) == ["queue", "topology"]
 
 
 @pytest.mark.parametrize(

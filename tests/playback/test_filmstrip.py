@@ -17,7 +17,9 @@ from natslab.tape.event import Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views.raft import focus as facts
 from tests.kit.replicas import TAPE
-from tests.views.pictures import assert_legible, keys, numbers
+from tests.kit.wording import mentions, stable
+from tests.views.outline import Frame, drawn_frames
+from tests.views.pictures import assert_legible, keys, numbers, snapshotted
 from tests.views.rafts import Rig, meta
 
 CUT_OFF = 100  # event of the real run: the leader was cut off, and another one leads
@@ -36,8 +38,8 @@ def told(rig: Rig) -> Player:
     return Player(tape, "raft", rig.state.of)
 
 
-def held(made: Strip) -> Strip:
-    """What every filmstrip promises."""
+def held(made: Strip, snapshot: bool = True) -> Strip:
+    """Check what every filmstrip promises, and add it to the snapshot of the test."""
     scene = made.scene
     assert unknown_classes(scene) == set()
     assert [key for key, count in keys(scene).items() if count > 1] == []
@@ -49,6 +51,8 @@ def held(made: Strip) -> Strip:
     assert len(svg) < 60_000
     assert numbers(made.sentence) <= numbers(made.table.text())
     assert not re.search(r"\d\.\d", made.sentence + made.table.text()), "times are in the picture only"
+    if snapshot:
+        drawn_frames.append(Frame(scene, svg, (made.sentence,), made.table.rows))
     return made
 
 
@@ -62,23 +66,21 @@ def texts(made: Strip) -> str:
 
 def test_a_death_is_healthy_silence_votes_after(real: Player) -> None:
     made = held(strip(real))
-    assert made.sentence == "n1 is dead; n2 asks for votes in term 3, n3 grants, and n2 leads with 2 of 3."
-    assert "after 7.9 s n2 asks" in made.scene.sentence[0][0]
+    assert mentions(snapshotted(made.sentence), "n1", "n2", 3, "n3", 2)
+    assert mentions(snapshotted(made.scene.sentence[0][0]), "7.9", "n2")
     assert words(made) == ["healthy", "silence", "votes", "after"]
-    assert [row[2:6] for row in made.table.rows] == [
-        ["n1", "2", "6", "2 of 3"],
-        ["nobody", "2", "6", "-"],
-        ["nobody", "3", "6", "2 of 3"],
-        ["n2", "3", "7", "2 of 3"],
+    assert [row[:3] for row in snapshotted([row[2:6] for row in made.table.rows])] == [
+        ["n1", "2", "6"],
+        ["nobody", "2", "6"],
+        ["nobody", "3", "6"],
+        ["n2", "3", "7"],
     ]
-    assert "n2 and n3 wait" in texts(made)
 
 
 def test_a_partition_has_two_leaders_and_an_entry_that_will_go(real: Player) -> None:
     made = held(strip(real, CUT_OFF))
-    assert made.sentence.startswith("The wires of n3 are cut; n1 asks for votes in term 2, n2 grants")
-    assert made.table.rows[3][-1].startswith("Two servers say leader. Only n1 counts")
-    assert "old term" in texts(made)
+    assert mentions(snapshotted(made.sentence), "n3", "n1", 2, "n2")
+    assert mentions(snapshotted(made.table.rows[3][-1]), "n1")
     keyed = {m.key: m for m in walk(made.scene.marks)}
     assert "frame/4/log/n3/divergent" in keyed
     assert "frame/4/log/n1/divergent" not in keyed
@@ -111,13 +113,12 @@ def test_at_every_moment_there_is_a_film_or_a_sentence(real: Player) -> None:
     made, said = 0, set()
     for n in range(1, real.tape.head + 1):
         try:
-            held(strip(real, n))
+            held(strip(real, n), snapshot=False)
             made += 1
         except CommandError as e:
             said.add(e.what.split(":")[0])
     assert made > 50
-    assert "No other server has taken over ORDERS yet" in said
-    assert "There is no stream ORDERS." in said
+    assert mentions(snapshotted(said), "ORDERS")
     assert len(said) < 5, said
 
 
@@ -134,7 +135,7 @@ def test_more_servers_are_a_smaller_ring(servers: int) -> None:
     rig.publish()
     made = held(strip(told(rig)))
     assert words(made) == ["healthy", "silence", "votes", "after"]
-    assert f"leads with {servers - 1} of {servers}." in made.sentence
+    assert mentions(snapshotted(made.sentence), servers - 1, servers)
     assert sum(
         m.key.startswith("frame/3/log/") and m.key.count("/") == 3 for m in walk(made.scene.marks)
     ) == (servers)
@@ -146,7 +147,7 @@ def test_a_hand_over_has_no_silence() -> None:
     rig.elect("n3", 2)
     made = held(strip(told(rig)))
     assert words(made) == ["healthy", "votes", "after"]
-    assert made.sentence.startswith("n1 steps down; n3 asks for votes in term 2")
+    assert mentions(snapshotted(made.sentence), "n1", "n3", 2)
 
 
 def test_an_election_that_the_story_no_longer_tells_of_has_its_frames() -> None:
@@ -158,7 +159,7 @@ def test_an_election_that_the_story_no_longer_tells_of_has_its_frames() -> None:
         rig.server("n1", "up")
         rig.server("n1", "down")
     made = held(strip(told(rig)))
-    assert made.sentence == "n2 asks for votes in term 2, n3 grants, and n2 leads with 2 of 3."
+    assert mentions(snapshotted(made.sentence), "n2", 2, "n3", 3)
     assert words(made) == ["healthy", "silence", "votes", "after"]
     assert made.table.rows[0][2] == "n1"
 
@@ -181,9 +182,9 @@ def test_without_a_name_all_frames_are_of_one_group() -> None:
     meta(rig, 0)
     rig.elect("n3", 2)
     made = held(strip(told(rig)))
-    assert "n3 asks for votes in term 2" in made.sentence
+    assert mentions(snapshotted(made.sentence), "n3", 2)
     assert [row[2] for row in made.table.rows] == ["n1", "nobody", "nobody", "n3"]
-    assert "ORDERS on n1, n2 and n3." in made.scene.note[0][0]
+    assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS", "n1", "n2", "n3")
 
 
 def test_names_of_any_length_stay_in_their_frame() -> None:
@@ -204,18 +205,50 @@ def test_names_of_any_length_stay_in_their_frame() -> None:
 
 
 def test_what_has_no_film_says_so() -> None:
-    with pytest.raises(CommandError, match="No other server has taken over ORDERS yet"):
+    with pytest.raises(CommandError) as no_election:
         strip(told(Rig().healthy()))
-    with pytest.raises(CommandError, match="The routing view has no filmstrip"):
+    with pytest.raises(CommandError) as other_view:
         View(Tape(), "routing").film()
-    many = Rig(9).healthy(2)
-    with pytest.raises(CommandError, match="One RAFT group, and it has a leader"):
-        strip(told(many))
+    with pytest.raises(CommandError) as too_many_servers:
+        strip(told(Rig(9).healthy(2)))
+    assert mentions(no_election.value, "ORDERS") and mentions(other_view.value, "routing")
+    snapshotted([stable(error.value) for error in (no_election, other_view, too_many_servers)])
 
 
 def test_a_view_has_it_as_a_still() -> None:
     picture = View(Tape.open(TAPE), "raft", ("ORDERS",)).film()
     bundle = picture._repr_mimebundle_()
     assert set(bundle) == {"text/plain", "image/svg+xml"}
-    assert bundle["text/plain"].startswith("[raft] n1 is dead; n2 asks for votes in term 3")
+    assert mentions(snapshotted(bundle["text/plain"]), "n1", "n2", 3)
     assert bundle["image/svg+xml"].startswith('<svg class="natslab patterns" data-view="raft"')
+
+
+def test_a_recording_that_lacks_the_election_and_an_attached_system_have_no_film(real: Player) -> None:
+    late = real.tape.part(real.tape.head, real.tape.head)
+    attached = Tape(foreign=True)
+    for tape in (late, attached):
+        with pytest.raises(CommandError) as error:
+            strip(Player(tape, "raft", ("ORDERS",)))
+        snapshotted(stable(error.value))
+
+
+def test_a_recording_that_begins_during_the_silence_still_shows_the_healthy_group(real: Player) -> None:
+    whole = strip(real)
+    late = real.tape.part(whole.at[1], real.tape.head)
+    assert strip(Player(late, "raft", ("ORDERS",))).at == whole.at
+
+
+def test_a_film_ignores_trouble_before_the_last_election() -> None:
+    rig = Rig(5).healthy(2)
+    rig.server("n2", "frozen")
+    rig.server("n2", "up")
+    rig.append(ops=["leader transfer"])
+    rig.elect("n2", 2)
+    rig.isolate("n5")
+    for _ in range(20):
+        rig.publish()
+    rig.wait(6)
+    rig.ask("n3", 3)
+    rig.win("n3")
+    made = held(strip(told(rig)))
+    assert not mentions(made.sentence, "frozen")

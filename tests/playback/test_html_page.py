@@ -22,6 +22,8 @@ from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from tests.kit import lives
 from tests.kit.replicas import TAPE
+from tests.kit.wording import mentions, stable
+from tests.views.pictures import snapshotted
 
 EVIL = "</script><script>alert(1)</script><!--<b>&amp;\u2028"
 
@@ -49,10 +51,11 @@ def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("name", views.names())
-def test_a_page_shows_what_the_view_showed(name: str, tape: Tape) -> None:
+def test_a_page_shows_what_the_view_showed(name: str, tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "LOOKED_AT", 40)
     player = Player(tape, name)
-    reel = pages.reel(player, [700, tape.head])
-    assert len(reel["frames"]) <= pages.MOST
+    reel = pages.reel(player, [700, tape.head], most=20)
+    assert len(reel["frames"]) <= 20
     assert len(msgspec.json.encode(reel["frames"])) <= pages.BUDGET
     for n in (0, 700, tape.head):
         scene = player.scene(n, mode="paused")
@@ -63,13 +66,14 @@ def test_a_page_shows_what_the_view_showed(name: str, tape: Tape) -> None:
         assert [list(reel["rows"][i][1]) for i in rows] == table.rows
 
 
-def test_the_pictures_lie_where_something_changes() -> None:
+def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "LOOKED_AT", 100)
     tape = Tape()
-    for i in range(5_000):
+    for i in range(1_000):
         # A long time in which nothing is to be seen, between two short ones.
         event = (
             Sub(client=f"w{i}", sid=1, subject="x")
-            if i < 20 or i > 4_980
+            if i < 20 or i > 980
             else Pub(id="", client="a", subject="")
         )
         tape.append(event)
@@ -78,7 +82,7 @@ def test_the_pictures_lie_where_something_changes() -> None:
     places = [f["n"] for f in pages.reel(Player(tape, "routing"), most=60)["frames"]]
     assert places == sorted(set(places))
     assert len(places) > 3
-    assert places[-1] > 4_900
+    assert places[-1] > 900
 
 
 def test_a_page_has_a_picture_wherever_a_step_through_the_story_ends() -> None:
@@ -141,28 +145,25 @@ def test_foreign_text_does_not_become_a_script(tmp_path: Path) -> None:
     assert "unsafe-eval" not in policy[1]
 
 
-def test_a_long_export_says_where_it_is(tape: Tape, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_long_export_says_where_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     said: list[str] = []
     monkeypatch.setattr(front, "MOMENT", 0.0)
     front.use(front.Front(tell=said.append))
     try:
-        Recording(tape).export(tmp_path / "page.html", ["queue", ("acks", "ORDERS")])
+        Recording(Tape()).export(tmp_path / "page.html", ["queue", ("acks", "ORDERS")])
     finally:
         front.use(None)
-    assert said == [
-        "Waiting: for the pictures of queue, 1 of 2.",
-        "Waiting: for the pictures of acks ORDERS, 2 of 2.",
-        "",
-    ]
+    assert mentions(snapshotted(said), 1, 2, "ORDERS")
 
 
 def test_what_cannot_be_exported_is_said(tmp_path: Path) -> None:
     rec = Recording(Tape())
-    with pytest.raises(LabError, match="No view"):
+    with pytest.raises(LabError) as no_views:
         rec.export(tmp_path / "page.html")
+    snapshotted(stable(no_views.value))
     with pytest.raises(CommandError, match="rooting"):
         rec.export(tmp_path / "page.html", ["rooting"])
-    with pytest.raises(LabError, match="cannot be written"):
+    with pytest.raises(LabError, match=r"there/page\.html"):
         rec.export(tmp_path / "there" / "page.html", ["routing"])
     rec.view("requests")
     assert rec.export(tmp_path / "page.html").exists(), "those that were opened"
@@ -171,6 +172,7 @@ def test_what_cannot_be_exported_is_said(tmp_path: Path) -> None:
 def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
     tape: Tape, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    monkeypatch.setattr(pages, "LOOKED_AT", 10)
     view = Recording(tape).view("queue")
     assert pages.PLACE not in view.picture()._repr_mimebundle_()
     note = tmp_path / "scenes.json"
@@ -187,3 +189,11 @@ def test_a_kernel_notes_what_it_shows_only_when_it_is_asked(
     told = json.loads(note.read_text())
     assert set(told["carried"]) == {place["reel"], *(f"{place['tape']}-{n}" for n in (then, then + 1))}
     assert [told["ends"][n] for n in live] == [then, then + 1], "each goes to the end of its section"
+
+
+def test_a_page_over_its_budget_has_fewer_pictures(tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pages, "LOOKED_AT", 60)
+    player = Player(tape, "queue")
+    unlimited = len(pages.reel(player)["frames"])
+    monkeypatch.setattr(pages, "BUDGET", 1)
+    assert len(pages.reel(player)["frames"]) <= 20 < unlimited

@@ -5,11 +5,12 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from natslab.drawing.scene import walk
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.errors import CommandError
 from natslab.playback import player as player_module
 from natslab.playback.player import BATCH, READ, Player
-from natslab.tape.event import Event
+from natslab.tape.event import Event, Server, Snap, Sub
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from tests.kit import lives
@@ -130,3 +131,30 @@ def test_an_unknown_view_is_refused_with_the_nearest_name() -> None:
     with pytest.raises(CommandError, match="rooting") as e:
         Player(Tape(), "rooting")
     assert "routing" in e.value.hint
+
+
+def test_steps_skip_events_that_change_no_picture() -> None:
+    tape = Tape()
+    times = [1.0, 1.001, 1.002, 10.0, 10.001]
+    for sid, t in enumerate(times):
+        tape.append(Sub(client=f"w{sid}", sid=1, subject="orders.*", t=t))
+        tape.append(Snap(what="varz", t=t))
+    player = Player(tape, "routing")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(player_module, "PATIENCE", 60)
+        assert [player.stop(n, 1) for n in (0, 1, 5, 9)] == [1, 3, 7, 10]
+        assert (player.stop(0, 1, far=True), player.stop(10, -1, far=True)) == (5, 6)
+    assert player.stops() == []
+
+
+def test_an_attached_system_has_only_commands_that_read() -> None:
+    def commands(foreign: bool) -> set[bool]:
+        tape = Tape()
+        tape.foreign = foreign
+        tape.append(Server(name="n1", state="up"))
+        tape.append(Snap(what="alerts", data={"speed": 1, "readings": [["down", 0, "", 0, 0, []]]}))
+        scenes = [Player(tape, name).scene() for name in ("topology", "alerts")]
+        actions = [action for mark in walk(scenes[0].marks) for action in mark.actions]
+        return {action.reads for action in (*actions, *scenes[1].controls)}
+
+    assert False in commands(foreign=False) and False not in commands(foreign=True)

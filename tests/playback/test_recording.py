@@ -12,10 +12,13 @@ import natslab
 from natslab.commands import parse
 from natslab.errors import CommandError, LabError
 from natslab.playback.player import Player
+from natslab.playback.recording import Recording
 from natslab.tape import journal
 from natslab.tape.event import Conn, Mark, Pub, Server, Snap, Store, Sub
 from natslab.tape.tape import Tape
 from tests.kit import lives
+from tests.kit.wording import stable
+from tests.views.pictures import snapshotted
 
 
 def run(line: str) -> object:
@@ -33,8 +36,9 @@ def test_a_recording_has_exactly_its_block(lab: natslab.Lab, tmp_path: Path) -> 
         assert subjects(rec) == []
         run("pub rec.in 2")
         run("pub rec.in 3")
-        with pytest.raises(LabError, match="not over"):
+        with pytest.raises(LabError) as unfinished:
             rec.view("queue")
+        snapshotted(stable(unfinished.value))
     run("pub rec.after 4")
     lab.settle()
     assert subjects(rec) == ["rec.in", "rec.in"]
@@ -79,8 +83,9 @@ def test_a_block_of_a_coroutine(lab: natslab.Lab) -> None:
 
 
 def test_record_as_a_pair_of_lines(lab: natslab.Lab) -> None:
-    with pytest.raises(CommandError, match="Nothing is being recorded"):
+    with pytest.raises(CommandError) as not_recording:
         run("natslab record off")
+    snapshotted(stable(not_recording.value))
     run("natslab record on")
     with pytest.raises(CommandError, match="already"):
         run("natslab record on")
@@ -173,4 +178,19 @@ def test_an_event_that_is_not_understood_is_said(tmp_path: Path) -> None:
     path.write_bytes(b"\n".join(lines))
     with pytest.raises(LabError, match="line 3") as e:
         Tape.open(path)
-    assert "natslab that saved it" in e.value.hint
+    snapshotted(stable(e.value))
+
+
+def test_a_cut_off_file_is_reported_and_a_running_tape_shows_no_view(tmp_path, monkeypatch, capsys) -> None:
+    shown = []
+    monkeypatch.setattr("IPython.display.display", shown.append)
+    tape = Tape()
+    for text in ("one", "two"):
+        tape.append(Mark(what="run", text=text, t=1.5))
+    Recording(tape)._ipython_display_()
+    assert ".view('routing')" in capsys.readouterr().out and not shown
+    path = tape.save(tmp_path / "demo")
+    whole = natslab.open(path)
+    path.write_bytes(path.read_bytes().rstrip()[:-5])
+    natslab.open(path)._ipython_display_()
+    assert capsys.readouterr().out.strip() not in ("", repr(whole)) and len(shown) == 1

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import itertools
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any
 
@@ -12,8 +13,9 @@ import pytest
 
 from natslab.drawing.scene import NARROW, WIDTH, Scene
 from natslab.loop import loop
+from natslab.playback import stage_protocol
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import PERIOD, Frames
+from natslab.playback.stage_protocol import EASE, PERIOD, Frames
 from natslab.playback.timeline import BINS, Track
 from natslab.tape.event import Ack, Pub, Snap, Sub
 from natslab.tape.tape import Tape
@@ -21,7 +23,7 @@ from tests.views.rafts import Rig
 
 
 class Wire:
-    """A stage that hears frames, on a tape on which something happens all the time."""
+    """An open stage that records when frames arrive."""
 
     def __init__(self) -> None:
         self.tape = Tape()
@@ -35,15 +37,6 @@ class Wire:
             self.at.append(time.monotonic())
             self.over = frame["cursor"]["over"]
 
-    def busy(self, seconds: float) -> list[float]:
-        """Events for so many seconds; the frames of that time."""
-        since, end = len(self.at), time.monotonic() + seconds
-        while time.monotonic() < end:
-            event = Pub(id="c/1/1", client="a", subject="x", t=self.tape.now())
-            loop().post(self.tape.append, event)
-            time.sleep(0.01)
-        return self.at[since:]
-
     def close(self) -> None:
         self.frames.end()
         self.tape.close()
@@ -56,6 +49,50 @@ def wire() -> Iterator[Wire]:
     opened.close()
 
 
+class Clock:
+    """Simulated time for the frame loop. It advances only while the loop pauses or draws."""
+
+    def __init__(self, wait_for: Callable[..., float]) -> None:
+        self.now, self.wait_for = 0.0, wait_for
+        self.tape = Tape()
+        self.player = Player(self.tape, "routing")
+        self.frames = Frames(self.player, lambda frame: None)
+
+    async def sleep(self, seconds: float) -> None:
+        if asyncio.current_task() is not self.frames._task:
+            await asyncio.sleep(seconds)
+            return
+        self.now += seconds
+        self.tape.append(Pub(id="", client="a", subject="x"))  # there is always something new to draw
+        await asyncio.sleep(0.001)
+
+    def intervals(self, count: int, draw_times: Iterable[float] = (), behind: int = 0) -> list[float]:
+        """Open a stage and return the first `count` intervals between the starts of its frames."""
+        starts, draw, durations = [], self.player.scene, iter(draw_times)
+
+        def timed_draw(*args: Any, **options: Any) -> Scene:
+            starts.append(self.now)
+            self.now += next(durations, 0)
+            return draw(*args, **options)
+
+        self.player.scene = timed_draw
+        for op in ["behind"] * behind + ["hello"]:
+            self.frames.heard({"op": op})
+        self.wait_for(lambda: len(starts) > count, 30)
+        return [round(b - a, 6) for a, b in itertools.pairwise(starts[: count + 1])]
+
+
+@pytest.fixture
+def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> Iterator[Clock]:
+    clock = Clock(wait_for)
+    monkeypatch.setattr(stage_protocol, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    monkeypatch.setattr(stage_protocol, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": clock.sleep}))
+    yield clock
+    clock.frames.end()
+    wait_for(lambda: not clock.frames.open)
+    clock.tape.close()
+
+
 @pytest.mark.parametrize("later", [0.0, 0.02, 0.05, 0.09, 0.11, 0.3])
 def test_the_end_of_a_tape_is_told_whenever_it_comes(
     wire: Wire, wait_for: Callable[..., float], later: float
@@ -64,56 +101,26 @@ def test_the_end_of_a_tape_is_told_whenever_it_comes(
     loop().post(wire.tape.append, Pub(id="c/1/1", client="a", subject="x", t=wire.tape.now()))
     time.sleep(later)
     wire.tape.close()
-    wait_for(lambda: wire.over, 3)
+    wait_for(lambda: wire.over, 20)
 
 
-def test_never_more_than_ten_a_second(wire: Wire, wait_for: Callable[..., float]) -> None:
-    wait_for(lambda: wire.at)
-    at = wire.busy(2.0)
-    assert 6 <= len(at) <= 2.0 / PERIOD + 1
+def test_never_more_than_ten_a_second(clock: Clock) -> None:
+    assert clock.intervals(6) == pytest.approx([PERIOD] * 6)
 
 
-def test_a_stage_that_is_behind_gets_fewer_until_it_has_caught_up(
-    wire: Wire, wait_for: Callable[..., float]
-) -> None:
-    wait_for(lambda: wire.at)
-    wire.busy(0.3)
-    for _ in range(2):
-        wire.frames.heard({"op": "behind"})
-    wire.busy(0.15)
-    at = wire.busy(1.2)
-    assert 1 <= len(at) <= 4
-    wire.busy(4.5)  # twice EASE and some
-    at = wire.busy(1.0)
-    assert len(at) >= 5
+def test_a_stage_that_is_behind_gets_fewer_until_it_has_caught_up(clock: Clock) -> None:
+    intervals = clock.intervals(20, behind=2)
+    assert intervals == sorted(intervals, reverse=True)
+    assert set(intervals) == {4 * PERIOD, 2 * PERIOD, PERIOD}
+    assert intervals.count(4 * PERIOD) * 4 * PERIOD == pytest.approx(EASE, abs=5 * PERIOD)
 
 
-def test_the_lab_has_most_of_the_time(wire: Wire, wait_for: Callable[..., float]) -> None:
-    wait_for(lambda: wire.at)
-    draw = wire.frames._player.scene
-
-    def slow(*args: Any, **keys: Any) -> Any:
-        time.sleep(0.15)
-        return draw(*args, **keys)
-
-    wire.frames._player.scene = slow  # type: ignore[method-assign]
-    wire.busy(0.3)
-    assert 1 <= len(wire.busy(2.0)) <= 2.0 / 0.75 + 1
+def test_the_lab_has_most_of_the_time(clock: Clock) -> None:
+    assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.3
 
 
-def test_one_picture_that_took_long_delays_no_other(wire: Wire, wait_for: Callable[..., float]) -> None:
-    wait_for(lambda: wire.at)
-    draw, once = wire.frames._player.scene, [0.6]
-
-    def slow(*args: Any, **keys: Any) -> Any:
-        if once:
-            time.sleep(once.pop())
-        return draw(*args, **keys)
-
-    wire.busy(0.3)
-    wire.frames._player.scene = slow  # type: ignore[method-assign]
-    at = wire.busy(2.0)
-    assert not once and max(b - a for a, b in itertools.pairwise(at)) < 1.5  # it was 3 s
+def test_one_picture_that_took_long_delays_no_other(clock: Clock) -> None:
+    assert clock.intervals(4, draw_times=[0, 0.8]) == pytest.approx([PERIOD, 0.8, PERIOD, PERIOD])
 
 
 def test_a_stage_gets_the_picture_that_it_has_room_for(wait_for: Callable[..., float]) -> None:
@@ -171,7 +178,10 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
     tape.close()
 
 
-def test_a_step_ends_where_the_view_has_something_to_show(wait_for: Callable[..., float]) -> None:
+def test_a_step_ends_where_the_view_has_something_to_show(
+    wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("natslab.playback.player.PATIENCE", 60)  # or a busy machine ends the search early
     rig = Rig().healthy()
     rig.server("n1", "down", "kill")
     tape = Tape()
@@ -219,7 +229,9 @@ def test_every_publish_is_on_the_scrubber(bursts: int) -> None:
     tape.close()
 
 
-def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(
+    monkeypatch: pytest.MonkeyPatch, wait_for: Callable[..., float]
+) -> None:
     said: list[dict[str, Any]] = []
     tape = Tape()
     player = Player(tape, "routing")
@@ -233,16 +245,9 @@ def test_a_view_that_cannot_be_drawn_says_so_and_goes_on(monkeypatch: pytest.Mon
     monkeypatch.setattr(player, "scene", scene)
     frames = Frames(player, said.append)
     frames.heard({"op": "hello"})
-
-    def wait(op: str) -> None:
-        end = time.monotonic() + 5
-        while not any(f["op"] == op for f in said):
-            assert time.monotonic() < end, said
-            time.sleep(0.01)
-
-    wait("said")
+    wait_for(lambda: any(f["op"] == "said" for f in said))
     broken[0] = False
-    wait("scene")
+    wait_for(lambda: any(f["op"] == "scene" for f in said))
     frames.end()
     tape.close()
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from natslab.playback.timeline import Track
-from natslab.tape.event import Leader, Link, Raft, Server
+from natslab.playback.timeline import GROUPS, Track
+from natslab.tape.event import Deliver, Leader, Link, Many, Mark, Pub, Raft, Server
 from natslab.tape.tape import Tape
+from tests.kit.wording import mentions
+from tests.views.pictures import snapshotted
 
 
 def test_who_led_is_told_of_the_group_that_is_asked_for() -> None:
@@ -14,10 +16,8 @@ def test_who_led_is_told_of_the_group_that_is_asked_for() -> None:
         tape.append(Leader(t=t, group="S", leader=name, term=term))
     tape.append(Leader(t=7.0, group="M", leader="n3", term=4))
     told = track.painted("S")
-    assert [(b["t0"], b.get("t1"), b["text"]) for b in told["bands"]] == [
-        (1.0, 6.0, "n1 leads, term 1"), (6.1, None, "n2 leads, term 2"),
-    ]  # fmt: skip
-    assert [(s["glyph"], s["t"], s["text"]) for s in told["signs"]] == [("◎", 6.1, "n2 leads, term 2")]
+    assert mentions(snapshotted([(b["t0"], b.get("t1"), b["text"]) for b in told["bands"]]), "n1", 1, "n2", 2)
+    assert mentions(snapshotted([(s["glyph"], s["t"], s["text"]) for s in told["signs"]]), "n2", 2)
     assert [b["name"] for b in track.painted("M")["bands"]] == ["n3"]
     assert track.painted()["bands"] == []
     tape.close()
@@ -45,10 +45,12 @@ def test_wires_that_change_together_have_one_sign() -> None:
     tape.append(Link(t=8.0, a="n2", b="n3", state="held", connected=True))
     tape.append(Link(t=9.0, a="n1", b="n2", state="open"))
     signs = track.painted()["signs"]
-    assert [(s["glyph"], s["name"], s["text"]) for s in signs] == [
-        ("┇", "n1", "the wires of n1 are cut"), ("‖", "n2", "n2 is frozen"),
-        ("┆", "n2–n3", "the wire n2–n3 is held"), ("=", "n1–n2", "the wire n1–n2 is whole again"),
-    ]  # fmt: skip
+    assert [row[:2] for row in snapshotted([(s["glyph"], s["name"], s["text"]) for s in signs])] == [
+        ("┇", "n1"),
+        ("‖", "n2"),
+        ("┆", "n2–n3"),
+        ("=", "n1–n2"),
+    ]
     tape.close()
 
 
@@ -60,3 +62,55 @@ def test_heartbeats_are_no_news_and_votes_are() -> None:
     tape.append(Raft(t=9.5, group="S", what="append", a="n2", b="n3", entries=1))
     assert [beat[1] for beat in Track(tape).painted()["beats"]] == [9.0, 9.5]
     tape.close()
+
+
+def painted(*events, group=""):
+    """Return the timeline of the events, given as (time, event)."""
+    tape = Tape()
+    for t, event in events:
+        event.t = t
+        tape.append(event)
+    track = Track(tape).painted(group)
+    tape.close()
+    return track
+
+
+def test_publishes_and_deliveries_close_in_time_share_a_bar() -> None:
+    track = painted(
+        (1.0, Pub(id="c/1/1", client="a", subject="x")),
+        (1.01, Many(client="a", way="pub", subject="x", count=40)),
+        (2.0, Many(client="b", way="recv", subject="x", count=40)),
+        (3.0, Deliver(stream="S", consumer="c", seq=1)),
+        (3.05, Deliver(stream="S", consumer="c", seq=2)),
+    )
+    assert (track["pubs"], track["beats"]) == ([[2, 1.0, 41]], [[5, 3.0]])
+
+
+def test_thaws_checks_and_bets_have_their_own_signs() -> None:
+    track = painted(
+        (1, Server(name="n1", state="frozen")),
+        (2, Server(name="n1", state="up")),
+        (3, Mark(what="check", text="ok")),
+        (4, Mark(what="bet", text="copies")),
+        (5, Mark(what="run", text="pub")),
+    )
+    assert [sign["glyph"] for sign in track["signs"]] == ["‖", "▶", "✓", "?"]
+
+
+def test_unrelated_links_are_counted_and_a_removed_link_has_no_sign() -> None:
+    track = painted(
+        (1, Link(a="n1", b="n2", state="cut")),
+        (1.1, Link(a="n3", b="n4", state="cut")),
+        (2, Link(a="n1", b="n2", state="removed")),
+        (3, Link(a="n1", b="n2", state="open")),
+    )
+    (sign,) = track["signs"]
+    assert mentions(snapshotted(sign["text"]), 2)
+
+
+def test_a_lead_ends_when_its_server_dies_and_groups_are_bounded() -> None:
+    elected = Leader(group="S", leader="n1", term=1)
+    (band,) = painted((1, elected), (2, Server(name="n1", state="down")), group="S")["bands"]
+    assert (band["t0"], band["t1"]) == (1, 2)
+    others = [(1, Leader(group=str(n), leader="n1")) for n in range(GROUPS)]
+    assert painted(*others, (2, elected), group="S")["bands"] == []

@@ -230,7 +230,7 @@ def test_mappings_from_the_start() -> None:
         client = await nats.connect(**fleet.login())
         sub = await client.subscribe("out")
         await client.publish("in", b"")
-        subject = (await sub.next_msg(timeout=2)).subject
+        subject = (await sub.next_msg(timeout=30)).subject
         await client.close()
         return subject
 

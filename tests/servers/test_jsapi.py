@@ -10,6 +10,8 @@ from natslab.errors import ClientError, NoResponders, ServerError, Timeout
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.servers.clients.jserrors import MEANINGS, explain, meaning, named_in
+from tests.kit.refusals import assert_message, cases, raises
+from tests.kit.wording import mentions
 
 
 @pytest.fixture
@@ -48,47 +50,78 @@ def orders(shared: Lab) -> None:
 
 @pytest.mark.usefixtures("orders")
 class TestRefusals:
-    @pytest.mark.parametrize(
-        ("subject", "body", "code", "what", "hint"),
+    @cases(
+        "subject, body, code, facts",
         [
-            ("STREAM.INFO.ORDRS", None, 10059, "There is no stream ORDRS (error 10059).",
-             "Did you mean ORDERS?"),
-            ("STREAM.INFO.orders", None, 10059, "There is no stream orders", "Did you mean ORDERS?"),
-            ("STREAM.INFO.XYZ", None, 10059, "There is no stream XYZ", "There are JOBS, KV_CFG and ORDERS."),
-            ("STREAM.INFO.KV_CFGG", None, 10059, "There is no bucket CFGG", "Did you mean CFG?"),
-            ("CONSUMER.INFO.ORDERS.biling", None, 10014, "Stream ORDERS has no consumer biling",
-             "Did you mean billing?"),
-            ("STREAM.CREATE.B", {"name": "B", "subjects": ["orders.eu"]}, 10065,
-             "Stream ORDERS takes orders.>, which overlaps with orders.eu", "change those of ORDERS"),
-            ("STREAM.CREATE.B", {"name": "B", "subjects": ["b", "returns"]}, 10065,
-             "Stream ORDERS takes returns, too", ""),
-            ("STREAM.CREATE.B", {"name": "B", "subjects": ["b"], "num_replicas": 3}, 10074,
-             "Stream B is to have 3 replicas, and there is one server", "num_replicas: 1 in YAML"),
-            ("CONSUMER.CREATE.JOBS.W", {"stream_name": "JOBS", "config": {
-                "name": "W", "ack_policy": "explicit"}}, 10099,
-             "Stream JOBS is a work queue", "There is worker."),
-            ("CONSUMER.CREATE.ORDERS.W", {"stream_name": "ORDERS", "config": {
-                "name": "W", "ack_policy": "explicit", "filter_subjects": ["orders.>", "orders.eu"]}}, 10138,
-             "The filters orders.> and orders.eu overlap", "Leave out"),
-            ("STREAM.MSG.GET.ORDERS", {"seq": 99}, 10037, "no such message in stream ORDERS", "expired"),
-            ("STREAM.CREATE.A", {"name": "B"}, 10056, "The request says A and its configuration says B", ""),
-            ("STREAM.CREATE.B", {"name": "B", "frobnicate": 1}, 10025, "frobnicate", ""),
-            ("STREAM.UPDATE.ORDERS", {"name": "ORDERS", "storage": "memory"}, 10052,
-             "can not change storage", ""),
-            ("CONSUMER.CREATE.ORDERS.billing", {"stream_name": "ORDERS", "action": "create", "config": {
-                "name": "billing", "durable_name": "billing", "ack_policy": "all"}}, 10148,
-             "Stream ORDERS has a consumer billing already", "%js consumer edit ORDERS billing"),
+            ("STREAM.INFO.ORDRS", None, 10059, "ORDRS", 10059, "ORDERS"),
+            ("CONSUMER.INFO.KV_CFG.c", None, 10014, "%js consumer add KV_CFG c"),
+            ("STREAM.INFO.orders", None, 10059, "ORDERS"),
+            ("STREAM.INFO.XYZ", None, 10059, "XYZ", "JOBS", "KV_CFG", "ORDERS"),
+            ("STREAM.INFO.KV_CFGG", None, 10059, "CFGG", "CFG"),
+            ("CONSUMER.INFO.ORDERS.biling", None, 10014, "ORDERS", "billing"),
+            (
+                "STREAM.CREATE.B",
+                {"name": "B", "subjects": ["orders.eu"]},
+                10065,
+                "ORDERS",
+                "orders.>",
+                "orders.eu",
+            ),
+            ("STREAM.CREATE.B", {"name": "B", "subjects": ["b", "returns"]}, 10065, "ORDERS"),
+            (
+                "STREAM.CREATE.B",
+                {"name": "B", "subjects": ["b"], "num_replicas": 3},
+                10074,
+                3,
+                "num_replicas",
+                1,
+                "YAML",
+            ),
+            (
+                "CONSUMER.CREATE.JOBS.W",
+                {"stream_name": "JOBS", "config": {"name": "W", "ack_policy": "explicit"}},
+                10099,
+                "JOBS",
+            ),
+            (
+                "CONSUMER.CREATE.ORDERS.W",
+                {
+                    "stream_name": "ORDERS",
+                    "config": {
+                        "name": "W",
+                        "ack_policy": "explicit",
+                        "filter_subjects": ["orders.>", "orders.eu"],
+                    },
+                },
+                10138,
+                "orders.>",
+                "orders.eu",
+            ),
+            ("STREAM.MSG.GET.ORDERS", {"seq": 99}, 10037, "ORDERS"),
+            ("STREAM.CREATE.A", {"name": "B"}, 10056),
+            ("STREAM.CREATE.B", {"name": "B", "frobnicate": 1}, 10025),
+            ("STREAM.UPDATE.ORDERS", {"name": "ORDERS", "storage": "memory"}, 10052),
+            (
+                "CONSUMER.CREATE.ORDERS.billing",
+                {
+                    "stream_name": "ORDERS",
+                    "action": "create",
+                    "config": {"name": "billing", "durable_name": "billing", "ack_policy": "all"},
+                },
+                10148,
+                "ORDERS",
+                "%js consumer edit ORDERS billing",
+            ),
         ],
-    )  # fmt: skip
+    )
     def test_a_refusal(
-        self, call: Any, subject: str, body: dict[str, Any], code: int, what: str, hint: str
+        self, call: Any, subject: str, body: dict[str, Any], code: int, facts, snapshot
     ) -> None:
         with pytest.raises(JetStreamError) as caught:
             call(subject, body)
         assert caught.value.code == code
-        assert what in caught.value.what
-        assert f"(error {code})" in caught.value.what
-        assert hint in caught.value.hint
+        assert_message(caught.value, snapshot, *facts)
+        assert mentions(caught.value.what, code)
         assert str(caught.value) == f"{caught.value.what}\n{caught.value.hint}"
         assert "{" not in str(caught.value)
 
@@ -120,12 +153,12 @@ def test_pages(lab: Lab, call: Any) -> None:
     assert sorted(lab.do(go())) == sorted(f"P{n}" for n in range(300))
 
 
-def test_no_jetstream_behind_that_prefix(call: Any) -> None:
-    with pytest.raises(NoResponders, match=r"does not answer on \$JS\.NOPE\.API\.INFO"):
+def test_no_jetstream_behind_that_prefix(call: Any, snapshot) -> None:
+    with raises(NoResponders, snapshot, "$JS.NOPE.API.INFO"):
         call("INFO", prefix="$JS.NOPE.API")
 
 
-def test_what_is_no_jetstream(lab: Lab, call: Any) -> None:
+def test_what_is_no_jetstream(lab: Lab, call: Any, snapshot) -> None:
     async def answer() -> Any:
         client = await lab.client("other")
 
@@ -140,15 +173,15 @@ def test_what_is_no_jetstream(lab: Lab, call: Any) -> None:
         await sub.unsubscribe()
 
     sub = lab.do(answer())
-    with pytest.raises(ClientError, match="is not JetStream"):
+    with raises(ClientError, snapshot):
         call("INFO", prefix="not.js")
     lab.do(done(sub))
 
 
-def test_a_frozen_server(lab: Lab, call: Any) -> None:
+def test_a_frozen_server(lab: Lab, call: Any, snapshot) -> None:
     lab.server("n1").freeze()
     try:
-        with pytest.raises((Timeout, ServerError), match=r"did not answer|frozen"):
+        with raises((Timeout, ServerError), snapshot, "frozen"):
             call("INFO", timeout=0.2)
     finally:
         lab.server("n1").thaw()
@@ -168,11 +201,8 @@ def test_every_meaning_is_a_sentence() -> None:
             assert len(what) < 160
 
 
-def test_a_code_that_is_not_explained() -> None:
-    assert explain(19999, "STREAM.CREATE.S", {}, "something odd.") == (
-        "JetStream refused: something odd (error 19999).",
-        "Nothing was changed.",
-    )
+def test_a_code_that_is_not_explained(snapshot) -> None:
+    assert_message(explain(19999, "STREAM.CREATE.S", {}, "something odd."), snapshot, "something odd", 19999)
     assert meaning(19999) is None
 
 
@@ -197,7 +227,7 @@ def test_foreign_words_stay_as_they_are() -> None:
         ("CONSUMER.LIST.S", ("S", "")),
         ("DIRECT.GET.S", ("S", "")),
         ("INFO", ("", "")),
-        ("orders.new", ("", "")),
+        ("orders.new.eu", ("", "")),
     ],
 )
 def test_names_in_a_subject(subject: str, want: tuple[str, str]) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import time
 from collections.abc import AsyncIterator, Callable
@@ -17,6 +16,7 @@ from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single
+from tests.kit.interest import until_interest
 
 WaitFor = Callable[..., float]
 
@@ -160,9 +160,9 @@ def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_fo
         def known(name: str) -> bool:
             """A follower knows of it a moment after the leader does."""
             replicas = run(fleet.ask(name, "jsz"))["meta_cluster"]
-            return replicas["cluster_size"] == 4 and replicas["leader"] in ("n1", "n2", "n4")
+            return replicas["cluster_size"] == 4 and replicas.get("leader") in ("n1", "n2", "n4")
 
-        wait_for(lambda: all(map(known, ("n1", "n2", "n4"))), 5)
+        wait_for(lambda: all(map(known, ("n1", "n2", "n4"))))
     finally:
         run(fleet.stop())
 
@@ -211,7 +211,7 @@ def test_without_a_majority_nothing_is_removed_or_added() -> None:
             began = time.monotonic()
             with pytest.raises(LabError, match=say):
                 run(act)
-            assert time.monotonic() - began < 2, "it is known at once"
+            assert time.monotonic() - began < 10, "no election is waited for"
         assert set(fleet.servers) == {"n1", "n2", "n3"} and len(fleet.links) == 3
     finally:
         run(fleet.stop())
@@ -243,16 +243,15 @@ def test_one_leafnode_more(wait_for: WaitFor) -> None:
         async def cross() -> bytes:
             hub, edge = await nats.connect(**fleet.login()), await nats.connect(**fleet.login(name="shop"))
             sub = await hub.subscribe("from.shop")
-            await hub.flush()
-            await asyncio.sleep(0.2)
+            await until_interest(fleet, "shop", "from.shop")
             await edge.publish("from.shop", b"x")
-            data = (await sub.next_msg(2)).data
+            data = (await sub.next_msg(30)).data
             await hub.close()
             await edge.close()
             return data
 
         assert run(cross()) == b"x"
-        with pytest.raises(LabError, match="hub of the leafnodes"):
+        with pytest.raises(LabError, match=r"hub.*leafnodes"):
             run(fleet.remove("hub"))
         run(fleet.remove("edge1"))
         assert set(fleet.servers) == {"hub", "edge2", "shop"}

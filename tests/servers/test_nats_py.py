@@ -13,6 +13,7 @@ from nats.js.api import PubAck
 from nats.micro.service import Endpoint, EndpointConfig, Service, ServiceConfig
 
 CALLED = {
+    Client._attempt_reconnect: "",
     Client._build_message: "sid subject reply data headers",
     Client._close: "status do_cbs",
     Client._connect_command: "",

@@ -17,7 +17,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from natslab.errors import LabError
+from natslab.errors import LabError, ServerError
 from natslab.loop import loop, run
 from natslab.servers.config.topology import WireType
 from natslab.servers.process.supervisor import Supervisor, supervisor
@@ -41,7 +41,7 @@ class Pair:
 
     async def dial(self) -> None:
         self.a = await asyncio.open_connection("127.0.0.1", self.link.port("a"), limit=1 << 26)
-        self.b = await asyncio.wait_for(self.accepted.get(), 2)
+        self.b = await asyncio.wait_for(self.accepted.get(), 30)
 
     async def cross(self, data: bytes, timeout: float = 5.0) -> bytes:
         self.a[1].write(data)
@@ -163,7 +163,7 @@ def test_hold_keeps_sockets_and_bytes() -> None:
                 await p.link.hold()
             p.a[1].write(b" and more")
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].readexactly(13), 2) == b"held and more"
+            assert await asyncio.wait_for(p.b[0].readexactly(13), 30) == b"held and more"
             assert await p.cross(b"after") == b"after"
 
     go(test)
@@ -178,7 +178,7 @@ def test_what_is_held_comes_before_the_end() -> None:
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(p.b[0].read(), 0.2)
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].read(), 2) == b"last words"
+            assert await asyncio.wait_for(p.b[0].read(), 30) == b"last words"
 
     go(test)
 
@@ -218,11 +218,10 @@ def test_delay_is_real_and_keeps_the_order() -> None:
             began = time.monotonic()
             p.b[1].write(b"pong")
             await p.a[0].readexactly(4)
-            assert 0.05 <= time.monotonic() - began < 0.5
+            assert time.monotonic() - began >= 0.05
+            await p.link.delay_by(10)
             await p.link.heal()
-            began = time.monotonic()
-            await p.cross(b"quick")
-            assert time.monotonic() - began < 0.05
+            assert await p.cross(b"quick", timeout=5) == b"quick"
 
     go(test)
 
@@ -234,7 +233,7 @@ def test_what_was_delayed_comes_at_once_when_healed() -> None:
             p.a[1].write(b"slow")
             await asyncio.sleep(0.05)
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].readexactly(4), 1) == b"slow"
+            assert await asyncio.wait_for(p.b[0].readexactly(4), 10) == b"slow"
 
     go(test)
 
@@ -472,12 +471,13 @@ def test_nothing_is_lost_when_natslab_reads_late() -> None:
             body = bytes(999_992)
             sent = 0
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(3):
-                    while sent < 400:
-                        p.a[1].write(b"RMSG A s 1000000\r\n%08d%b\r\n" % (sent, body))
-                        sent += 1
+                while sent < 400:
+                    p.a[1].write(b"RMSG A s 1000000\r\n%08d%b\r\n" % (sent, body))
+                    sent += 1
+                    # The first 16 MB must pass, however slowly. After them, silence means backpressure.
+                    async with asyncio.timeout(0.5 if sent > 16 else 10):
                         await p.a[1].drain()
-                        await asyncio.wait_for(p.b[0].readexactly(1_000_020), 0.5)
+                        await p.b[0].readexactly(1_000_020)
             assert 16 < sent < 100
             transport.resume_reading()
             async with asyncio.timeout(5):
@@ -501,10 +501,11 @@ def test_another_process_takes_over(alive: Callable[[int], bool]) -> None:
             os.kill(first, signal.SIGKILL)
             with contextlib.suppress(ConnectionResetError):
                 assert await p.a[0].read() == b""
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(30):
                 while True:
+                    # The dying process may still take a connection that it never forwards.
                     with contextlib.suppress(OSError):
-                        await p.dial()
+                        await asyncio.wait_for(p.dial(), 2)
                         break
                     await asyncio.sleep(0.02)
             assert p.carrier.pid != first and not alive(first)
@@ -566,3 +567,18 @@ def test_bytes_pass_whatever_natslab_computes() -> None:
             done.set()
             run(link.remove())
             run(carrier.close())
+
+
+def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
+    monkeypatch.setattr("natslab.servers.proxy.process._ANSWER", 600)
+
+    async def test() -> None:
+        async with pair() as p:
+            os.kill(p.carrier.pid, signal.SIGSTOP)
+            counts = asyncio.ensure_future(p.link.counts())
+            await asyncio.sleep(0)
+            os.kill(p.carrier.pid, signal.SIGKILL)
+            with pytest.raises(ServerError):
+                await asyncio.wait_for(counts, 30)
+
+    go(test)

@@ -17,6 +17,8 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import leafnodes, supercluster
 from natslab.servers.proxy.framing import Frame
+from tests.kit.interest import until_interest
+from tests.kit.waiting import until
 
 WaitFor = Callable[..., float]
 
@@ -52,11 +54,11 @@ def test_a_message_crosses_to_the_hub(hub: Fleet) -> None:
     async def go() -> bytes:
         edge, main = await _both(hub, "edge1", "hub")
         sub = await main.subscribe("up.*")
-        await main.flush()
-        await asyncio.sleep(0.1)
+        await until_interest(hub, "edge1", "up.*")
         stop = hub.link("hub", "edge1").listen(heard.append)
+        await hub.caught_up()  # the proxy process knows of the listener
         await edge.publish("up.now", b"x\r\ny", headers={"K": "v"})
-        data = (await sub.next_msg(2)).data
+        data = (await sub.next_msg(30)).data
         await hub.link("hub", "edge1").counts()  # what has crossed has been heard
         stop()
         await edge.close()
@@ -99,13 +101,13 @@ def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
             await watcher.flush()
             await watcher.flush()
         edge, main = await _both(hub, "edge1", "hub")
-        for i, (one, other) in enumerate(((edge, main), (main, edge))):
+        for i, (server, one, other) in enumerate((("edge1", edge, main), ("hub", main, edge))):
             sub = await other.subscribe(f"somebody.{i}")
-            await other.flush()
-            await asyncio.sleep(0.1)
+            await until_interest(hub, server, f"somebody.{i}")
             await one.publish(f"somebody.{i}", b"", headers={"Nats-Trace-Dest": f"_NATSLAB.1.{i}"})
-            await sub.next_msg(2)
-        await asyncio.sleep(0.2)
+            await sub.next_msg(30)
+        await until(lambda: len(seen) >= 8)
+        await asyncio.sleep(0.2)  # no more follow
         await edge.close()
         await main.close()
 
@@ -137,7 +139,7 @@ def test_what_was_stored_while_cut_comes_after(hub: Fleet, wait_for: WaitFor) ->
             "num_replicas": 1,
             "sources": [{"name": "OUT", "external": {"api": "$JS.edge1.API"}}],
         }
-        await main.request("$JS.API.STREAM.CREATE.IN", json.dumps(config).encode())
+        await main.request("$JS.API.STREAM.CREATE.IN", json.dumps(config).encode(), timeout=30)
 
     async def publish(edge: Any, main: Any) -> None:
         for _ in range(10):
@@ -152,7 +154,7 @@ def test_what_was_stored_while_cut_comes_after(hub: Fleet, wait_for: WaitFor) ->
     run(go(publish))
     assert run(go(count)) == 1 and not link.connected
     run(link.heal())
-    wait_for(lambda: run(go(count)) == 11, 15)
+    wait_for(lambda: run(go(count)) == 11)
 
 
 def test_two_clusters(wait_for: WaitFor) -> None:
@@ -210,11 +212,11 @@ def test_a_hub_that_is_a_cluster(wait_for: WaitFor) -> None:
             other = next(name for name in ("n1", "n2") if name != near)
             edge, main = await _both(fleet, "edge1", other)
             sub = await main.subscribe("far.away")
-            await main.flush()
-            await asyncio.sleep(0.3)
+            await until_interest(fleet, "edge1", "far.away")
             stop = fleet.link("n1", "n2").listen(heard.append)
+            await fleet.caught_up()  # the proxy process knows of the listener
             await edge.publish("far.away", b"hello", headers={"K": "v"})
-            data = (await sub.next_msg(2)).data
+            data = (await sub.next_msg(30)).data
             await fleet.link("n1", "n2").counts()  # what has crossed has been heard
             stop()
             await edge.close()

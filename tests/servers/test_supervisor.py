@@ -1,5 +1,6 @@
 """Nothing is left when the process that owns the servers is gone, in whatever way."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -31,8 +32,9 @@ from pathlib import Path
 store = Path(sys.argv[1]) if sys.argv[1] else None
 fleet = run(Fleet.start(single(), store=store))
 def say(**more):
-    print(json.dumps(dict(server=fleet.servers["n1"].pid, supervisor=supervisor.supervisor().pid,
-        state=fleet.servers["n1"].state, folder=str(fleet.folder), **more)), flush=True)
+    # Not print: the handler of a signal that arrives before it has returned could not print again.
+    os.write(1, json.dumps(dict(server=fleet.servers["n1"].pid, supervisor=supervisor.supervisor().pid,
+        state=fleet.servers["n1"].state, folder=str(fleet.folder), **more)).encode() + b"\\n")
 """
 SLEEP = (
     OWNER
@@ -94,7 +96,7 @@ def test_killed_owner_leaves_nothing(
         assert alive(one.server) and one.folder.is_dir()
         one.process.kill()
         took = wait_for(
-            lambda one=one: not (alive(one.server) or alive(one.supervisor) or one.folder.exists()), 1.0
+            lambda one=one: not (alive(one.server) or alive(one.supervisor) or one.folder.exists())
         )
         print(f"{took * 1000:.0f} ms")
 
@@ -103,7 +105,7 @@ def test_killed_while_frozen(owner: Callable[..., Owner], alive: Alive, wait_for
     one = owner()
     os.kill(one.server, signal.SIGSTOP)
     one.process.kill()
-    wait_for(lambda: not (alive(one.server) or one.folder.exists()), 1.0)
+    wait_for(lambda: not (alive(one.server) or one.folder.exists()))
 
 
 def test_killed_while_it_starts(alive: Alive, wait_for: WaitFor, tmp_path: Path) -> None:
@@ -118,7 +120,7 @@ def test_killed_while_it_starts(alive: Alive, wait_for: WaitFor, tmp_path: Path)
         one.kill()
         one.wait()
         one.stdout.close()
-    wait_for(lambda: not [pid for pid in processes() if str(tmp_path) in environment(pid)], 1.0)
+    wait_for(lambda: not [pid for pid in processes() if str(tmp_path) in environment(pid)])
     assert not list(tmp_path.iterdir())
 
 
@@ -144,7 +146,7 @@ def test_ended_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
             check=False,
         )
         said = json.loads(done.stdout)
-        wait_for(lambda said=said: not alive(said["server"]) and not Path(said["folder"]).exists(), 1.0)
+        wait_for(lambda said=said: not alive(said["server"]) and not Path(said["folder"]).exists())
         if "raise" not in last:
             assert not done.stderr
 
@@ -162,7 +164,7 @@ def test_a_fork_does_not_keep_them_alive(
     try:
         assert alive(wires)
         one.process.kill()
-        wait_for(lambda: not (alive(one.server) or alive(wires) or one.folder.exists()), 1.0)
+        wait_for(lambda: not (alive(one.server) or alive(wires) or one.folder.exists()))
         assert alive(fork)
     finally:
         os.kill(fork, signal.SIGKILL)
@@ -183,7 +185,7 @@ def test_a_terminated_supervisor_cleans_up(
 ) -> None:
     one = owner()
     os.kill(one.supervisor, signal.SIGTERM)
-    wait_for(lambda: not alive(one.server) and not one.folder.exists(), 1.0)
+    wait_for(lambda: not alive(one.server) and not one.folder.exists())
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="PR_SET_PDEATHSIG")
@@ -194,7 +196,7 @@ def test_a_killed_supervisor_takes_the_servers_with_it(alive: Alive, wait_for: W
     pid, heard = server.pid, []
     fleet.listen(heard.append)
     os.kill(mine.pid, signal.SIGKILL)
-    wait_for(lambda: not alive(pid), 1.0)
+    wait_for(lambda: not alive(pid))
     wait_for(lambda: server.state == "down")
     assert [(change.state, change.why) for change in heard] == [("down", "its supervisor died")]
     with pytest.raises(ServerError, match="has died"):
@@ -215,7 +217,10 @@ def test_the_server_holds_nothing_of_ours(fleet: Fleet) -> None:
     pid = fleet.servers["n1"].pid
     if not Path(f"/proc/{pid}/fd").exists():
         pytest.skip("needs /proc")
-    held = [os.readlink(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd")]
+    held = []
+    for fd in Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):  # closed meanwhile
+            held.append(os.readlink(fd))
     assert not [what for what in held if what.startswith("pipe:")]
     assert os.getpgid(pid) != os.getpgid(0)
     assert os.getsid(pid) != os.getsid(0)
@@ -226,7 +231,7 @@ def test_store_is_locked_by_another_process(
 ) -> None:
     store = tmp_path / "store"
     one = owner(SLEEP, store)
-    with pytest.raises(LabError, match="in use by another lab") as e:
+    with pytest.raises(LabError, match="another lab") as e:
         run(Fleet.start(single(), store=store))
     assert str(store) in e.value.what and str(one.process.pid) in e.value.what
     # killed: free again as soon as the server is dead, and the store stays

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import time
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -23,6 +22,7 @@ from natslab.sources.raft.source import RaftWire
 from natslab.tape import event
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from natslab.tape.tape import Tape
+from tests.kit.waiting import until
 
 E = TypeVar("E", bound=event.Base)
 
@@ -52,6 +52,7 @@ class Raftlab:
                 await js.add_stream(name=name, subjects=[f"{name}.>"], num_replicas=3, **more)
                 return
             await asyncio.sleep(0.2)
+        raise AssertionError(f"the cluster did not create {name}")
 
     async def stream(self, name: str = "S", **more: Any) -> str:
         """Make a stream; returns its group, which has a leader."""
@@ -67,6 +68,7 @@ class Raftlab:
                 await js.publish(subject, data, timeout=1)
                 return
             await asyncio.sleep(0.2)
+        raise AssertionError(f"no stream stored {subject}")
 
     def group(self, stream: str, consumer: str = "") -> str:
         found = [
@@ -89,10 +91,7 @@ class Raftlab:
         return known.leader if known else ""
 
     async def until(self, true: Callable[[], Any], seconds: float = 20.0) -> None:
-        end = time.monotonic() + seconds
-        while not true():
-            assert time.monotonic() < end, "it did not happen"
-            await asyncio.sleep(0.01)
+        await until(true, seconds)
 
     async def rest(self) -> None:
         """Wait until nothing but heartbeats is under way."""

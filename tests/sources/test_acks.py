@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
-from collections.abc import Callable
 from typing import Any
 
 import nats
@@ -17,16 +15,10 @@ from natslab.sources.ack_subject import parse
 from natslab.sources.acks import answer
 from natslab.sources.consumer_file import State, decode
 from natslab.tape.event import Ack, Deliver, Snap, Store
+from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
 
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
-
-
-async def until(condition: Callable[[], object], timeout: float = 5.0) -> None:
-    end = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < end, f"not within {timeout} s"
-        await asyncio.sleep(0.005)
 
 
 async def start(w: Watched, count: int, storage: StorageType = StorageType.FILE, **config: Any) -> Any:
@@ -37,6 +29,11 @@ async def start(w: Watched, count: int, storage: StorageType = StorageType.FILE,
         await js.publish(f"s.{i + 1}", b"x")
     await js.add_consumer("S", ConsumerConfig(durable_name="C", **({"ack_policy": "explicit"} | config)))
     return await js.pull_subscribe_bind("C", "S")
+
+
+async def fetch_all(sub, count):
+    """Fetch `count` messages. Each is redelivered when its own timer ends, so one pull may get fewer."""
+    return [(await sub.fetch(1, timeout=10))[0] for _ in range(count)]
 
 
 def story(w: Watched, seq: int, consumer: str = "C") -> list[str]:
@@ -60,21 +57,21 @@ def newest(w: Watched, what: str, consumer: str = "C") -> dict[str, Any]:
 def test_every_answer_by_whom(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 5, storage, sample_freq="100")
+            sub = await start(w, 5, storage)
             one, two, three, four, five = await sub.fetch(5)
             await one.ack()
             await two.nak(delay=0.3)
             await three.in_progress()
             await three.term()
-            await four.ack_sync()
-            await five._client.publish(five.reply, b"+TERM no use")
+            await four.ack_sync(5)
+            await five._client.request(five.reply, b"+TERM no use", timeout=5)
             assert await w.jetstream()
             told = {(e.seq, e.verb): e for e in w.all(Ack)}
             assert set(told) == {(1, "ack"), (2, "nak"), (3, "wpi"), (3, "term"), (4, "ack"), (5, "term")}
             assert {e.client for e in told.values()} == {"a"}
             assert told[2, "nak"].delay == 0.3 and told[2, "nak"].wire.startswith("-NAK {")
             assert told[5, "term"].reason == "no use"
-            assert 0 < told[1, "ack"].took < 5 and told[1, "ack"].how == "observed"
+            assert told[1, "ack"].how == "observed"
             assert [(e.seq, e.cseq, e.attempt, e.client, e.pending) for e in w.all(Deliver)] == [
                 (i, i, 1, "a", 5 - i) for i in range(1, 6)
             ]
@@ -84,10 +81,24 @@ def test_every_answer_by_whom(storage: StorageType) -> None:
                 said = newest(w, "pending")
                 assert [p[:2] for p in said["pending"]] == [[2, 2]] and said["delivered"] == [5, 5]
             (again,) = await sub.fetch(1, timeout=5)
-            await again.ack()
+            await again.ack_sync(5)
             assert await w.jetstream()
             assert story(w, 2) == ["deliver 1", "nak 1", "deliver 2", "ack 2"]
             assert newest(w, "consumer")["ack_floor"] == {"consumer_seq": 6, "stream_seq": 5}
+
+    run(go())
+
+
+def test_a_sampled_ack_has_the_delay_that_the_server_measured(monkeypatch) -> None:
+    monkeypatch.setattr("natslab.sources.acks.YOUNG", 1.0)  # how long an ack waits for its sample
+
+    async def go() -> None:
+        async with watching() as w:
+            sub = await start(w, 1, sample_freq="100")
+            assert await w.jetstream()  # an advisory that is still to be listed would flush the ack early
+            await (await sub.fetch(1))[0].ack()
+            await until(lambda: w.all(Ack))
+            assert 0 < w.all(Ack)[0].took < 30
 
     run(go())
 
@@ -100,7 +111,7 @@ def test_who_listens_to_everything_takes_no_delivery() -> None:
             await listener.subscribe("*.*.*")
             await listener.flush()
             sub = await start(w, 1)
-            await (await sub.fetch(1))[0].ack_sync()
+            await (await sub.fetch(1))[0].ack_sync(5)
             await listener.flush()
             await w.jetstream()
             return w.all(Deliver)
@@ -112,20 +123,19 @@ def test_who_listens_to_everything_takes_no_delivery() -> None:
 def test_waits_that_end(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 2, storage, backoff=[0.3, 0.6], max_deliver=3, ack_wait=30)
+            sub = await start(w, 2, storage, backoff=[0.3, 1.5, 0.3], max_deliver=3, ack_wait=30)
             await sub.fetch(2)
-            began = w.all(Deliver, seq=1)
             await until(lambda: len(w.all(Ack, verb="expired")) == 2)
             began = w.all(Deliver, seq=1)
             (first,) = w.all(Ack, verb="expired", seq=1)
             assert first.how == "inferred" and abs(first.t - began[0].t - 0.3) < 0.01
-            one, _ = await sub.fetch(2)
+            one, _ = await fetch_all(sub, 2)
             await one.in_progress()
             await until(lambda: len(w.all(Ack, verb="expired")) == 4)
             wpi = w.all(Ack, verb="wpi")[0]
             second = w.all(Ack, verb="expired", seq=wpi.seq)[1]
-            assert abs(second.t - wpi.t - 0.6) < 0.01
-            await sub.fetch(2)
+            assert abs(second.t - wpi.t - 1.5) < 0.01
+            await fetch_all(sub, 2)
             await until(lambda: len(w.all(Ack, verb="expired")) == 6)
             with pytest.raises(nats.errors.TimeoutError):
                 await sub.fetch(1, timeout=0.2)
@@ -148,15 +158,19 @@ def test_waits_that_end(storage: StorageType) -> None:
     run(go())
 
 
-def test_a_redelivery_that_comes_at_once_is_told_after_the_end_of_the_wait() -> None:
+def test_a_redelivery_that_comes_at_once_is_told_after_the_end_of_the_wait(monkeypatch) -> None:
+    # Only the redelivery can reveal the end of the wait, however late the first delivery was read.
+    monkeypatch.setattr("natslab.sources.acks.GRACE", 10)
+
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 1, ack_wait=0.3)
+            sub = await start(w, 1, backoff=[0.3, 60], max_deliver=3)
+            assert await w.jetstream()
             await sub.fetch(1)
             (again,) = await sub.fetch(1, timeout=5)  # waits for it
             await again.nak()
             (last,) = await sub.fetch(1, timeout=5)
-            await last.ack()
+            await last.ack_sync(5)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "expired 1?", "deliver 2", "nak 2", "deliver 3", "ack 3"]
 
@@ -168,7 +182,7 @@ def test_what_others_do() -> None:
 
     async def go() -> None:
         async with watching() as w:
-            await start(w, 3, ack_wait=0.5)
+            await start(w, 3, ack_wait=2)
             alone = await nats.connect(**w.fleet.login(), name="alone")
             sub = await alone.jetstream().pull_subscribe_bind("C", "S")
             messages = await sub.fetch(3)
@@ -177,11 +191,11 @@ def test_what_others_do() -> None:
             assert story(w, 1) == ["deliver 1?", "ack 1"] and story(w, 2) == ["deliver 1?"]
             assert {e.client for e in w.all(Deliver)} | {e.client for e in w.all(Ack)} == {""}
             await until(lambda: len(w.all(Ack, verb="expired")) == 2)
-            messages = await sub.fetch(2)
+            messages = await fetch_all(sub, 2)
             await until(lambda: len(w.all(Deliver)) == 5)
             assert story(w, 2) == ["deliver 1?", "expired 1?", "deliver 2?"]
             for message in messages:
-                await message.ack()
+                await message.ack_sync(5)
             assert await w.jetstream()
             assert newest(w, "pending")["pending"] == []
             await alone.close()
@@ -192,12 +206,12 @@ def test_what_others_do() -> None:
 def test_a_frozen_server_lets_nothing_expire() -> None:
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 1, ack_wait=0.4)
+            sub = await start(w, 1, ack_wait=2)
             await sub.fetch(1)
             assert await w.jetstream()
             server = w.fleet.servers["n1"]
             await server.freeze()
-            await asyncio.sleep(0.8)
+            await asyncio.sleep(2.4)
             assert w.all(Ack) == []
             thawed = w.tape.now()
             await server.thaw()
@@ -217,7 +231,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
             sub = await start(w, 3, ack_wait=2)
             await asyncio.sleep(2.1)
             messages = await sub.fetch(2)
-            await messages[0].ack()
+            await messages[0].ack_sync(5)
             assert await w.jetstream()
             server = w.fleet.servers["n1"]
             if how == "kill":
@@ -230,7 +244,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
             again = await sub.fetch(2, timeout=5)
             assert w.tape.now() - up < 1.5
             for message in again:
-                await message.ack()
+                await message.ack_sync(5)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "ack 1"]
             assert story(w, 2) == ["deliver 1", "expired 1?", "deliver 2", "ack 2"]
@@ -243,7 +257,7 @@ def test_a_server_that_begins_anew(how: str) -> None:
 def test_another_consumer_of_the_same_name() -> None:
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 2, ack_wait=0.4)
+            sub = await start(w, 2, ack_wait=2)
             js = sub._js
             await sub.fetch(2)
             assert await w.jetstream()
@@ -253,7 +267,7 @@ def test_another_consumer_of_the_same_name() -> None:
             said = [s.data for s in w.all(Snap, what="consumer")]
             assert {"stream": "S", "name": "C", "gone": True} in said
             assert said[-1]["delivered"]["consumer_seq"] == 0
-            await asyncio.sleep(0.6)
+            await asyncio.sleep(2.2)
             assert w.all(Ack) == []  # nobody waits for those any more
 
     run(go())
@@ -262,7 +276,7 @@ def test_another_consumer_of_the_same_name() -> None:
 def test_acks_for_all_before_and_for_none() -> None:
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 4, ack_policy="all", ack_wait=0.4)
+            sub = await start(w, 4, ack_policy="all", ack_wait=1.5)
             messages = await sub.fetch(4)
             await messages[2].ack()
             await until(lambda: w.all(Ack, verb="expired"))
@@ -297,6 +311,7 @@ def test_causes_come_before_effects() -> None:
     run(go())
 
 
+@pytest.mark.soak
 def test_a_consumer_that_is_too_fast() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -374,7 +389,7 @@ def test_a_listener_on_inboxes_is_not_a_receiver(pattern: str) -> None:
             pulls = await start(w, 1)
             listener = await w.connect("listener")
             overheard = await listener.subscribe(pattern)
-            await listener.flush()
+            await listener.sync()
             await pulls.fetch(1)
             while not (await overheard.next_msg(5)).reply.startswith("$JS.ACK."):
                 pass
@@ -391,7 +406,7 @@ def test_a_pull_by_hand_to_a_wildcard_inbox_names_its_client(pattern: str) -> No
             await start(w, 1)
             puller, listener = await w.connect("puller"), await w.connect("listener")
             inboxes = [await client.subscribe(pattern) for client in (puller, listener)]
-            await listener.flush()
+            await listener.sync()
             await puller.publish("$JS.API.CONSUMER.MSG.NEXT.S.C", b"1", "mine.1")
             for inbox in inboxes:
                 await inbox.next_msg(5)

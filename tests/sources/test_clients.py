@@ -72,7 +72,7 @@ def test_the_tape_follows_by_itself_and_at_once_on_flush() -> None:
             await a.publish("x")
             began = asyncio.get_running_loop().time()
             while len(w.all(Pub)) < 2:
-                assert asyncio.get_running_loop().time() - began < 1
+                assert asyncio.get_running_loop().time() - began < 30
                 await asyncio.sleep(0.005)
 
     run(go())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import threading
 import time
 from collections.abc import Callable
 from typing import Any
@@ -17,6 +18,9 @@ from natslab.tape.event import Ack, Deliver, Drop, End, Event, Hop, Leader, Pub,
 from natslab.views._contract import load
 from tests.kit.agreeing import agree
 from tests.kit.clusters import Group, agrees, ask, attach, events, led, other, remove, soon, told_once
+from tests.kit.interest import until_interest
+from tests.kit.waiting import until
+from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(servers=3)
 
@@ -112,13 +116,13 @@ def test_the_leaders_server_dies(go: Group) -> None:
     agrees(go.lab, go.stream, "c")
     gone = led(go.lab, go.stream)
     go.lab.server(gone).kill()
-    assert f"{gone} is down: this is what the stream held." in go.lab.view("stream", go.stream).describe()
+    assert mentions(go.lab.view("stream", go.stream).describe(), gone, "down")
     go.lab.do(go.lab.reconnected())
     assert led(go.lab, go.stream) != gone != led(go.lab, go.stream, "c")
     go.fill_with(5)
     answer_some(go)
     agrees(go.lab, go.stream, "c")
-    assert "is down" not in go.lab.view("stream", go.stream).describe()
+    assert not mentions(go.lab.view("stream", go.stream).describe(), "down")
     go.lab.server(gone).start()
     go.fill_with(2)
     agrees(go.lab, go.stream, "c")
@@ -210,12 +214,10 @@ def test_a_stream_with_one_replica_goes_with_its_server(go: Group, wait_for: Wai
     agrees(go.lab, go.stream, "c")
     home = led(go.lab, go.stream)
     go.lab.server(home).kill()
-    began = time.monotonic()
-    go.lab.settle(5)  # nobody can say anything of it: that is not waited for
-    assert time.monotonic() - began < 2
+    go.lab.settle(600)  # no server can report this stream, so it is not waited for
     for view in ("stream", "acks"):
         shown = go.lab.view(view, go.stream)
-        assert f"{home} is down" in shown.describe(), view
+        assert mentions(shown.describe(), home, "down"), view
         assert shown.state.streams[go.stream].messages == 4
     go.lab.server(home).start()
     go.lab.do(go.lab.reconnected())
@@ -223,13 +225,13 @@ def test_a_stream_with_one_replica_goes_with_its_server(go: Group, wait_for: Wai
     go.fill_with(2)
     go("con next {S} c --count 1 --ack")
     agrees(go.lab, go.stream, "c")
-    assert "is down" not in go.lab.view("stream", go.stream).describe()
+    assert not mentions(go.lab.view("stream", go.stream).describe(), "down")
     gone = [e for e in events(go.lab) if isinstance(e, Snap) and e.data.get("gone")]
     assert [e for e in gone if go.stream in (e.data.get("name"), e.data.get("stream"))] == []
     told_once(go.lab, go.stream)
 
 
-def test_nobody_leads() -> None:
+def test_nobody_leads(snapshot) -> None:
     """The views say so, of a stream and of its consumers, until somebody does; as the events would come."""
     one = {"name": "S", "config": {"name": "S", "num_replicas": 3}, "state": {"messages": 2, "last_seq": 2}}
     said = [
@@ -247,13 +249,14 @@ def test_nobody_leads() -> None:
                 view.fold(state, event)
         return [" ".join(view.describe(state)) for view, state in views.values()]
 
-    assert not any("Nobody leads" in text for text in words(*said))
-    assert all("Nobody leads S" in text for text in words(Leader(group="S-R3F-x", leader="", term=1)))
+    assert words(*said) == snapshot(name="led")
+    assert words(Leader(group="S-R3F-x", leader="", term=1)) == snapshot(name="without a leader")
     down = words(Leader(group="S-R3F-x", leader="n1", term=1), Server(name="n1", state="down"))
-    assert all("n1 is down: this is what" in text for text in down)
+    assert all(mentions(text, "n1", "down") for text in down)
     # Another leader says what is so; nobody cares what the first one does.
     now = words(Leader(group="S-R3F-x", leader="n2", term=2), *(e for e in moved(said, "n2")))
-    assert not any("down" in text or "Nobody" in text for text in now)
+    assert not any(mentions(text, "down") for text in now)
+    assert now == snapshot(name="new leader")
 
 
 def moved(said: list[Any], place: str) -> list[Any]:
@@ -314,14 +317,9 @@ def test_a_message_on_its_way_through_two_servers(go: Group) -> None:
         a = await lab.hub.connect("away", lab.fleet.login(name="n1"))
         b = await lab.hub.connect("back", lab.fleet.login(name="n3"))
         await b.subscribe("way.*")
-        for _ in range(100):  # until the interest has reached n1
-            await b.sync()
-            await a.publish("way.1")
-            await a.sync()
-            lab.hub.flush()
-            await lab._traces.settled(1)
-            if any(isinstance(e, Hop) and e.place == "n3" and e.client == "back" for e in events(lab)):
-                break
+        await until_interest(lab.fleet, "n1", "way.*")
+        await a.publish("way.1")
+        await until(lambda: any(isinstance(e, End) and e.client == "away" for e in events(lab)))
         await a.close()
         await b.close()
 
@@ -353,19 +351,11 @@ def test_a_queue_group_on_every_server(go: Group) -> None:
             await member.subscribe(f"{go.subject}.job", queue=go.subject, cb=take)
             members.append(member)
         sender = await lab.hub.connect("sender", lab.fleet.login(name="n1"))
-        for member in members:
-            await member.sync()
-        while got < 3:  # the interest of other servers takes a moment
-            await sender.publish(f"{go.subject}.job")
-            await sender.sync()
-            await lab.hub.sync()
-        got = 0
+        await members[0].sync()
+        await until_interest(lab.fleet, "n1", f"{go.subject}.job", links=2)
         for _ in range(60):
             await sender.publish(f"{go.subject}.job")
-        for _ in range(200):
-            await lab.hub.sync()
-            if got == 60:
-                break
+        await until(lambda: got >= 60)
         for one in (*members, sender):
             await one.close()
         return got
@@ -430,23 +420,23 @@ def test_what_they_say_of_their_connections(lab: Lab, wait_for: WaitFor) -> None
     assert len(told) <= 3 * 2 * (2 + lab.tape.now() - began)  # not more than one a second, and what changed
 
 
-def test_one_that_does_not_answer_keeps_nobody_waiting(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    ask_it = lab.fleet.ask
+def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_for: WaitFor) -> None:
+    ask_it, polled = lab.fleet.ask, threading.Event()
+    monkeypatch.setattr("natslab.sources.monitor.PATIENCE", 600)
 
     async def slow(server: str, what: str, **body: Any) -> dict[str, Any]:
-        if server == "n2":
-            await asyncio.sleep(0.9)
+        while server == "n2" and not polled.is_set():
+            await asyncio.sleep(0.01)
         return await ask_it(server, what, **body)
 
     monkeypatch.setattr(lab.fleet, "ask", slow)
     reports: list[Any] = []
     stop = lab._monitor.read(reports.append)
     try:
-        began = time.monotonic()
         run(lab._monitor.poll())
-        assert time.monotonic() - began < 0.8
-        assert reports
+        wait_for(lambda: reports)
     finally:
+        polled.set()
         stop()
 
 
@@ -455,7 +445,7 @@ def test_a_delivery_is_told_where_the_client_is(go: Group) -> None:
     go.fill_with(1)
     got = go("con next {S} c --ack")
     assert got.seqs == [1]
-    agree(go.lab, go.stream, "c")
+    agrees(go.lab, go.stream, "c")
     (told,) = [e for e in events(go.lab) if isinstance(e, Deliver) and e.stream == go.stream]
     assert told.place == go.lab.hub.clients[told.client].server
 
@@ -475,6 +465,6 @@ def test_a_server_comes_and_another_goes(go: Group) -> None:
     agrees(go.lab, go.stream, "c", timeout=30)
     told_once(go.lab, go.stream)
     assert gone not in go.lab.view("stream", go.stream).state.servers
-    assert "is down" not in go.lab.view("stream", go.stream).describe()
+    assert not mentions(go.lab.view("stream", go.stream).describe(), "down")
     heard = {e.place for e in events(go.lab) if isinstance(e, Snap) and e.what == "jsz"}
     assert came in heard

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Awaitable, Iterator
 from typing import Any
 
 import msgspec
@@ -18,8 +18,10 @@ import natslab
 from natslab.loop import loop
 from natslab.playback.stage_protocol import FRAME, FULL, Frames
 from natslab.servers.clients.client import Client
-from natslab.tape.event import Many, Pub, Recv, Sub
+from natslab.tape.event import Hop, Many, Pub, Recv, Sub
 from natslab.views import _contract
+from tests.kit.waiting import until
+from tests.views.routings import Story
 
 pytestmark = pytest.mark.lab(fresh=True)
 
@@ -59,15 +61,11 @@ def on_tape(lab: natslab.Lab, client: str, way: str) -> tuple[int, int]:
     return count, size
 
 
-async def until(condition: Callable[[], object], timeout: float = 20.0) -> None:
-    end = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < end, f"not within {timeout} s"
-        await asyncio.sleep(0.005)
+async def send(feeder: Client, count: int, before_last: Awaitable[None] | None = None) -> int:
+    """Publish half of `count` one by one, slowly at first, and half in bulk. Return the payload bytes.
 
-
-async def send(feeder: Client, count: int) -> int:
-    """A quarter slowly enough to be told singly at first, a quarter in a loop, half in bulk."""
+    The last quarter waits for `before_last`.
+    """
     size = 0
     for i in range(count // 2):
         payload = b"x" * (i % 100)
@@ -77,6 +75,8 @@ async def send(feeder: Client, count: int) -> int:
             await asyncio.sleep(0.05 if i < 200 else 0)
     part = [b"y" * (i % 150) for i in range(count // 4)]
     assert await feeder.publish_many("burst.many", part) == len(part)
+    if before_last:
+        await before_last
     assert await feeder.publish_many("burst.same", b"z" * 33, count // 4) == count // 4
     await feeder.sync()
     return size + sum(map(len, part)) + 33 * (count // 4)
@@ -182,9 +182,7 @@ def test_a_subscriber_that_leaves_in_the_middle(lab: natslab.Lab, wall: Wall, ho
             elif how != "auto":
                 await getattr(leaver, how)()
 
-        leave_task = asyncio.create_task(leave())
-        size = await send(feeder, BURST)
-        await leave_task
+        size = await send(feeder, BURST, before_last=asyncio.create_task(leave()))
         await until(lambda: staying.count == BURST)
         if how == "auto":
             await until(lambda: leaving.count == BURST // 3)
@@ -262,3 +260,14 @@ def test_who_comes_after_a_rush_comes_after_it_on_the_tape(lab: natslab.Lab) -> 
     before = sum(1 for e in events if isinstance(e, Pub) and e.client == "feeder" and e.n < came)
     before += sum(e.count for e in events if isinstance(e, Many) and e.way == "pub" and e.n < came)
     assert before == 3_000
+
+
+def test_late_traces_of_an_ended_subscription_are_not_counted_again():
+    """On a busy machine, traces reach the tape long after the deliveries that they describe."""
+    story = Story().sub("leaver", "a")
+    story.add(Many(client="leaver", way="recv", sid=1, subject="a", count=100))
+    story.unsub("leaver")
+    story.pub("feeder", "a")
+    story.add(Hop(id="c/9/1", step="in", client="feeder", subject="a"))
+    story.add(Hop(id="c/9/1", step="egress", via="client", client="leaver", subject="a", sub="a"))
+    assert (story.state.received, story.state.subscriptions) == ({"leaver": 100}, [])

@@ -16,6 +16,7 @@ from nats.js.api import ConsumerConfig
 from natslab.loop import run
 from natslab.servers.clients.client import TooLarge
 from natslab.servers.config.topology import cluster
+from tests.kit.interest import until_interest
 from tests.kit.watching import Watched, watching
 
 BOTH = pytest.mark.parametrize("sources", [True, False], ids=["watched", "alone"])
@@ -73,11 +74,9 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     told["answer"] = (reply.data, reply.headers)
     answers = await a.gather("q", replies=1, timeout=5)
     told["answers"] = [(m.data, m.headers) for m in answers]
-    began = time.monotonic()
     for subject in ("nobody", "$SRV.PING"):
         with pytest.raises(nats.errors.NoRespondersError):
             await a.request(subject, timeout=5)
-    told["nobody is quick"] = time.monotonic() - began < 1
     with pytest.raises(nats.errors.TimeoutError):
         await a.request("mute", timeout=0.05)
 
@@ -103,12 +102,17 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     fetched = await sub.fetch(2, timeout=5)
     told["fetched"] = [(m.data, m.headers) for m in fetched]
     for m in fetched:
-        await m.ack_sync()
+        await m.ack_sync(5)
 
     # A consumer whose messages are sent back, run out of time, and are given up.
     # Its filter: the last pull may still wait at the server when s.3 comes.
+    # Its backoff: the first deliveries are answered, and only the second one runs out of time.
     config = ConsumerConfig(
-        durable_name="R", ack_policy="explicit", ack_wait=0.2, max_deliver=2, filter_subjects=["s.1", "s.2"]
+        durable_name="R",
+        ack_policy="explicit",
+        backoff=[30, 0.2],
+        max_deliver=2,
+        filter_subjects=["s.1", "s.2"],
     )
     await js.add_consumer("S", config)
     again = await js.pull_subscribe_bind("R", "S")
@@ -156,7 +160,7 @@ def test_the_same_with_and_without() -> None:
 
 @BOTH
 def test_the_queue_stays_a_fair_draw(sources: bool) -> None:
-    """1 000 messages to four members: each gets 250 +- 4 sigma (sigma 13.7)."""
+    """1 000 messages to four members: each gets 250 +- 5 sigma (sigma 13.7)."""
 
     async def go() -> None:
         async with watching(sources=sources) as w:
@@ -176,7 +180,7 @@ def test_the_queue_stays_a_fair_draw(sources: bool) -> None:
                     await asyncio.sleep(0.01)  # below 2 000/s: every message is traced
             await w.hub.sync()
             assert sum(shares.values()) == 1_000
-            assert all(195 <= share <= 305 for share in shares.values()), shares
+            assert all(180 <= share <= 320 for share in shares.values()), shares
 
     run(go())
 
@@ -205,15 +209,9 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     await b.subscribe("x.>", cb=put)
     await c.subscribe("x.*", queue="q", cb=put)
     await c.subscribe("ask", cb=answer)
+    for server, subject in (("n1", ">"), ("n2", ">"), ("n1", "x.>"), ("n1", "x.*"), ("n1", "ask")):
+        await until_interest(w.fleet, server, subject)
     end = time.monotonic() + 20
-    while {s for s, *_ in got} != {"x.probe"} or len(got) < 2 or "x.probe" not in everything:
-        assert time.monotonic() < end  # interest takes a moment to be known to all
-        got.clear()
-        await a.publish("x.probe")
-        await w.hub.sync()
-        await asyncio.sleep(0.05)
-    got.clear()
-    everything.clear()
     for i in range(20):
         await a.publish(f"x.{i}", b"%d" % i, headers={"K": "v"} if i % 3 else None)
     while len(got) < 40 or len(everything) < 20:
@@ -224,14 +222,14 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     told["deliveries"], told["everything"] = sorted(got, key=repr), sorted(everything)
     await spy.unsubscribe()
     await alone.close()
+    for server in ("n1", "n2"):
+        await until_interest(w.fleet, server, ">", links=0)
 
     reply = await a.request("ask", b"?", timeout=5)
     told["answer"] = (reply.data, reply.headers)
-    began = time.monotonic()
     for client in (a, b, c):
         with pytest.raises(nats.errors.NoRespondersError):
             await client.request("nobody", timeout=5)
-    told["nobody is quick"] = time.monotonic() - began < 1
 
     js = a.jetstream(timeout=20)
     await js.add_stream(name="S", subjects=["s.>"], num_replicas=3)

@@ -1,6 +1,5 @@
 import asyncio
 import time
-from collections.abc import Callable
 from typing import Any
 
 import nats
@@ -8,14 +7,8 @@ import pytest
 
 from natslab.loop import run
 from natslab.tape.event import Conn, Server, Snap, Sub
+from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
-
-
-async def until(condition: Callable[[], object], timeout: float = 5.0) -> None:
-    end = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < end, f"not within {timeout} s"
-        await asyncio.sleep(0.005)
 
 
 def newest(w: Watched, what: str) -> dict[str, Any]:
@@ -171,9 +164,9 @@ def test_a_server_that_is_down_or_frozen_is_survived(capfd: pytest.CaptureFixtur
             server = w.fleet.servers["n1"]
             await server.freeze()
             await w.monitor.poll()  # one that had begun before may still wait for its answers
-            began = time.monotonic()
-            await w.monitor.poll()
-            assert time.monotonic() - began < 0.5
+            with pytest.MonkeyPatch.context() as patch:
+                patch.setattr("natslab.sources.monitor.PATIENCE", 600)
+                assert not await w.monitor.poll()
             assert w.all(Conn, source="monitor", state="closed") == []  # nobody knows
             await server.thaw()
             await w.monitor.poll()
@@ -202,27 +195,23 @@ async def _quiet(_: Exception) -> None:
     pass
 
 
-def test_an_open_view_makes_it_quicker() -> None:
+def test_an_open_view_makes_it_quicker(monkeypatch) -> None:
+    monkeypatch.setattr("natslab.sources.monitor.SLOW", 3600)
+
     async def go() -> None:
         async with watching() as w:
-            a = await w.connect("a")
-            await a.subscribe("x")
-            await w.hub.sync()
 
-            async def snaps(seconds: float) -> int:
-                seen = len(w.all(Snap, what="connz"))
-                end = time.monotonic() + seconds
-                while time.monotonic() < end:
-                    await a.publish("x")
-                    await asyncio.sleep(0.02)
-                return len(w.all(Snap, what="connz")) - seen
+            async def next_poll():
+                polled = asyncio.Event()
+                stop = w.monitor.polled.add(polled.set)
+                await asyncio.wait_for(polled.wait(), 10)
+                stop()
 
-            slow = await snaps(2.2)
             w.monitor.watch(1)
-            assert w.monitor.watching == 1
-            quick = await snaps(2.2)
+            for _ in range(3):  # opening a view causes one poll; the others are due to the shorter interval
+                await next_poll()
             w.monitor.watch(-1)
-            assert slow <= 4 < 6 <= quick <= 10
+            assert w.monitor.watching == 0
 
     run(go())
 

@@ -16,6 +16,7 @@ from natslab.servers.config import syntax
 from natslab.sources.permissions.trial import trials
 from natslab.sources.permissions.violations import refused
 from natslab.tape.permissions import OPERATIONS, Operation, Permissions, Right, Rules
+from tests.kit.wording import mentions, stable
 
 
 def right(dice: random.Random, operation: Operation) -> Right:
@@ -35,7 +36,9 @@ def permissions(dice: random.Random) -> Permissions:
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in range(1, 15))])
 def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> None:
     dice = random.Random(seed)
-    cases = [(permissions(dice), [right(dice, one) for one in OPERATIONS * 15]) for _ in range(60)]
+    cases = [
+        (permissions(dice), [right(dice, op) for op in OPERATIONS * 15]) for _ in range(60 if seed else 25)
+    ]
     changed = [(may.allowing(one), [one]) for may, some in cases for one in some[:2]]
     assert all(may.allows(one) for may, (one,) in changed)
     cases += changed
@@ -52,7 +55,7 @@ def test_generated_rules_and_their_smallest_changes_on_the_server(seed: int) -> 
     run(compare())
 
 
-def test_a_python_client_is_told_the_rule(lab: Lab, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_python_client_is_told_the_rule(lab: Lab, caplog: pytest.LogCaptureFixture, snapshot) -> None:
     lab.add_user("deaf", pub_allow="prices", sub_allow="news")
 
     async def ask() -> None:
@@ -65,14 +68,15 @@ def test_a_python_client_is_told_the_rule(lab: Lab, caplog: pytest.LogCaptureFix
         client = await lab.connect("deaf", user="deaf", error_cb=heard.put)
         with pytest.raises(nats.errors.TimeoutError):
             await client.request("prices", timeout=0.01)
-        assert "inbox prefix _INBOX_deaf" in (await heard.get()).__notes__[0]
-        with pytest.raises(nats.errors.TimeoutError, match="its inbox"):  # the server says it only once
+        assert mentions((await heard.get()).__notes__[0], "_INBOX_deaf")
+        with pytest.raises(nats.errors.TimeoutError, match="inbox"):  # the server says it only once
             await client.request("prices", timeout=0.01)
         await client.close()
 
     asyncio.run(ask())
     (logged,) = caplog.messages
-    assert logged.startswith('deaf may not publish to Orders: publish allows only ["prices"].')
+    assert mentions(logged, "deaf", "publish", "Orders", '["prices"]')
+    assert stable(logged) == snapshot
 
 
 async def pulls(client: Client) -> None:

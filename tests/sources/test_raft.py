@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import time
 from typing import Any
 
 import nats.errors
@@ -9,23 +10,27 @@ import pytest
 
 from natslab.lab import Lab
 from natslab.loop import run
+from natslab.servers.cluster import leaders
 from natslab.servers.config.topology import cluster, supercluster
 from natslab.sources.raft import source as raft
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from tests.sources.rafting import Raftlab, folded, rafting
 
+#: No follower starts an election on its own this soon after its leader stopped, in seconds.
+ELECTION_TIMEOUT = 2.5
 THREE = {"n1", "n2", "n3"}
 BOTH = pytest.mark.parametrize("wires", [True, False], ids=["wires", "system account"])
 
 
 async def agree(lab: Raftlab, group: str, servers: set[str] = THREE) -> None:
     """What follows from the messages is what every server reports of itself, when nothing happens."""
-    for last in (*[False] * 6, True):  # a heartbeat tells the rest
+    deadline = time.monotonic() + 20
+    while True:  # the next heartbeat carries the commit index
         await lab.rest()
         said = {s.place: s.data for s in lab.all(Snap, what="raft") if s.data["group"] == group}
         told = folded(lab.tape.between(0, lab.tape.head), group)
         seen = {name: {key: said[name][key] for key in told[name]} for name in told if name in said}
-        if (seen == told and set(told) == set(said) == servers) or last:
+        if (seen == told and set(told) == set(said) == servers) or time.monotonic() > deadline:
             break
     assert set(told) == set(said) == servers
     assert seen == told
@@ -106,7 +111,7 @@ async def killed(lab: Raftlab, group: str) -> None:
     first = next(e for e in events if e.what == "append")
     # Nobody speaks until a follower has waited for 4 to 9 s since the last heartbeat.
     assert all(e.what == "appended" for e in events if e.n < vote.n)
-    assert 2.5 < vote.t - when < 12, vote.t - when
+    assert ELECTION_TIMEOUT < vote.t - when < 12, vote.t - when
     assert (nobody.leader, nobody.term) == ("", vote.term) and vote.term > term
     assert vote.n < nobody.n < granted.n < first.n < new.n
     assert (first.a, first.term) == (new.leader, new.term) and new.how == "observed"
@@ -115,28 +120,16 @@ async def killed(lab: Raftlab, group: str) -> None:
     await lab.until(lambda: lab.all(Raft, new.n, group=group, what="appended", a=old, ok=True), 30)
 
 
-def test_a_leader_is_killed_three_times() -> None:
+@pytest.mark.parametrize("times", [1, pytest.param(20, marks=pytest.mark.soak)])
+def test_a_leader_is_killed(times) -> None:
     async def go() -> None:
         async with rafting() as lab:
             group = await lab.stream()
-            for i in range(3):
+            for i in range(times):
                 await lab.publish("S.x", b"%d" % i)
                 await killed(lab, group)
             await agree(lab, group)
-            assert len({(e.leader, e.term) for e in lab.all(Leader, group=group)}) == 7
-
-    run(go())
-
-
-@pytest.mark.soak
-def test_a_leader_is_killed_twenty_times() -> None:
-    async def go() -> None:
-        async with rafting() as lab:
-            group = await lab.stream()
-            for i in range(20):
-                await lab.publish("S.x", b"%d" % i)
-                await killed(lab, group)
-            await agree(lab, group)
+            assert len({(e.leader, e.term) for e in lab.all(Leader, group=group)}) == 2 * times + 1
 
     run(go())
 
@@ -155,10 +148,11 @@ def test_a_step_down(wires: bool) -> None:
                 events = lab.all(Raft, head, group=group)
                 transfer = next(e for e in events if e.ops == ["leader transfer"])
                 vote = next(e for e in events if e.what == "vote")
-                assert transfer.a == old and transfer.n < vote.n and vote.a != old
-                assert vote.t - when < 0.5
+                assert transfer.a == old and vote.a != old
+                # Without wires they arrive on two connections, which are read in any order.
+                assert transfer.n < vote.n or not wires
                 _, new = lab.all(Leader, head, group=group)
-                assert new.t - when < 0.5 and new.leader == vote.a
+                assert new.t - when < ELECTION_TIMEOUT and new.leader == vote.a
                 await agree(lab, group)
             answered(lab.all(Raft))
 
@@ -199,13 +193,16 @@ def test_what_stays_in_a_held_wire() -> None:
             head = lab.tape.head
             await client.jetstream().publish("S.x", b"one")
             await lab.until(lambda: lab.all(Raft, head, group=group, what="append", lost="held"))
-            assert lab.all(Raft, head, group=group, what="appended", a=follower) == []
+            await lab.fleet.caught_up()
+            # It may still answer a heartbeat from before the hold, but it does not have the message.
+            answers = lab.all(Raft, head, group=group, what="appended", a=follower)
+            assert all(e.lost == "held" and e.index < 2 for e in answers)
             held = lab.all(Raft, head, group=group, what="append", a=leader, b=follower)
             assert all(e.lost == "held" for e in held)
             other = lab.all(Raft, head, group=group, what="append", a=leader)
             assert any(not e.lost for e in other)
             await link.heal()
-            await lab.until(lambda: lab.all(Raft, head, group=group, what="appended", a=follower))
+            await lab.until(lambda: lab.all(Raft, head, group=group, what="appended", a=follower, index=2))
             await agree(lab, group)
             assert len(lab.all(Leader, group=group)) == 1
 
@@ -223,15 +220,17 @@ def test_reports_are_told_when_they_change() -> None:
                 await asyncio.sleep(0.1)
             assert lab.all(Snap, head, what="raft") == lab.all(Snap, head, what="group") == []
             leader = lab.leader(group)
-            frozen = next(name for name in lab.fleet.servers if name != leader)
+            meta_leader = (await leaders.meta(lab.fleet)).leader  # has to answer the deletion below
+            frozen = next(name for name in lab.fleet.servers if name not in (leader, meta_leader))
             await lab.fleet.servers[frozen].freeze()
             await asyncio.sleep(3.2)
             await lab.raft.poll()
             await lab.fleet.servers[frozen].thaw()
             said = [s.data for s in lab.all(Snap, head, what="raft", place=leader)]
             silent = [data["peers"][frozen]["seen"] for data in said if data["group"] == group]
-            assert len(silent) == 1 and 2.5 < silent[0] < 5
+            assert len(silent) == 1 and 2.5 < silent[0] < 30
 
+            await lab.fleet.ready()
             js = await lab.js()
             await js.delete_stream("S")
             await lab.until(lambda: lab.all(Snap, head, what="group"))
@@ -250,7 +249,7 @@ def test_a_consumer_is_a_group_too() -> None:
             sub = await js.pull_subscribe("S.>", "C")
             await lab.publish("S.x", b"one")
             (msg,) = await sub.fetch(1, timeout=5)
-            await msg.ack_sync()
+            await msg.ack_sync(5)
             await lab.until(lambda: lab.group("S", "C"))
             group = lab.group("S", "C")
             await lab.rest()
@@ -304,20 +303,27 @@ def test_at_speed_every_message_is_counted() -> None:
             await others.subscribe(f"$NRG.AE.{group}", cb=hear)
             await others.flush()
             await others.flush()
-            head = lab.tape.head
+            # An answer is unknown if its request crossed before the source began to listen.
+            head, unknown = lab.tape.head, lab.raft.talk.unknown
             js = await lab.js()
             for _ in range(3):
                 await asyncio.gather(*(js.publish("S.x", b"." * 100) for _ in range(500)))
             await lab.rest()
             await others.flush()
-            appends = lab.all(Raft, head, group=group, what="append")
-            for follower in {e.b for e in appends}:
-                ours = [e for e in appends if e.b == follower]
-                assert sum(e.count for e in ours) == len(heard)
-            answers = lab.all(Raft, head, group=group, what="appended")
-            assert sum(e.count for e in answers) == 2 * len(heard)
+
+            def counts() -> list[int]:
+                """For each follower, the appends that it received and its answers."""
+                lab.raft.flush()
+                return [
+                    sum(e.count for e in lab.all(Raft, head, group=group, **fields))
+                    for name in THREE - {leader}
+                    for fields in ({"what": "append", "b": name}, {"what": "appended", "a": name})
+                ]
+
+            # A publish needs only one follower, so the other may still be behind.
+            await lab.until(lambda: counts() == [len(heard)] * 4)
             assert sum(e.count for e in lab.all(Raft)) == lab.raft.talk.told
-            assert lab.raft.talk.unknown == 0
+            assert lab.raft.talk.unknown == unknown
             await agree(lab, group)
 
     run(go())
@@ -334,7 +340,7 @@ async def loaded(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
         nobody = 0
         end = asyncio.get_running_loop().time() + seconds
         sent = 0
-        while asyncio.get_running_loop().time() < end:
+        while asyncio.get_running_loop().time() < end or sent < 50:
             await asyncio.gather(*(js.publish("S.x", b"%d" % i) for i in range(20)))
             sent += 20
             with pytest.raises(nats.errors.NoRespondersError):
@@ -345,7 +351,7 @@ async def loaded(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
         sub = await js.pull_subscribe("S.>", "C")
         fetched = await sub.fetch(50, timeout=5)
         for msg in fetched:
-            await msg.ack_sync()
+            await msg.ack_sync(5)
         info = await js.stream_info("S")
         consumer = await js.consumer_info("S", "C")
         assert info.state.messages == sent and nobody
@@ -368,7 +374,7 @@ async def _terms(lab: Raftlab) -> dict[str, Any]:
                     for group, report in groups.items():
                         if isinstance(report, dict) and "term" in report:
                             told[group.partition("-R3")[0], name] = report["term"], report.get("leader", "")
-        if all(leader for _, leader in told.values()):
+        if len(told) == 6 and all(leader for _, leader in told.values()):
             break
         await asyncio.sleep(0.1)
     return told

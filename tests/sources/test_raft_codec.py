@@ -4,7 +4,7 @@ import struct
 from typing import Any
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.sources.raft.codec import (
@@ -19,6 +19,8 @@ from natslab.sources.raft.codec import (
     peer_id,
     plain,
 )
+from natslab.sources.raft.raftz import seconds
+from tests.kit.seeded import seeded
 
 N1, N2, N3 = "fjFyEjc1", "44jzkV9D", "BXScrY9i"
 GROUP = "S-R3F-7Rm0Lu3n"
@@ -156,14 +158,14 @@ SUBJECTS = st.sampled_from(
 )
 
 
-@settings(max_examples=500, deadline=None)
+@seeded(200)
 @given(SUBJECTS, st.binary(max_size=200))
 def test_any_bytes(subject: str, data: bytes) -> None:
     decode(subject, data)
     decode(subject, memoryview(data))
 
 
-@settings(max_examples=500, deadline=None)
+@seeded(200)
 @given(
     st.sampled_from([h for h in HEARD if h[2]]),
     st.integers(0, 200),
@@ -177,7 +179,7 @@ def test_nearly_right_bytes(heard: tuple[str, str, Any], at: int, byte: int, mor
     decode(heard[0], raw + more)
 
 
-@settings(max_examples=200, deadline=None)
+@seeded(200)
 @given(
     st.integers(0, 2**64 - 1),
     st.integers(0, 2**64 - 1),
@@ -200,3 +202,21 @@ def test_a_subject_of_a_gateway() -> None:
     assert plain("$NRG.R.x") == "$NRG.R.x"
     assert plain("_GR_.a.b.$NRG.R.x") == "$NRG.R.x"
     assert plain("_GR_.a") == "_GR_.a"
+
+
+def test_what_follows_the_entries_of_an_append_is_one_number_or_nothing():
+    assert isinstance(decode(AE, append(rest=b"")), Append)
+    for rest in (b"\x80", b"\x01\x01", b"\x80" * 10 + b"\x01"):
+        assert decode(AE, append(rest=rest)) is None
+
+
+def test_an_append_needs_a_leader_but_no_readable_list_of_peers():
+    assert decode(AE, b"-" * 8 + append()[8:]) is None
+    assert decode(AE, append(entry(2, b"x"))).peers == ()
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"), [("1m2.5s", 62.5), ("641.6ms", 0.642), ("soon", None), (None, None)]
+)
+def test_durations_in_a_servers_report(text, expected):
+    assert seconds(text) == expected

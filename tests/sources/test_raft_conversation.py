@@ -421,3 +421,29 @@ def test_foreign_bytes_are_counted() -> None:
     w.append("n1", "n2", 1, 0, subject="$NRG.AE")
     w.append("n1", "n2", 1, 0, subject="$NRG.AE.")
     assert w.events == []
+
+
+def test_a_proposal_is_told_only_on_its_way_to_the_leader():
+    wire = Wire()
+    wire.talk.claimed(G, "n1", 2, 0.0)
+    for receiver in ("n1", "n3"):
+        wire.send("n2", receiver, f"$NRG.RP.{G}", "", peer_id("n3").encode())
+    wire.send("n2", "n1", f"$NRG.AE.{G}", "", b"not an append")
+    wire.talk.flush()
+    assert (wire.said(), wire.talk.unknown) == (["leader n1 2", "propose n2>n1"], 1)
+
+
+def test_a_leader_of_an_earlier_term_is_believed_once_the_later_term_is_silent():
+    wire = Wire()
+    wire.talk.claimed(G, "n1", 5, 0.0)
+    wire.talk.claimed(G, "n2", 1, 1.0)
+    assert wire.said() == ["leader n1 5"]
+    wire.talk.claimed(G, "n2", 1, 1000.0)
+    assert wire.said() == ["leader n1 5", "leader n2 1"]
+
+
+def test_an_append_of_an_earlier_term_commits_nothing():
+    wire = Wire()
+    wire.talk.claimed(G, "n1", 5, 0.0)
+    wire.append("n2", "n3", 4, 9, commit=9)
+    assert (wire.talk.groups[G].leader, wire.talk.groups[G].commit) == ("n1", 0)

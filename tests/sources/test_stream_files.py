@@ -5,7 +5,9 @@ from __future__ import annotations
 import struct
 from pathlib import Path
 
-from natslab.sources.stream_files import ERASED, MESSAGE, TOMB, Blocks
+import pytest
+
+from natslab.sources.stream_files import CHUNK, ERASED, MESSAGE, TOMB, Blocks, opened
 
 
 def record(seq: int, kind: int = MESSAGE, payload: bytes = b"x") -> bytes:
@@ -61,3 +63,53 @@ def test_nothing_is_there_yet(tmp_path: Path) -> None:
     assert kinds(blocks) == [] and not blocks.news()
     stream(tmp_path, b"", record(8))
     assert kinds(blocks) == [(8, 0)]
+
+
+def test_a_record_that_is_half_written_is_read_later(tmp_path):
+    blocks = stream(tmp_path, record(1) + record(2)[:-1])
+    assert kinds(blocks) == [(1, 0)]
+    with open(tmp_path / "msgs" / "1.blk", "ab") as file:
+        file.write(b"\0")
+    assert blocks.news() and kinds(blocks) == [(2, 0)]
+
+
+def test_large_records_are_read_whole_and_in_steps(tmp_path):
+    blocks = stream(tmp_path, record(1, payload=bytes(2 * CHUNK)) + record(2))
+    assert [(raw.seq, raw.size) for raw in blocks.read(100)] == [(1, 2 * CHUNK)] and blocks.more
+    assert kinds(blocks) == [(2, 0)] and not blocks.more
+
+
+def test_a_block_that_was_rewritten_is_read_again(tmp_path):
+    blocks = stream(tmp_path, record(1) + record(2))
+    kinds(blocks)
+    stream(tmp_path, record(2))
+    assert kinds(blocks) == [(2, 0)] and blocks.again
+
+
+def test_a_compressed_block_is_skipped(tmp_path):
+    assert kinds(stream(tmp_path, b"cmp" + b"\xff" * 100, record(5))) == [(5, 0)]
+
+
+def test_removed_blocks_are_remembered_by_their_sequences(tmp_path, monkeypatch):
+    monkeypatch.setattr("natslab.sources.stream_files.SPANS", 2)
+    blocks = stream(tmp_path, record(1), record(2) + record(3), record(4))
+    kinds(blocks)
+    for number in (1, 2):
+        (tmp_path / "msgs" / f"{number}.blk").unlink()
+    assert blocks.removed() == [range(2, 4)]
+
+
+def with_headers(block, claimed=None):
+    body = b"s" + struct.pack("<I", claimed or len(block)) + block + b"hi" + bytes(8)
+    return struct.pack("<IQqH", (22 + len(body)) | 1 << 31, 1, 1, 1) + body
+
+
+def test_only_the_headers_that_a_stream_heeds_are_kept(tmp_path):
+    (raw,) = stream(tmp_path, with_headers(b"NATS/1.0\r\nNats-TTL: 5s\r\nSecret: x\r\n\r\n")).read()
+    assert opened(raw) == ("s", b"hi", [("Nats-TTL", "5s")])
+
+
+@pytest.mark.parametrize("block", [bytes(100), with_headers(b"", claimed=99)], ids=["length", "headers"])
+def test_a_file_in_another_format_is_refused(tmp_path, block):
+    with pytest.raises(ValueError, match="record"):
+        stream(tmp_path, block).read()

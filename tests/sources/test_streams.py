@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -15,17 +14,11 @@ from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 from natslab.loop import run
 from natslab.sources.stream_files import MESSAGE, Blocks, opened
 from natslab.tape.event import Deliver, Drop, Snap, Store
+from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
 
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
 S = "S"
-
-
-async def until(condition: Callable[[], object], timeout: float = 5.0) -> None:
-    end = asyncio.get_running_loop().time() + timeout
-    while not condition():
-        assert asyncio.get_running_loop().time() < end, f"not within {timeout} s"
-        await asyncio.sleep(0.005)
 
 
 async def make(js: Any, name: str = S, **config: Any) -> None:
@@ -141,7 +134,7 @@ def test_age_ttl_marker_and_rollup(storage: StorageType) -> None:
     async def go() -> None:
         async with watching() as w:
             js = (await w.connect("a")).jetstream()
-            await make(js, "A", max_age=0.4, storage=storage)
+            await make(js, "A", max_age=1.5, storage=storage)
             await raw(
                 js,
                 "STREAM.CREATE.T",
@@ -192,9 +185,9 @@ def test_acked_and_no_interest(storage: StorageType) -> None:
             await put(js, *(f"w.{i}" for i in range(5)))
             messages = await (await js.pull_subscribe("w.>", "C")).fetch(5)
             for i in (2, 0, 4):
-                await messages[i].ack()
+                await messages[i].ack_sync(5)
                 await agree(w, js, "W")
-            await messages[1].term()
+            await js._nc.request(messages[1].reply, b"+TERM", timeout=5)
             await agree(w, js, "W")
             acked = dict.fromkeys((1, 3, 5), ("acked", "inferred"))
             assert whys(w, "W") == {2: ("terminated", "inferred"), **acked}
@@ -204,7 +197,7 @@ def test_acked_and_no_interest(storage: StorageType) -> None:
             assert whys(w, "I") == {1: ("no interest", "inferred")}
             consumer = await js.pull_subscribe("i.a", "C")
             await put(js, "i.a", "i.a")
-            await (await consumer.fetch(2))[1].ack()
+            await (await consumer.fetch(2))[1].ack_sync(5)
             await agree(w, js, "I")
             await js.delete_consumer("I", "C")
             await agree(w, js, "I")
@@ -363,6 +356,9 @@ def test_what_a_server_packs_is_not_taken_for_deleted() -> None:
             await make(js, max_bytes=120_000, compression=StoreCompression.S2)
             blocks = w.fleet.servers["n1"].config.store / "jetstream" / "A" / "streams" / S / "msgs"
             await a.publish_many("s.x", b"0123456789" * 8, 1_000)
+            async with asyncio.timeout(30):
+                while (await js.stream_info(S)).state.last_seq < 1_000:  # the server queues them
+                    await asyncio.sleep(0.005)
 
             def packed() -> bool:
                 return any(b.read_bytes().startswith(b"cmp") for b in blocks.glob("*.blk"))
@@ -391,10 +387,11 @@ def test_memory_is_known_by_what_clients_tell_and_the_counters() -> None:
             assert (unknown[-1].seq, sum(one.count for one in unknown)) == (5, 3)
             assert {one.subject for one in unknown} == {""}
             # A delivery tells what its message was.
-            await alone.jetstream().publish("s.7", b"strange")
-            consumer = await js.pull_subscribe("s.7", "C")
-            await consumer.fetch(1)
-            await w.settle()
+            async with w.monitor._one:  # two reports in between would count it as unknown
+                await alone.jetstream().publish("s.7", b"strange")
+                consumer = await js.pull_subscribe("s.7", "C")
+                await consumer.fetch(1)
+                await w.settle()
             (found,) = w.all(Store, source="streams", subject="s.7")
             assert (found.seq, found.size) == (7, 7)
             assert found.n < w.all(Deliver, seq=7)[0].n

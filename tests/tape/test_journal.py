@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from natslab.tape import journal
-from natslab.tape.event import Event, Leader, Link, Mark, Quorum, Snap
+from natslab.tape.event import Conn, Event, Leader, Link, Mark, Quorum, Server, Snap, Sub
 from natslab.tape.tape import Tape
 
 
@@ -23,6 +23,15 @@ def wire(a: str, b: str, n: int) -> Snap:
 
 
 THEN: list[tuple[Event, bool]] = [  # what happened long ago, and whether it still holds
+    (Server(name="n1", state="down"), False),
+    (Server(name="n1", state="up"), True),
+    (Conn(client="stays"), True),
+    (Sub(client="stays", sid=1, subject="a"), True),
+    (Sub(client="stays", sid=2, subject="b"), False),
+    (Sub(client="stays", sid=2, subject="b", state="closed"), False),
+    (Conn(client="leaves"), False),
+    (Sub(client="leaves", sid=1, subject="a"), False),
+    (Conn(client="leaves", state="closed"), False),
     (Link(a="n1", b="n2"), False),
     (Link(a="n1", b="n3", state="held"), True),
     (Link(a="n1", b="n2", state="cut"), True),
@@ -62,4 +71,5 @@ def test_what_holds_of_several_servers_stays(tmp_path: Path, monkeypatch: pytest
     opened = Tape.open(tape.save(tmp_path / "tape"))
     kept = [e for e in opened.between(0, opened.cut) if not isinstance(e, Mark)]
     assert kept == [event for event, holds in THEN if holds]
+    assert [e for e in tape._journal.between(0, tape.cut) if not isinstance(e, Mark)] == kept
     tape.close()

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import tempfile
 from pathlib import Path
 
 import pytest
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.errors import LabError
@@ -15,6 +16,7 @@ from natslab.playback.recording import Recording
 from natslab.tape import cursor as cursors
 from natslab.tape.event import Mark, Pub
 from natslab.tape.tape import RING, Tape
+from tests.kit.seeded import seeded
 
 
 def filled(count: int, tape: Tape | None = None) -> Tape:
@@ -36,7 +38,7 @@ def long_tape() -> Tape:
     return filled(RING + 3_333)
 
 
-@settings(max_examples=60, deadline=None)
+@seeded(60)
 @given(a=st.integers(-5, RING + 4_000), size=st.integers(0, 3_000))
 def test_between_is_exact_across_memory_and_journal(long_tape: Tape, a: int, size: int) -> None:
     events = long_tape.between(a, a + size)
@@ -142,9 +144,9 @@ def test_slow_motion_shows_a_part_and_then_what_is_now(monkeypatch: pytest.Monke
         tape.append(Mark(what="run", t=t))
     cursor = tape.cursor
     cursor.speed = 0.5
-    cursor.slow(1, 6, "the election of term 4", once="election/4")
+    cursor.slow(1, 6, "election 4", once="election/4")
     assert (cursor.mode, cursor.n, cursor.speed) == ("replay", 1, 0.001)
-    assert cursor.shows == "the election of term 4"
+    assert cursor.shows == "election 4"
     seen, last = [], 0.0
     while cursor.mode == "replay":
         clock[0] += 0.1
@@ -200,10 +202,10 @@ def test_a_save_that_fails_leaves_the_file_that_was_there(
     before = path.read_bytes()
 
     def full(_: object) -> int:
-        raise OSError(28, "No space left on device")
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(tape._journal, "copy", full)
-    with pytest.raises(LabError, match="No space left"):
+    with pytest.raises(LabError, match=os.strerror(errno.ENOSPC)):
         tape.save(path)
     assert path.read_bytes() == before
     assert list(tmp_path.iterdir()) == [path]
@@ -226,7 +228,7 @@ def test_a_moment_without_room_on_the_disk_loses_nothing(
 
     def full(fd: int, data: memoryview, at: int) -> int:
         write(fd, data[:10], at)  # a part of it found room
-        raise OSError(28, "No space left on device")
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "pwrite", full)
     filled(1_000, tape)
@@ -241,7 +243,7 @@ def test_a_disk_that_stays_full_keeps_what_came_last(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr("natslab.tape.journal.PATIENCE", 20_000)
 
     def full(*_: object) -> int:
-        raise OSError(28, "No space left on device")
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "pwrite", full)
     tape = filled(5_000)

@@ -6,6 +6,7 @@ check(routing, state)          # vocabulary, keys, numbers, rows, equal bytes, l
 
 from __future__ import annotations
 
+import copy
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -19,7 +20,7 @@ from natslab.drawing.scene import HEAD, NARROW, Circle, Group, Mark, Path, Rect,
 from natslab.drawing.shapes import path_points
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import text_width
-from tests.views.references import keep
+from tests.views.outline import Frame, drawn_frames, recorded_texts
 
 APART = 4.0  # pixels between two numbers on one line
 
@@ -104,8 +105,19 @@ def keys(scene: Scene) -> Counter[str]:
     return Counter([m.key for m in walk(scene.marks)] + [f.key for f in scene.flights])
 
 
+def snapshotted(value: Any) -> Any:
+    """Add a text, or a list of texts, to the test's `[texts]` snapshot and return it.
+
+    The test fails at its end if the text differs, also with real servers: pass only what every run repeats.
+    """
+    recorded_texts.append(copy.deepcopy(value))
+    return value
+
+
 def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     """Hold `view` against what every view promises, in this state; gives back the scene.
+
+    The picture, sentences and table also become part of the test's snapshot.
 
     `timed`: the headline of the picture also tells times, which words and table leave out.
     """
@@ -131,32 +143,33 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     svg = to_svg(scene)
     again = msgspec.msgpack.decode(msgspec.msgpack.encode(state), type=type(state))
     assert again == state
-    assert to_svg(view.draw(again)) == svg
+    assert view.draw(again) == scene
     assert view.describe(again) == view.describe(state)
     ElementTree.fromstring(svg)
     assert_legible(scene)
-    keep(svg, *view.describe(state), table.text(), view.dot(state) if hasattr(view, "dot") else "")
-    check_narrow(view, again)
+    dot = view.dot(state) if hasattr(view, "dot") else ""
+    cells = [list(row) for row in (table.columns, *table.rows)] if table.rows else []
+    drawn_frames.append(Frame(scene, svg, view.describe(state), cells, dot, check_narrow(view, again)))
     return scene
 
 
-def check_narrow(view: Any, state: Any) -> None:
-    """The same for the picture of a narrow place, where the view knows one."""
+def check_narrow(view: Any, state: Any) -> str:
+    """Check the narrow layout and return its SVG, or "" if the view has none."""
     state.width = NARROW
     scene: Scene = view.draw(state)
     if scene.width != NARROW:
-        return
+        return ""
     assert unknown_classes(scene) == set()
     doubled = [key for key, n in keys(scene).items() if n > 1]
     assert not doubled, f"keys twice, narrow: {doubled}"
     missing = [key for key in view.table(state).keys if key not in keys(scene)]
     assert not missing, f"rows without a mark, narrow: {missing}"
     svg = to_svg(scene)
-    assert to_svg(view.draw(state)) == svg
+    assert view.draw(state) == scene
     ElementTree.fromstring(svg)
     assert_legible(scene)
     assert_inside(scene)
-    keep(svg)
+    return svg
 
 
 def assert_inside(scene: Scene) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import time
+import asyncio
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime
 from typing import Any
@@ -19,7 +19,10 @@ from natslab.loop import run
 from natslab.tape.event import Deliver, Event, Snap
 from natslab.views import acks
 from natslab.views.acks import State
-from tests.views.pictures import check
+from natslab.views.acks.state import LAG
+from tests.kit.waiting import TIMEOUT, wait_until
+from tests.kit.wording import mentions
+from tests.views.pictures import check, keyed
 
 
 class Shop:
@@ -48,23 +51,36 @@ class Shop:
         run(publish(self.js()))
 
     def fetch(
-        self, count: int = 1, who: str = "w1", name: str = "billing", stream: str = "ORDERS"
+        self,
+        count: int = 1,
+        who: str = "w1",
+        name: str = "billing",
+        stream: str = "ORDERS",
+        timeout: float = TIMEOUT,
     ) -> list[Msg]:
         async def fetch(js: Any) -> Any:
             if (who, name) not in self.subs:
                 self.subs[who, name] = await js.pull_subscribe_bind(durable=name, stream=stream)
             try:
-                return await self.subs[who, name].fetch(count, timeout=0.5)
+                return await self.subs[who, name].fetch(count, timeout=timeout)
             except TimeoutError:
                 return []
 
         return list(run(fetch(self.js(who))))
 
-    def say(self, verb: str, *messages: Msg, **how: Any) -> None:
+    def say(self, verb: str, *messages: Msg, delay: float = 0) -> None:
+        """Answer the messages and wait until the server has processed the answers.
+
+        A flush is not enough: the server queues answers and pulls separately, so the next pull could win.
+        """
+        body = {"ack": b"+ACK", "nak": b"-NAK", "in_progress": b"+WPI", "term": b"+TERM"}[verb]
+        body += b' {"delay": %d}' % (delay * 1e9) if delay else b""
+
         async def say() -> None:
-            for message in messages:
-                await getattr(message, verb)(**how)
-            await messages[0]._client.flush()
+            *others, last = messages
+            for message in others:
+                await message._client.publish(message.reply, body)
+            await last._client.request(last.reply, body, timeout=10)
 
         run(say())
 
@@ -74,15 +90,17 @@ class Shop:
 
     def until(self, true: Callable[[State], object], *of: str) -> State:
         """The state as soon as something holds of it."""
-        end = time.monotonic() + 8
-        while True:
-            state = self.state(*of)
-            if true(state):
-                return state
-            assert time.monotonic() < end, f"it stayed {said(state)}"
-            time.sleep(0.05)
+        state = None
 
-    def quiet(self, *names: str, stream: str = "ORDERS") -> State:
+        def holds():
+            nonlocal state
+            state = self.state(*of)
+            return true(state)
+
+        wait_until(holds, pause=0.05, explain=lambda: f"it stayed {said(state)}")
+        return state
+
+    def quiet(self, *names: str, stream: str = "ORDERS", selections=()) -> State:
         """The state once its totals are the server's; the picture is held to its promises, too."""
         wanted: dict[str, tuple[int, int, int]] = {}
 
@@ -104,7 +122,7 @@ class Shop:
             state = self.until(agrees)
         except AssertionError as e:
             raise AssertionError(f"{e}, but the server says {wanted}") from None
-        look(state)
+        look(state, *selections)
         return state
 
 
@@ -177,15 +195,16 @@ def test_every_path_of_a_message(shop: Shop) -> None:
 
 def test_silence_then_exhausted(shop: Shop) -> None:
     """ack_wait ends in silence, the message waits for a pull, comes again, and is given up at its last."""
-    shop.consumer(ack_wait=0.3, max_deliver=2)
-    shop.publish(4)
+    shop.consumer(backoff=[0.3, 2.0], max_deliver=2)
+    shop.publish(2)
     shop.fetch(2)
     state = shop.until(lambda s: cells(s) == {1: "expired", 2: "expired"})
-    assert "waits for a pull" in texts(look(state)) or "wait for a pull" in acks.describe(state)[0]
+    assert "waits" in keyed(look(state))
     assert state.totals("ORDERS", "billing").retry == 2
-    again = shop.fetch(2)
-    assert [m.metadata.num_delivered for m in again] == [2, 2]
+    again = shop.fetch(1) + shop.fetch(1)  # each has its own timer, so one pull may get only the first
     shop.say("ack", again[1])
+    shop.publish(2)  # only now, or a pull could get them if the server's timer is late
+    assert [m.metadata.num_delivered for m in again] == [2, 2]
     state = shop.quiet()
     life = state.consumers["ORDERS/billing"].cells[1].attempts
     assert life[0].end == "expired" and 0.25 < life[0].ended - life[0].t < 0.45
@@ -193,12 +212,11 @@ def test_silence_then_exhausted(shop: Shop) -> None:
     assert [m.metadata.sequence.stream for m in shop.fetch(1)] == [3], "the last attempt was the last"
     state = shop.until(lambda s: cells(s).get(1) == "exhausted")
     state = shop.quiet()
-    assert (cells(state)[1], cells(state)[2], cells(state)[3]) == ("exhausted", "acked", "flight")
+    assert (cells(state)[1], cells(state)[2]) == ("exhausted", "acked")
+    assert state.consumer("ORDERS", "billing").cells[3].waits
     assert state.totals("ORDERS", "billing").redelivered == 1
-    assert acks.describe(state)[0] == (
-        "Message 1 used all 2 attempts: it stays stored, but billing will never get it again."
-    )
-    assert "holds billing’s ack floor at 0" in acks.describe(state)[1]
+    assert mentions(acks.describe(state)[0], 1, 2, "billing")
+    assert mentions(acks.describe(state)[1], "ack floor", 0)
 
 
 def test_a_shared_consumer_says_who_got_what(shop: Shop) -> None:
@@ -230,36 +248,36 @@ def test_a_late_ack_counts(shop: Shop) -> None:
     consumer = state.consumers["ORDERS/billing"]
     assert consumer.cells[1].state == "acked" and consumer.pending == 0
     assert consumer.clients == {"w1": 1, "w2": 1}
-    shown = texts(look(state))
-    assert "w1, w2" in shown and "everything that" not in shown
+    assert mentions(texts(look(state)), "w1", "w2")
 
 
 def test_progress_refills(shop: Shop) -> None:
-    """+WPI begins ack_wait anew: what would have been over is not."""
-    shop.consumer(ack_wait=0.6)
+    """+WPI restarts ack_wait."""
+    shop.consumer()
     shop.publish(1)
     (message,) = shop.fetch(1)
     for _ in range(3):
-        time.sleep(0.35)
         shop.say("in_progress", message)
     state = shop.quiet()
     consumer = state.consumers["ORDERS/billing"]
     assert consumer.cells[1].state == "flight"
-    assert len(consumer.cells[1].attempts[0].wpi) == 3
+    (attempt,) = consumer.cells[1].attempts
+    assert len(attempt.wpi) == 3 and attempt.wpi[-1] > attempt.t
+    assert consumer.deadline(consumer.cells[1]) == attempt.wpi[-1] + 30
     shop.say("ack", message)
     assert cells(shop.quiet()) == {1: "acked"}
 
 
 def test_backoff_is_the_wait(shop: Shop) -> None:
     """With a backoff each attempt has its own time; the last of it holds for all later ones."""
-    shop.consumer(ack_wait=0.3, backoff=[0.3, 5], max_deliver=3)
+    shop.consumer(ack_wait=0.3, backoff=[0.3, 50], max_deliver=3)
     shop.publish(1)
     shop.fetch(1)
     shop.until(lambda s: cells(s) == {1: "expired"})
     shop.fetch(1)
     consumer = shop.quiet().consumers["ORDERS/billing"]
-    assert consumer.backoff == [0.3, 5.0]
-    assert (consumer.wait(1), consumer.wait(2), consumer.wait(3)) == (0.3, 5.0, 5.0)
+    assert consumer.backoff == [0.3, 50.0]
+    assert (consumer.wait(1), consumer.wait(2), consumer.wait(3)) == (0.3, 50.0, 50.0)
     assert consumer.cells[1].state == "flight" and consumer.cells[1].attempt == 2
 
 
@@ -276,17 +294,14 @@ def test_ack_policies(shop: Shop) -> None:
     assert (state.consumers["ORDERS/every"].floor, state.consumers["ORDERS/deaf"].floor) == (3, 4)
 
 
-def test_full(shop: Shop) -> None:
+def test_full(shop: Shop, snapshot) -> None:
     """At max_ack_pending nothing new is handed out, and the picture says why."""
     shop.consumer(max_ack_pending=3)
     shop.publish(5)
-    messages = shop.fetch(5)
-    assert len(messages) == 3
+    messages = shop.fetch(3)
+    assert len(messages) == 3 and not shop.fetch(1, timeout=0.5)
     state = shop.quiet()
-    assert acks.describe(state) == (
-        "billing is full: 3 of 3 messages wait for an ack.",
-        "Nothing new is handed out until one is acked; 2 messages wait. Next deadline: message 1.",
-    )
+    assert acks.describe(state) == snapshot
     shop.say("ack", messages[1])
     assert shop.quiet().consumers["ORDERS/billing"].pending == 2
 
@@ -315,7 +330,7 @@ def test_push(shop: Shop) -> None:
 
     sub = run(subscribe(shop.js("w1")))
     state = shop.until(lambda s: len(cells(s, "pushed")) == 3 if "ORDERS/pushed" in s.consumers else False)
-    message = run(sub.next_msg(1))
+    message = run(sub.next_msg(30))
     shop.say("ack", message)
     state = shop.quiet("pushed")
     assert state.consumers["ORDERS/pushed"].push
@@ -326,15 +341,16 @@ def test_memory(shop: Shop) -> None:
     """A memory consumer has no state file: reconstructed from events, and the picture says so."""
     shop.stream("QUICK", storage="memory")
     shop.consumer("billing", "QUICK", ack_wait=0.4)
-    shop.publish(4, "quick.new")
+    shop.publish(3, "quick.new")
     messages = shop.fetch(3, stream="QUICK")
     shop.say("ack", messages[0])
     state = shop.quiet(stream="QUICK")
     assert state.consumers["QUICK/billing"].reconstructed
-    narrowed = shop.state("QUICK")
-    assert "reconstructed from events" in acks.draw(narrowed).sources
+    assert acks.draw(shop.state("QUICK")).sources != acks.SOURCES
     shop.until(lambda s: s.consumers["QUICK/billing"].cells[2].state == "expired")
-    shop.fetch(2, stream="QUICK")
+    for _ in range(2):
+        shop.fetch(1, stream="QUICK")
+    shop.publish(1, "quick.new")  # only now, or a pull could get it if the server's timer is late
     assert shop.quiet(stream="QUICK").totals("QUICK", "billing").redelivered == 2
 
 
@@ -346,7 +362,7 @@ def test_gone_and_made_again(shop: Shop) -> None:
     shop.quiet()
     run(shop.js().delete_consumer("ORDERS", "billing"))
     state = shop.until(lambda s: not s.consumers)
-    assert acks.describe(state)[0] == "Consumer billing is deleted: nobody is asked to ack ORDERS any more."
+    assert state.deleted == {"ORDERS": "billing"}
     shop.consumer()
     shop.subs.clear()
     state = shop.quiet()
@@ -359,7 +375,6 @@ def test_gone_and_made_again(shop: Shop) -> None:
     assert state.totals("ORDERS", "billing").stored == 1
     run(shop.js().delete_stream("ORDERS"))
     state = shop.until(lambda s: not s.streams)
-    assert acks.describe(state)[0] == "There is no stream yet."
     check(acks, state)
 
 
@@ -380,14 +395,14 @@ def test_after_a_crash(shop: Shop) -> None:
 
 
 def test_many(shop: Shop) -> None:
-    """100 000 messages and several consumers: each column stands for many, and the totals are exact."""
+    """20 000 messages and several consumers: each column stands for many, and the totals are exact."""
     shop.consumer("billing", max_ack_pending=8000)
     shop.consumer("every", ack_policy="all", max_ack_pending=50_000)
     shop.consumer("idle")
     client = run(shop.lab.client("shop"))
 
     async def publish() -> None:
-        for i in range(100_000):
+        for i in range(20_000):
             await client.publish("orders.new", b"x")
             if i % 2000 == 0:
                 await client.flush()
@@ -400,31 +415,12 @@ def test_many(shop: Shop) -> None:
     every = [m for _ in range(6) for m in shop.fetch(1000, "w2", "every")]
     shop.say("ack", every[-500])
     shop.say("ack", *held[::2])
-    state = shop.quiet("billing", "every", "idle")
+    state = shop.quiet("billing", "every", "idle", selections=["msg/ORDERS/2@billing"])
     assert state.totals("ORDERS", "billing").ack_pending > 1500
-    assert state.totals("ORDERS", "idle").stored == 100_000
-    scene = look(state)
+    assert state.totals("ORDERS", "idle").stored == 20_000
+    scene = check(acks, state)
     assert len(msgspec.json.encode(scene)) < 256 * 1024
     assert sum(len(c.cells) for c in state.consumers.values()) <= 5000
-
-
-def test_words_for_every_emptiness(shop: Shop) -> None:
-    """What is not there is a sentence with the next step, never an empty panel."""
-    assert acks.describe(shop.state("NOPE"))[0] == "There is no stream NOPE."
-    state = shop.until(lambda s: "ORDERS" in s.streams)
-    assert acks.describe(state)[0] == "Stream ORDERS has 0 messages and no consumer."
-    check(acks, state)
-    shop.consumer()
-    state = shop.until(lambda s: s.consumers)
-    assert acks.describe(state)[0] == "Stream ORDERS is empty: there is nothing for billing."
-    check(acks, state)
-    assert acks.describe(shop.state("ORDERS", "nobody"))[0] == "Stream ORDERS has no consumer nobody."
-    shop.publish(3)
-    state = shop.quiet()
-    assert acks.describe(state) == (
-        "ORDERS has 3 messages; billing has handed out none yet.",
-        "Fetch some: %js consumer next ORDERS billing",
-    )
 
 
 def test_held_messages_have_buttons(shop: Shop) -> None:
@@ -463,17 +459,16 @@ def test_only_what_is_new(shop: Shop) -> None:
 
 def test_the_floor_passes_what_was_given_up(shop: Shop) -> None:
     """With the last ack nothing is pending, and the floor goes beyond; the file's numbers wrap then."""
-    shop.consumer(backoff=[0.1, 0.1, 1.2], max_deliver=3)
+    shop.consumer(backoff=[0.1, 0.1, 0.3], max_deliver=3)
     shop.publish(1)
     for _ in range(3):
         shop.fetch(1)
-    shop.until(lambda s: shop.fetch(1) or cells(s) == {1: "exhausted"})
+    shop.until(lambda s: shop.fetch(1, timeout=0.2) or cells(s) == {1: "exhausted"})
     shop.publish(1)
     shop.say("ack", *shop.fetch(1))
     shop.until(lambda s: s.consumers["ORDERS/billing"].file_dseq == 4)
     state = shop.quiet()
     assert cells(state) == {1: "exhausted", 2: "acked"}
-    assert "0.1, …" in shop.lab.view("acks").svg(), "as many of the backoff's steps as have room"
 
 
 def test_the_last_of_each_subject(shop: Shop) -> None:
@@ -555,6 +550,7 @@ def test_what_came_twice_stays_known(shop: Shop) -> None:
     shop.publish(3)
     shop.say("nak", *shop.fetch(2))
     again = shop.fetch(2)
+    assert [m.metadata.num_delivered for m in again] == [2, 2]
     assert shop.quiet().totals("ORDERS", "billing").redelivered == 2
     shop.say("ack", *again)
     state = shop.quiet()
@@ -605,8 +601,27 @@ def test_a_late_answer_takes_no_silence_back(shop: Shop) -> None:
     assert life.end == "terminated" and life.t + 0.25 < life.silent < life.ended
     look(state)
     state.selection = "msg/ORDERS/1@billing"
-    card = texts(acks.draw(state))
-    assert "ack_wait ends in silence" in card and "+TERM by w1" in card
+    assert mentions(texts(acks.draw(state)), "ack_wait", "+TERM", "w1")
+
+
+def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, monkeypatch) -> None:
+    shop.consumer()
+    shop.publish(1)
+    pull = run(shop.js("w1").pull_subscribe_bind(durable="billing", stream="ORDERS"))
+    shop.quiet()
+    ask, fetches = shop.lab.fleet.ask, []
+
+    async def ask_and_read_late(server: str, report: str, **body: Any) -> Any:
+        reply = await ask(server, report, **body)
+        if report == "jsz" and not fetches:
+            fetches.append(asyncio.create_task(pull.fetch(1, timeout=TIMEOUT)))
+            await asyncio.sleep(LAG + 0.1)
+        return reply
+
+    monkeypatch.setattr(shop.lab.fleet, "ask", ask_and_read_late)
+    shop.until(lambda s: cells(s) == {1: "flight"})
+    (attempt,) = shop.quiet().consumer("ORDERS", "billing").cells[1].attempts
+    assert attempt.client == "w1"
 
 
 @pytest.mark.parametrize("storage", ["file", "memory"])

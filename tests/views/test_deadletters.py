@@ -19,35 +19,44 @@ NEXT = "js consumer next JOBS crew"
 FAIL = (f"{NEXT} --nak", f"{NEXT} --nak", f"{NEXT} --wait 100ms")
 
 
-def test_given_up_parked_and_sent_back(desk: Desk) -> None:
+def statuses(desk, *expected, of=()):
+    """Wait until the dead letters have these statuses; return the sentences and the table."""
+    words = desk.until(lambda s: tuple(trail.status for trail in s.trails()) == expected, "deadletters", *of)
+    return [words, *(" | ".join(row) for row in desk.lab.view("deadletters", *of).table().rows)]
+
+
+def test_given_up_parked_and_sent_back(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs bad -J -H Nats-Msg-Id:a", *FAIL)
-    words = desk.until("Message 1 of JOBS was given up after 2 attempts: it is still stored.", "deadletters")
-    assert "2 naks" in words and desk.do("js stream get JOBS 1").data == b"bad"
-    assert desk.says("deadletters", "JOBS", "others").startswith("No message")
+    assert statuses(desk, "stored") == snapshot
+    assert desk.do("js stream get JOBS 1").data == b"bad"
+    assert not desk.state("deadletters", "JOBS", "others").letters
     desk.do("nats pub dead bad -J", "js stream rmm JOBS 1 -f")
-    assert "DEAD 1: stored" in desk.until("it is parked", "deadletters", "JOBS", "crew")
+    assert statuses(desk, "parked", of=("JOBS", "crew")) == snapshot
     desk.do("nats pub jobs bad -J -H Nats-Msg-Id:a")
-    assert "it is parked" in desk.until("A redrive was not stored", "deadletters")
+    desk.until(lambda s: s.trails()[0].redrive and s.trails()[0].redrive.duplicate, "deadletters")
+    assert statuses(desk, "parked") == snapshot
     desk.do("nats pub jobs bad -J")
-    desk.until("it is sent back", "deadletters")
+    assert statuses(desk, "redriven") == snapshot
     desk.do(*FAIL)
-    desk.until("2 dead letters: 1 still stored, 1 dead again.", "deadletters")
+    assert statuses(desk, "dead again", "stored") == snapshot
     desk.do("nats pub jobs bad -J", f"{NEXT} --ack")
-    desk.until("1 dead again, 1 done after all.", "deadletters")
+    assert statuses(desk, "dead again", "done")[0] == snapshot
     desk.do("js stream rm JOBS -f")
-    desk.until("No message", "deadletters")
+    assert statuses(desk) == snapshot
 
 
-def test_a_term_loses_what_was_not_copied_before(desk: Desk) -> None:
+def test_a_term_loses_what_was_not_copied_before(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs 'job {{Count}}' --count 3 -J", f"{NEXT} --count 3 --hold")
     desk.do("nats pub dead 'job 2' -J", "natslab term JOBS crew 1 --reason '<b>'", "natslab term JOBS crew 2")
     desk.do("js stream rmm JOBS 3 -f")  # the server's own term makes no dead letter
-    assert "term: <b>" in desk.until("2 dead letters: 1 gone, 1 parked.", "deadletters")
+    assert statuses(desk, "gone", "parked") == snapshot
+    assert [letter.reason for letter in desk.state("deadletters").letters.values()] == ["<b>", ""]
 
 
-def test_equal_payloads_are_no_redrives(desk: Desk) -> None:
+def test_equal_payloads_are_no_redrives(desk: Desk, snapshot) -> None:
     desk.do(*QUEUE, "nats pub jobs job --count 2 -J", f"{NEXT} --ack", *FAIL, "nats pub jobs job -J")
-    assert "not followed" in desk.until("it is still stored", "deadletters")
+    assert statuses(desk, "stored") == snapshot
+    assert not desk.state("deadletters").trails()[0].followed
 
 
 def test_silence_and_copies_that_the_server_makes(desk: Desk) -> None:
@@ -58,8 +67,10 @@ def test_silence_and_copies_that_the_server_makes(desk: Desk) -> None:
         "js consumer add JOBS crew --pull --max-deliver 1 --wait 200ms --defaults",
     )
     desk.do("nats pub jobs slow -J", f"{NEXT} --hold", f"{NEXT} --wait 500ms")
-    desk.until("every copy is caught up", "mirrors")
-    desk.until("given up after 1 attempt: it is still stored", "deadletters")
+    desk.until(lambda s: s.streams["COPY"].messages == s.streams["ALL"].messages == 1, "mirrors")
+    statuses(desk, "stored")
+    (trail,) = desk.state("deadletters").trails()
+    assert (trail.letter.attempts, trail.copy) == (1, None)
 
 
 def test_many_are_counted_and_few_kept() -> None:
@@ -74,9 +85,10 @@ def test_many_are_counted_and_few_kept() -> None:
                 state, Ack(t=seq, stream=stream, consumer=stream, seq=seq, verb="exhausted", attempt=50)
             )
     assert len(state.messages) <= 2 * MESSAGES
-    for why, now in ("acked", "still stored"), ("purged", "not known"):
+    for why, now in ("acked", "stored"), ("purged", "not known"):
         deadletters.fold(state, Drop(stream=stream, why=why, count=300))
-        assert deadletters.describe(state)[0] == f"400 dead letters; of the newest 200: 200 {now}."
+        assert (state.total, [trail.status for trail in state.trails()]) == (400, [now] * 200)
         check(deadletters, state)
     deadletters.fold(state, Snap(what="pending", data={"stream": stream, "consumer": "c", "singly": False}))
-    assert "there may be more" in deadletters.describe(state)[1]
+    assert state.fast == [stream]
+    check(deadletters, state)

@@ -6,9 +6,10 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
+from natslab import server_version
 from natslab.drawing.scene import Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.lab import Lab
@@ -16,7 +17,9 @@ from natslab.tape.event import Ack, Conn, Drop, Event, Leader, Link, Mark, Quoru
 from natslab.views import events
 from natslab.views.events.state import KEPT, LIVES, State
 from natslab.views.events.text import text_of
-from tests.views.pictures import check, keyed
+from tests.kit.seeded import seeded
+from tests.kit.wording import mentions
+from tests.views.pictures import check, keyed, snapshotted
 
 
 class Story:
@@ -127,7 +130,7 @@ def messages() -> Story:
     story.audit("STREAM.PURGE.JOBS", purged=12).audit("STREAM.MSG.DELETE.JOBS")
     story.tell(Snap(what="varz", place="n1", data={"slow_consumers": 0}))
     story.tell(Snap(what="varz", place="n1", data={"slow_consumers": 2, "stalled_clients": 1}))
-    story.tell(Drop(client="audit", place="n1", why="slow consumer: the handler of x is too slow", count=12))
+    story.tell(Drop(client="audit", place="n1", why="slow consumer: x", count=12))
     story.conn("audit", "n1").conn("audit", "n1", "closed", "Slow Consumer (Write Deadline)")
     return story.tell(Mark(what="check", text="received == 5"))
 
@@ -153,7 +156,7 @@ def supercluster() -> Story:
 
 
 def hostile() -> Story:
-    long = "a name that is longer than any line has room for and then some more words to be sure of it" * 2
+    long = "lorem ipsum dolor sit amet consectetur adipiscing elit sed eiusmod tempor incididunt labor" * 2
     story = Story().server("<n1>", "‮n2", cluster=long).conn(long, "<n1>").link("<n1>", "‮n2", "cut")
     story.fault(f"natslab kill {long}").advisory("stream_action", stream=long, action="delete")
     return story.tell(Ack(stream=long, consumer=long, seq=2**60, verb="term", reason="\x00 <b>" + long))
@@ -186,51 +189,29 @@ def test_the_picture_holds(name: str) -> None:
 
 
 def test_what_happens_together_is_one_line() -> None:
-    assert begun().lines == [
-        "n1, n2 and n3 are up (version 2.15.1)",
-        "3 routes connect: n1–n2, n1–n3 and n2–n3",
-        "n2 leads the meta group",
-    ]
+    assert mentions(snapshotted(begun().lines), "n1", "n2", "n3", "2.15.1", 3)
     story = begun()
     for i in range(20):
         story.conn(f"c{i}", "n1")
-    assert story.lines[-1] == "20 clients connected to n1: c0, c1, c2, c3 and 16 more"
+    assert mentions(snapshotted(story.lines[-1]), 20, "n1", "c0", "c1", "c2")
     assert len(story.state.entries[-1].items) == 12
     story.after(5).conn("late", "n2")
-    assert story.lines[-1] == "late connected to n2"
+    assert mentions(snapshotted(story.lines[-1]), "n2")
 
 
 def test_a_killed_server_in_order_cause_first() -> None:
     story = killed()
-    assert story.lines[7:] == [
-        "%natslab kill n2",
-        "n2 was killed",
-        "2 routes have no connection any more: n1–n2 and n2–n3 (n2 is down)",
-        "2 clients lost their connections to n2: billing and audit (unexpected EOF)",
-        "2 clients are connected again, now to n3 and n1: billing and audit",
-        "n3 leads the meta group",
-        "n1 leads stream ORDERS",
-        "%natslab restart n2",
-        "n2 is up again",
-        "2 routes connect: n1–n2 and n2–n3",
-    ]
+    assert mentions(snapshotted(story.lines[7:]), "%natslab kill n2", "n2", 2, "n1", "n3")
     scene = check(events, story.state)
-    assert {"9 s", "40 s", "00:13.0", "n2 is up again."} <= {*texts(scene), events.describe(story.state)[0]}
+    assert mentions({*texts(scene), events.describe(story.state)[0]}, 9, 40, "13.0", "n2")
     marks = keyed(scene)
     assert [k for k in marks if k.startswith("lane/n2/") and k[-1].isdigit()] == ["lane/n2/1", "lane/n2/3"]
 
 
 def test_wires_and_quorum_in_plain_words() -> None:
-    assert parted().lines[3:11] == [
-        "%natslab cut --isolate n3",
-        "the wires n1–n3 and n2–n3 were cut",
-        "group S-R3F-y lost its quorum (too few of its servers are in reach)",
-        "%natslab heal",
-        "the wires n1–n3 and n2–n3 are whole again",
-        "2 routes connect: n1–n3 and n2–n3",
-        "group S-R3F-y has its quorum again",
-        "%natslab delay n1 n2 200ms",
-    ]
+    assert mentions(
+        snapshotted(parted().lines[3:11]), "%natslab cut --isolate n3", "n1", "n3", "n2", "S-R3F-y"
+    )
 
 
 def test_a_quorum_that_only_an_old_leader_misses_is_not_lost() -> None:
@@ -240,37 +221,29 @@ def test_a_quorum_that_only_an_old_leader_misses_is_not_lost() -> None:
         return story.after(9).tell(Snap(what="advisory", place=place, data=data))
 
     stood = heard("n3")
-    assert stood.lines[-1] == (
-        "n3 gave up leading stream ORDERS (too few of its servers were in reach; n1 leads it)"
-    )
-    assert heard("").lines[-1].startswith("an old leader gave up leading stream ORDERS")
+    assert mentions(snapshotted(stood.lines[-1]), "n3", "ORDERS", "n1")
+    assert mentions(snapshotted(heard("").lines[-1]), "ORDERS")
     check(events, stood.state)
-    assert heard("n1").lines[-1] == "stream ORDERS lost its quorum (too few of its servers are in reach)"
+    assert mentions(snapshotted(heard("n1").lines[-1]), "ORDERS")
 
 
 def test_several_messages_that_were_given_up_are_one_line() -> None:
     story = begun(1)
     for seq in (4, 5):
         story.tell(Ack(stream="JOBS", consumer="dd", seq=seq, verb="exhausted", attempt=3, place="n1"))
-    assert story.lines[-1] == "2 messages of JOBS (4, 5) went to dd 3 times and come no more"
+    assert mentions(snapshotted(story.lines[-1]), 2, "JOBS", 4, 5, "dd")
+
+
+def test_answers_that_the_server_discards_are_not_listed():
+    story = begun(1)
+    story.tell(Ack(stream="JOBS", consumer="dd", seq=2, verb="nak", place="n1", ignored=True))
+    story.tell(Ack(stream="JOBS", consumer="dd", seq=3, verb="term", place="n1", ignored=True))
+    assert not {"nak", "term"} & {entry.verb for entry in story.state.entries}
 
 
 def test_messages_that_did_not_simply_pass() -> None:
     story = messages()
-    assert story.lines[3:] == [
-        "dd said nak to 3 messages of JOBS (4, 5, 6) (to be delivered again)",
-        "dd did not answer in time for message 7 of JOBS (nobody tells; from the consumer's ack_wait)",
-        "message 7 of JOBS went to dd 5 times and comes no more",
-        "dd gave up message 8 of JOBS (no such order)",
-        "12 messages of JOBS were purged",
-        "a message of JOBS was deleted",
-        "n1 cut off 2 slow consumers",
-        "n1 made a publisher wait once (clients read too slowly)",
-        "audit threw 12 messages away: its handler is too slow",
-        "audit connected to n1",
-        "audit left n1 (Slow Consumer (Write Deadline))",
-        "a check passed: received == 5",
-    ]
+    assert mentions(snapshotted(story.lines[3:]), "dd", 3, "JOBS", 4, 5)
     guessed = [e.verb for e in story.state.entries if e.guess]
     assert guessed == ["expired"]
     assert any(m.classes.endswith("inferred") for m in walk(check(events, story.state).marks))
@@ -285,7 +258,7 @@ def test_a_line_that_was_refused_says_so() -> None:
 def test_the_same_news_from_two_sources_is_told_once() -> None:
     story = begun()
     story.tell(Leader(group="S-R3F-x", leader="n1", term=2, place="n1"))
-    assert story.lines[-1] == "n1 leads group S-R3F-x"
+    assert mentions(snapshotted(story.lines[-1]), "n1", "S-R3F-x")
     story.tell(
         Snap(what="group", data={"group": "S-R3F-x", "type": "stream", "stream": "ORDERS", "consumer": ""})
     )
@@ -293,7 +266,7 @@ def test_the_same_news_from_two_sources_is_told_once() -> None:
     story.advisory("stream_leader_elected", stream="ORDERS", leader="n1")
     assert len(story.state.entries) == count
     story.after(3).advisory("stream_leader_elected", stream="ORDERS", leader="n3")
-    assert story.lines[-1] == "n3 leads stream ORDERS"
+    assert mentions(snapshotted(story.lines[-1]), "n3", "ORDERS")
     story.tell(Leader(group="S-R3F-x", leader="n3", term=3, place="n3"))
     assert len(story.state.entries) == count + 1
 
@@ -310,7 +283,7 @@ def test_a_group_is_told_by_what_it_is_for_as_soon_as_that_is_known() -> None:
                 what="group", data={"group": "S-R3F-x", "type": "stream", "stream": "ORDERS", "consumer": ""}
             )
         )
-        assert story.lines[-1] == "n1 leads stream ORDERS"
+        assert mentions(snapshotted(story.lines[-1]), "n1", "ORDERS")
         assert (len(story.state.entries), story.state.total) == (before[0] + 1, before[1] + 1)
         check(events, story.state)
 
@@ -322,10 +295,8 @@ def test_a_death_comes_before_what_it_did_to_clients_also_when_it_is_noticed_las
     story.tell(Leader(group="S-R3F-x", leader="n2", term=2, place="n2"))
     story.tell(Conn(client="shop", account="A", place="n2"))
     story.after(0.004).tell(Server(name="n1", state="down", why="killed", place="n1"))
-    at = [
-        next(i for i, line in enumerate(story.lines) if part in line) for part in ("killed", "lost", "again")
-    ]
-    assert at == sorted(at)
+    verbs = [entry.verb for entry in story.state.entries]
+    assert verbs.index("down") < verbs.index("lost") < verbs.index("moved")
 
 
 def test_a_death_stands_before_what_it_did_also_when_that_is_told_later_of_a_moment_before() -> None:
@@ -333,7 +304,7 @@ def test_a_death_stands_before_what_it_did_also_when_that_is_told_later_of_a_mom
     story.tell(Conn(client="shop", account="A", place="n1"))
     story.tell(Server(name="n1", state="down", why="killed", place="n1"))
     story.tell(Conn(client="shop", account="A", place="n1", state="lost"), after=-0.001)
-    assert "killed" in story.lines[-2] and "lost" in story.lines[-1]
+    assert [entry.verb for entry in story.state.entries[-2:]] == ["down", "lost"]
 
 
 def test_who_leads_does_not_move_before_what_led_to_it() -> None:
@@ -341,24 +312,23 @@ def test_who_leads_does_not_move_before_what_led_to_it() -> None:
     story.tell(Leader(group="_meta_", leader="n2", term=1, place="n2"))
     story.advisory("consumer_action", stream="ORDERS", consumer="billing", action="create")
     story.advisory("consumer_leader_elected", stream="ORDERS", consumer="billing", leader="n2")
-    assert story.lines[-1] == "n2 leads consumer billing of ORDERS"
+    assert mentions(snapshotted(story.lines[-1]), "n2", "billing", "ORDERS")
 
 
 @pytest.mark.parametrize(
-    ("of", "lines"),
+    ("of", "first"),
     [
-        ("servers", ["n1, n2 and n3 are up (version 2.15.1)", "n2 was killed", "n2 is up again"]),
-        ("stream", ["stream ORDERS was created"]),
-        ("billing", ["billing connected to n2", "consumer billing of ORDERS was created"]),
+        ("servers", [("server", "up"), ("server", "down"), ("server", "again")]),
+        ("stream", [("stream", "created")]),
+        ("billing", [("client", "connected"), ("consumer", "created")]),
         ("nobody", []),
     ],
+    ids=["servers", "stream", "billing", "nobody"],
 )
-def test_it_can_be_narrowed_to_a_kind_or_a_name(of: str, lines: list[str]) -> None:
-    narrowed = narrow(of)
-    assert narrowed.lines[: len(lines)] == lines
-    check(events, narrowed.state)
-    if not lines:
-        assert events.describe(narrowed.state)[0] == "Nothing happened yet that concerns nobody."
+def test_it_can_be_narrowed_to_a_kind_or_a_name(of: str, first: list[tuple[str, str]]) -> None:
+    state = narrow(of).state
+    assert [(entry.kind, entry.verb) for entry in state.entries][: len(first) or None] == first
+    check(events, state)
 
 
 def narrow(*of: str) -> Story:
@@ -393,7 +363,7 @@ NAMES = [
     "WEST-n1",
     "hub",
     "長い名前のサーバー",
-    "a name that is much too long for a lane",
+    "lorem ipsum dolor sit amet consectetur",
 ]
 TEXTS = ["ORDERS", "billing", "", "x" * 300, "öß\u202e <b>", "S 1", "%natslab kill n1 -- 12 34 567"]
 
@@ -470,7 +440,7 @@ def some_event(draw: st.DrawFn) -> Event:
 
 @given(st.lists(st.tuples(some_event(), st.sampled_from([0.0, 0.1, 2.0, 60.0])), max_size=50),
        st.sampled_from([(), (), ("n1",), ("servers", "ORDERS")]))  # fmt: skip
-@settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@seeded(60)
 def test_any_story_leaves_a_picture(told: list[tuple[Event, float]], of: tuple[str, ...]) -> None:
     story = Story(*of)
     for event, after in told:
@@ -481,39 +451,40 @@ def test_any_story_leaves_a_picture(told: list[tuple[Event, float]], of: tuple[s
 # --- real servers -----------------------------------------------------------------------------
 
 
-def heard(lab: Lab, *of: str) -> list[str]:
-    """The lines, once the picture was held to its promises."""
+def heard(lab: Lab, *of: str) -> list[tuple[str, str, str]]:
+    """Check the picture and return (kind, verb, item) for each item of each entry."""
     state: State = lab.view("events", *of).state
     check(events, state)
-    return [text_of(e) for e in state.entries]
+    return [(entry.kind, entry.verb, item) for entry in state.entries for item in entry.items]
 
 
+@pytest.mark.live_pictures
 def test_what_happens_in_a_real_lab_is_told_in_order(wait_for: Callable[..., float]) -> None:
     with Lab.up(servers=3) as lab:
-        assert heard(lab)[0] == "n1, n2 and n3 are up (version 2.15.1)"
-        wait_for(lambda: any(line.endswith(" leads the meta group") for line in heard(lab)), 10)
+        first = lab.view("events").state.entries[0]
+        assert (first.verb, first.items, first.note) == ("up", ["n1", "n2", "n3"], server_version())
+        wait_for(lambda: ("leader", "leads", "meta") in heard(lab))
         client = lab.do(lab.client("shop"))
         place = client.server
         lab.server(place).kill()
-        wait_for(lambda: any(line.startswith("shop is connected again, now to") for line in heard(lab)), 10)
-        lines = heard(lab)
-        kept = [
-            "shop connected to",
-            f"{place} was killed",
-            "shop lost its connection to",
-            "shop is connected again, now to",
+        expected = [
+            ("client", "connected", "shop"),
+            ("server", "down", place),
+            ("client", "lost", "shop"),
+            ("client", "moved", "shop"),
         ]
-        at = [next(i for i, line in enumerate(lines) if line.startswith(part)) for part in kept]
-        assert at == sorted(at)
+        wait_for(lambda: expected[-1] in heard(lab))
+        assert [entry for entry in heard(lab) if entry in expected] == expected
         lab.server(place).start()
-        wait_for(lambda: f"{place} is up again" in heard(lab), 10)
+        wait_for(lambda: ("server", "again", place) in heard(lab))
         lab.isolate("n3")
-        wait_for(lambda: "the wires n1–n3 and n2–n3 were cut" in heard(lab), 10)
+        wait_for(lambda: {("wire", "cut", "n1>n3"), ("wire", "cut", "n2>n3")} <= set(heard(lab)))
         lab.heal()
-        wait_for(lambda: "the wires n1–n3 and n2–n3 are whole again" in heard(lab), 10)
+        wait_for(lambda: {("wire", "healed", "n1>n3"), ("wire", "healed", "n2>n3")} <= set(heard(lab)))
         assert heard(lab, "faults") == []
 
 
+@pytest.mark.live_pictures
 def test_streams_and_consumers_of_a_real_lab_are_told(wait_for: Callable[..., float]) -> None:
     from natslab.commands.run import parse
 
@@ -529,14 +500,11 @@ def test_streams_and_consumers_of_a_real_lab_are_told(wait_for: Callable[..., fl
             "natslab freeze n1 --for 50ms",
         ):
             parse(line).run()
-        wait_for(lambda: "n1 goes on" in heard(lab), 10)
-        expected = [
-            "stream JOBS was created",
-            "consumer dd of JOBS was created",
-            "dd said nak to message 1 of JOBS (to be delivered again)",
-            "dd gave up message 2 of JOBS (broken)",
-            "%natslab freeze n1 --for 50ms",
+        wait_for(lambda: ("server", "goes on", "n1") in heard(lab))
+        entries = lab.view("events").state.entries
+        kept = [
+            entry for entry in entries if entry.verb in ("created", "nak", "term") or entry.kind == "fault"
         ]
-        lines = heard(lab)
-        assert [line for line in lines if line in expected] == expected
-        assert heard(lab, "JOBS")[0] == "stream JOBS was created"
+        assert [entry.kind for entry in kept] == ["stream", "consumer", "message", "message", "fault"]
+        assert mentions(snapshotted([text_of(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms")
+        assert heard(lab, "JOBS")[0] == ("stream", "created", "JOBS")

@@ -10,7 +10,8 @@ import pytest
 from natslab.commands import parse
 from natslab.lab import Lab
 from natslab.views import journey, routing
-from tests.views.pictures import check, keyed
+from tests.kit.wording import mentions
+from tests.views.pictures import check, keyed, snapshotted
 
 GUEST = """{
   user: guest, password: guest, permissions: {publish: {deny: Secret}, subscribe: {deny: [eu.new, pay]}}
@@ -32,13 +33,28 @@ def shared() -> Iterator[Lab]:
         yield lab
 
 
-def says(lab: Lab, subject: str, *lines: str) -> str:
-    """Sentence, note and table after these lines, once the picture was held to its promises."""
-    for line in lines:
-        parse(line).run()
+def traced(lab: Lab, subject: str, *commands: str) -> Any:
+    """Run the commands, check the picture and return the state of the journey view."""
+    for command in commands:
+        parse(command).run()
     state = lab.view("journey", subject).state
     check(journey, state)
-    return " ".join([*journey.describe(state), *journey.table(state).text().split()])
+    return state
+
+
+def outcome(state: Any) -> tuple[list[str], list[tuple[str, str]]]:
+    """Return the receivers of the message, and the server and suspect of each loss."""
+    case = journey.case_of(state)
+    return case.receivers, [loss[:2] for loss in case.losses]
+
+
+def described(state: Any) -> tuple[str, str]:
+    return snapshotted(journey.describe(state))
+
+
+def listeners(state: Any) -> dict[str, tuple[str, str]]:
+    columns = journey.case_of(state).columns
+    return {name: (fate, words) for column in columns for name, fate, words in column.listeners}
 
 
 def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub: str = "") -> Any:
@@ -58,18 +74,20 @@ def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub
 
 
 def test_a_copy_is_refused_at_the_last_step(lab: Lab, wait_for: Callable[..., float]) -> None:
-    assert says(lab, "eu.*").startswith("No message was traced yet.")
+    state = traced(lab, "eu.*")
+    assert journey.case_of(state) is None and mentions(described(state), "%nats trace eu.new")
     client(lab, "printer", "guest", "edge", sub="eu.>")
-    says(lab, "eu.*", "nats sub eu.> --as audit --on n2", "nats sub eu.* --as desk --on n3")
-    wait_for(lambda: "would be lost now on edge" in says(lab, "eu.*", "nats trace eu.new"))
-    words = says(lab, "eu.*", "nats pub eu.new x --as shop")
-    assert words.startswith(
-        "A copy of eu.new was lost on edge: printer may not read it. "
-        "It reached audit and desk. The publisher got no error."
-    )
-    assert "subscription denies this subject" in words and words.count("guilty") == 1
-    words = says(lab, "eu.*", "nats pub eu.paid x")
-    assert words.startswith("eu.paid reached audit, desk and printer, over four servers.")
+    traced(lab, "eu.*", "nats sub eu.> --as audit --on n2", "nats sub eu.* --as desk --on n3")
+    refused = (["audit", "desk"], [("edge", "permission")])
+    wait_for(lambda: outcome(traced(lab, "eu.*", "nats trace eu.new")) == refused)
+    described(traced(lab, "eu.*"))
+    state = traced(lab, "eu.*", "nats pub eu.new x --as shop")
+    assert outcome(state) == refused and mentions(described(state), "eu.new", "edge", "printer")
+    table = journey.table(state).text()
+    assert "subscription denies this subject" in table and table.count("guilty") == 1
+    state = traced(lab, "eu.*", "nats pub eu.paid x")
+    assert outcome(state) == (["audit", "desk", "printer"], [])
+    assert len(journey.case_of(state).columns) == 4 and mentions(described(state), "eu.paid")
 
     state = lab.view("journey", "eu.*").state
     state.selection = f"msg/{state.messages[-2].id}"
@@ -78,80 +96,104 @@ def test_a_copy_is_refused_at_the_last_step(lab: Lab, wait_for: Callable[..., fl
     for n in range(state.last.n, state.last.hops[-1].n + 2):
         on_its_way = lab.view("journey", "eu.paid").at(n)
         check(journey, on_its_way)
-        assert "lost" not in journey.describe(on_its_way)[0]
+        case = journey.case_of(on_its_way)
+        assert case is None or not case.losses
 
 
 def test_a_publish_is_refused(lab: Lab) -> None:
     client(lab, "visitor", "guest", pub="open")
-    assert says(lab, "open").startswith("Where open ended is not known: it was not traced.")
+    state = traced(lab, "open")
+    assert not journey.case_of(state).traced and outcome(state) == ([], [])
+    assert mentions(described(state), "open")
     client(lab, "till", "guest", pub="Secret")
-    words = says(lab, "Secret")
-    assert words.startswith("Secret was lost: till may not publish it.") and "cleared" not in words
-    assert 'publish denies ["Secret"]' in str(journey.case_of(lab.view("journey", "Secret").state))
+    state = traced(lab, "Secret")
+    assert outcome(state) == ([], [("n1", "permission")]) and mentions(described(state), "Secret", "till")
+    assert "cleared" not in journey.table(state).text()
+    assert '["Secret"]' in journey.case_of(state).loss.advice + journey.case_of(state).loss.evidence
 
 
 def test_a_subscription_is_refused(lab: Lab) -> None:
     client(lab, "clerk", "guest", "n2", sub="pay")
-    assert says(lab, "pay", "nats pub pay x").startswith("pay was lost on n1: clerk may not subscribe.")
+    state = traced(lab, "pay", "nats pub pay x")
+    assert outcome(state) == ([], [("n1", "permission")]) and mentions(described(state), "pay", "clerk")
 
 
 def test_a_mapping(lab: Lab) -> None:
-    assert "void was lost on n1: a mapping dropped it." in says(lab, "void", "nats pub void x")
-    words = says(lab, "old", "nats sub old --as ann", "nats pub old x")
-    assert words.startswith("old was lost on n1: a mapping gave it another subject.")
-    words = says(lab, "old", "nats sub new --as ben", "nats pub old x")
-    assert words.startswith("old reached ben.") and "ann not reached on the old subject" in words
+    for subject, commands in (
+        ("void", ["nats pub void x"]),
+        ("old", ["nats sub old --as ann", "nats pub old x"]),
+    ):
+        state = traced(lab, subject, *commands)
+        assert outcome(state) == ([], [("n1", "mapping")]) and mentions(described(state), subject)
+    state = traced(lab, "old", "nats sub new --as ben", "nats pub old x")
+    assert outcome(state) == (["ben"], []) and mentions(described(state), "ben")
+    assert snapshotted(listeners(state))["ann"][0] == "passed"
 
 
 def test_another_account_here_and_in_routing(lab: Lab) -> None:
     kitchen = client(lab, "kitchen", "test", sub="tokyo")
-    assert "on n1: kitchen is in another account." in says(lab, "tokyo", "nats pub tokyo x")
+    state = traced(lab, "tokyo", "nats pub tokyo x")
+    assert outcome(state) == ([], [("n1", "account")]) and mentions(described(state), "kitchen")
     view = lab.view("routing", "tokyo")
-    assert "kitchen listens in account TEST" in view.describe()
-    row = ["kitchen", "tokyo", "", "no", "0", "is in another account"]
-    assert routing.table(view.state).rows[0] == row
+    assert mentions(snapshotted(routing.describe(view.state)), "kitchen", "TEST")
+    row = snapshotted(routing.table(view.state).rows[0])
+    assert row[:5] == ["kitchen", "tokyo", "", "no", "0"]
     check(routing, view.state)
     client(lab, "untraced", "guest", pub="tokyo")
     assert routing.table(view.state).rows[0] == row
-    says(lab, "tokyo", "nats pub tokyo x")
+    traced(lab, "tokyo", "nats pub tokyo x")
     lab.do(kitchen.close())
     assert routing.table(view.state).rows[0] == row
 
 
 def test_what_crosses_a_border_is_not_called_lost(lab: Lab) -> None:
     client(lab, "partner", "test", sub="shared")
-    assert "its trace ends at the border of account TEST." in says(lab, "shared", "nats pub shared x")
+    state = traced(lab, "shared", "nats pub shared x")
+    assert outcome(state) == ([], []) and mentions(described(state), "TEST")
 
 
 def test_nobody_and_who_came_nearest(lab: Lab) -> None:
-    assert "on n1: nobody listened." in says(lab, "lima.orders", "nats pub lima.orders x")
-    words = says(lab, "lima.orders", "nats sub lima.order --as cook", "nats pub lima.orders x")
-    assert "The nearest is lima.order, of cook." in words
-    says(lab, "oslo", "nats pub oslo x")
+    no_interest = ([], [("n1", "interest")])
+    state = traced(lab, "lima.orders", "nats pub lima.orders x")
+    assert outcome(state) == no_interest and mentions(described(state), "n1")
+    state = traced(lab, "lima.orders", "nats sub lima.order --as cook", "nats pub lima.orders x")
+    assert mentions(snapshotted(journey.case_of(state).loss.evidence), "lima.order", "cook")
+    traced(lab, "oslo", "nats pub oslo x")
     late = client(lab, "late", "guest", sub="oslo")
-    assert "late not reached subscribed later" in says(lab, "oslo")
+    assert snapshotted(listeners(traced(lab, "oslo"))["late"])[0] == "passed"
     lab.do(late.close())
-    assert "on n1: late was disconnected." in says(lab, "oslo", "nats pub oslo x")
+    state = traced(lab, "oslo", "nats pub oslo x")
+    assert outcome(state) == no_interest and mentions(described(state), "late")
 
 
 def test_what_a_stream_takes(lab: Lab) -> None:
-    words = says(lab, "bill", "js stream add BILLS --subjects bill --defaults", "nats pub bill x -J")
-    assert words.startswith("bill reached BILLS.")
+    state = traced(lab, "bill", "js stream add BILLS --subjects bill --defaults", "nats pub bill x -J")
+    assert outcome(state) == (["BILLS"], []) and mentions(journey.describe(state)[0], "bill", "BILLS")
 
 
 def test_more_than_there_is_room_for(lab: Lab) -> None:
     subject = "<b&" + "wide" * 30
     servers = [*lab.servers, *["n2"] * 6]
     lines = [f"nats sub '{subject}' --as {'long-' * 8}{i} --on {on}" for i, on in enumerate(servers)]
-    words = says(lab, subject, *lines, f"nats pub '{subject}' x --count 60 --as sensor --on far")
-    assert words.count("delivered got it") == len(servers)
+    state = traced(lab, subject, *lines, f"nats pub '{subject}' x --count 60 --as sensor --on far")
+    assert [fate for fate, _ in listeners(state).values()].count("delivered") == len(servers)
 
 
 def test_a_server_that_is_silent_or_cut_off(lab: Lab, wait_for: Callable[..., float]) -> None:
-    words = says(lab, "news", "nats sub news --as reader --on n3", "natslab freeze n3", "nats pub news x")
-    assert "not known: n3 has sent no trace." in words and "n3 a permission? unknown" in words
+    def status_of_n3(*commands: str) -> str | None:
+        column = journey.case_of(traced(lab, "news", *commands)).column("n3")
+        return column and column.status
+
+    assert (
+        status_of_n3("nats sub news --as reader --on n3", "natslab freeze n3", "nats pub news x") == "silent"
+    )
+    state = traced(lab, "news")
+    assert mentions(described(state), "n3")
+    assert {row[2] for row in journey.table(state).rows if row[0] == "n3"} == {"unknown"}
     lab.server("n3").thaw()
-    wait_for(lambda: says(lab, "news").startswith("news reached reader"))
-    says(lab, "news", "natslab cut n1 n3")
-    wait_for(lambda: "not sent on to n3, where reader listens" in says(lab, "news", "nats pub news x"))
-    assert "The link between them was cut." in says(lab, "news", "natslab heal")
+    wait_for(lambda: outcome(traced(lab, "news")) == (["reader"], []))
+    traced(lab, "news", "natslab cut n1 n3")
+    wait_for(lambda: status_of_n3("nats pub news x") == "missed")
+    state = traced(lab, "news", "natslab heal")
+    assert mentions(described(state), "n3", "reader")
+    snapshotted(journey.case_of(state).loss.evidence)

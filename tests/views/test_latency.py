@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 import natslab
 from natslab.views import latency
 from tests.kit.streams import go
 from tests.views.pictures import check
 
 
+@pytest.mark.live_pictures
 def test_runs_stand_side_by_side_as_they_were_measured(tmp_path: Path) -> None:
     with natslab.Lab.up() as lab:
         view = lab.view("latency")

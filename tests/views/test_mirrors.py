@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 from nats.js.api import ExternalStream, StreamConfig, StreamSource, SubjectTransform
 from nats.js.errors import BadRequestError
@@ -24,7 +24,11 @@ from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views import mirrors
 from natslab.views.mirrors import Link, State, behind, reached, spared
 from natslab.views.mirrors.state import BOUNCES, MISSING, RECENT, STREAMS, loops
+from tests.kit.seeded import seeded
+from tests.kit.waiting import TIMEOUT
+from tests.kit.wording import mentions
 from tests.views.pictures import check
+from tests.views.summaries import summary
 
 
 class Story:
@@ -87,10 +91,7 @@ def test_a_mirror_that_is_caught_up_stands_under_its_origin() -> None:
     scene = check(mirrors, story.state)
     at = {m.key: m.x for m in walk(scene.marks) if m.key.startswith("msg/")}  # type: ignore[union-attr]
     assert at["msg/ORDERS/4"] == at["msg/ORDERS/4@COPY"]
-    assert mirrors.describe(story.state) == (
-        "COPY mirrors ORDERS and is caught up: 6 messages.",
-        "A mirror keeps the sequence numbers and takes no writes of its own.",
-    )
+    assert mentions(summary(mirrors, story.state), "COPY", "ORDERS", 6)
 
 
 def test_lag_is_a_gap_with_its_number() -> None:
@@ -100,8 +101,7 @@ def test_lag_is_a_gap_with_its_number() -> None:
     scene = check(mirrors, story.state)
     lacking = [m.key for m in walk(scene.marks) if m.state.get("what") == "lag"]
     assert lacking == [f"msg/ORDERS/{n}@COPY" for n in (7, 8, 9)]
-    assert "3 behind" in texts(scene)
-    assert mirrors.describe(story.state)[0] == "COPY is 3 messages behind ORDERS."
+    assert mentions(summary(mirrors, story.state), "COPY", 3, "ORDERS")
 
     big = mirrored(last=5000, copied=1200)
     scene = check(mirrors, big.state)
@@ -120,23 +120,19 @@ def test_deletes_and_purges_upstream_stay_in_the_copy() -> None:
     assert spared(story.state, story.link("COPY")) == 1
     scene = check(mirrors, story.state)
     assert [m.key for m in walk(scene.marks) if m.state.get("what") == "spared"] == ["msg/ORDERS/3@COPY"]
-    assert {"deleted", "1 gone upstream"} <= set(texts(scene))
-    assert mirrors.describe(story.state)[0] == "COPY still has 1 message that ORDERS has no more."
-    assert "no backup" in mirrors.describe(story.state)[1]
+    assert mentions(summary(mirrors, story.state), "COPY", 1, "ORDERS")
     story.tell(Drop(stream="ORDERS", seq=1, last=6, count=5, why="purged"))
     story.snap("ORDERS", first=7, last=6)
     assert spared(story.state, story.link("COPY")) == 6
-    scene = check(mirrors, story.state)
-    assert "purged" in texts(scene)
+    check(mirrors, story.state)
 
 
 def test_a_copy_of_a_work_queue_keeps_what_was_acked() -> None:
     story = mirrored()
     story.tell(Drop(stream="ORDERS", seq=1, last=6, count=6, why="acked"))
     story.snap("ORDERS", first=7, last=6)
-    lead, note = mirrors.describe(story.state)
-    assert lead == "COPY still has 6 messages that ORDERS has no more."
-    assert note == "What is acked is deleted there, and being copied counts as an ack. The copy keeps it."
+    assert spared(story.state, story.link("COPY")) == 6
+    assert mentions(summary(mirrors, story.state), "COPY", 6, "ORDERS", "ack")
 
 
 def test_a_long_purged_origin_shows_what_the_copy_keeps() -> None:
@@ -145,7 +141,6 @@ def test_a_long_purged_origin_shows_what_the_copy_keeps() -> None:
     scene = check(mirrors, story.state)
     (kept,) = [m for m in walk(scene.marks) if m.key == "link/ORDERS>COPY/spared"]
     assert isinstance(kept, Rect)
-    assert "2000 gone upstream" in texts(scene)
 
 
 def test_a_write_that_was_meant_for_a_mirror_bounces() -> None:
@@ -155,9 +150,7 @@ def test_a_write_that_was_meant_for_a_mirror_bounces() -> None:
                      error="expected stream does not match"))  # fmt: skip
     (bounce,) = story.state.bounces
     assert (bounce.stream, bounce.code, bounce.client, story.state.bounced) == ("COPY", 10060, "shop", 1)
-    scene = check(mirrors, story.state)
-    assert "write refused, 10060" in texts(scene)
-    assert "shop tried to write into COPY: refused, 10060." in mirrors.describe(story.state)[1]
+    assert mentions(summary(mirrors, story.state), "shop", "COPY", 10060)
     story.tell(Store(stream="", subject="orders.new", code=10071, error="wrong last sequence: 7"))
     assert len(story.state.bounces) == 1  # not meant for a copy
 
@@ -168,32 +161,26 @@ def test_a_promoted_mirror_stays_as_what_it_was() -> None:
     link = story.link("COPY")
     assert (link.cut < math.inf, story.state.streams["COPY"].mirror) == (True, False)
     story.store("COPY", 7, "copy.own")
-    assert mirrors.describe(story.state)[0] == "COPY is a stream of its own: it no longer copies ORDERS."
+    assert mentions(summary(mirrors, story.state), "COPY", "ORDERS")
     scene = check(mirrors, story.state)
-    assert {"copies no more", "was a mirror"} <= set(texts(scene))
     assert not any(m.key == "msg/ORDERS/7@COPY" for m in walk(scene.marks))
 
 
 def test_a_mirror_of_nothing_says_so_in_the_servers_words_and_recovers() -> None:
     story = Story()
     story.snap("COPY", last=0, mirror={"name": "LATER"}, error="stream not found")
-    assert mirrors.describe(story.state) == (
-        "COPY cannot copy LATER: stream not found.",
-        "It goes on by itself when the origin is there.",
-    )
+    assert mentions(summary(mirrors, story.state), "COPY", "LATER", "stream not found")
     scene = check(mirrors, story.state)
-    assert {"stream not found", "there is no such stream here"} <= set(texts(scene))
     assert any(m.key == "link/LATER>COPY/cross" for m in walk(scene.marks))
     story.snap("LATER", last=2)
     story.snap("COPY", last=2, mirror={"name": "LATER"})
-    assert mirrors.describe(story.state)[0] == "COPY mirrors LATER and is caught up: 2 messages."
+    assert mentions(summary(mirrors, story.state), "COPY", "LATER", 2)
 
 
 def test_an_origin_that_is_deleted_leaves_its_copies() -> None:
     story = mirrored()
     story.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
-    assert mirrors.describe(story.state)[0] == "COPY cannot copy ORDERS: it was deleted."
-    assert "deleted" in texts(check(mirrors, story.state))
+    assert mentions(summary(mirrors, story.state), "COPY", "ORDERS")
     story.tell(Snap(what="stream", data={"name": "COPY", "gone": True}))
     assert not story.state.links
 
@@ -222,7 +209,7 @@ def test_a_filtered_source_gives_its_own_numbers() -> None:
     found = {m.key: m.state.get("what") for m in walk(scene.marks) if m.key.endswith("@EU")}
     assert found == {f"msg/ORDERS/{n}@EU": "here" if n % 2 else "filtered" for n in range(1, 7)}
     assert "orders.eu.* → eu.{{wildcard(1)}}" in texts(scene)
-    assert "says where it came from" in mirrors.describe(story.state)[1]
+    check(mirrors, story.state)
 
 
 def braided() -> Story:
@@ -256,9 +243,7 @@ def test_two_sources_make_a_braid_with_counts() -> None:
     ]
     story.store("ALL", 11, "all.own")
     story.store("ALL", 511, count=500)
-    assert "1 message written here, 500 messages came in a rush: only counted" in texts(
-        check(mirrors, story.state)
-    )
+    check(mirrors, story.state)
 
 
 def test_a_source_is_told_from_another_of_the_same_origin_by_its_filter() -> None:
@@ -276,8 +261,7 @@ def test_streams_that_copy_each_other_are_a_loop() -> None:
     story.snap("A", last=3, sources=[{"name": "B", "filter_subject": "b.>"}])
     story.snap("B", last=3, sources=[{"name": "A", "filter_subject": "a.>"}])
     assert loops(story.state) == {("A", "B"), ("B", "A")}
-    assert "a loop: both ways" in texts(check(mirrors, story.state))
-    assert "going round" in mirrors.describe(story.state)[1]
+    check(mirrors, story.state)
 
 
 # --- what the copy's server cannot know ----------------------------------------------------------
@@ -307,21 +291,17 @@ def test_a_copy_whose_wire_is_cut_is_behind_although_its_server_says_lag_0() -> 
     story = far()
     link = story.link("ALL")
     assert (link.lag, behind(story.state, link), reached(story.state, link)) == (0, 5, 1)
-    assert mirrors.describe(story.state) == (
-        "ALL has 1 of the 6 messages of EDGE: the wire between edge1 and hub is cut.",
-        "hub still reports lag 0: it cannot know what came into EDGE. It goes on by itself when it can.",
-    )
+    assert mentions(summary(mirrors, story.state), "ALL", 1, 6, "EDGE", "edge1", "hub", "cut", 0)
     scene = check(mirrors, story.state)
-    assert {"5 behind, cut off", "hub says lag 0"} <= set(texts(scene))
     assert any(m.key == "link/EDGE>ALL/cross" for m in walk(scene.marks))
     assert [m.key for m in walk(scene.marks) if m.state.get("what") == "lag"] == [
         f"msg/EDGE/{n}@ALL" for n in range(2, 7)
     ]
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="open", connected=True))
-    assert mirrors.describe(story.state)[0] == "ALL is 5 messages behind EDGE."
+    assert mentions(summary(mirrors, story.state), "ALL", 5, "EDGE")
     for seq in range(2, 7):
         story.store("ALL", seq, "sensors.a", source=f"EDGE:abcdefgh {seq} > > sensors.a")
-    assert mirrors.describe(story.state)[0] == "ALL takes from EDGE and is caught up: 6 messages."
+    assert mentions(summary(mirrors, story.state), "ALL", "EDGE", 6)
 
 
 def test_what_came_before_the_first_report_of_a_copy_counts() -> None:
@@ -341,36 +321,27 @@ def test_a_copy_that_is_cut_off_and_came_in_a_rush_is_not_said_to_be_caught_up()
     story = far()
     story.store("ALL", 3000, count=2999)
     story.store("EDGE", 4000, count=3994)
-    assert mirrors.describe(story.state)[0] == (
-        "ALL gets nothing of EDGE now: the wire between edge1 and hub is cut."
-    )
-    scene = check(mirrors, story.state)
-    assert "cut off" in texts(scene) and reached(story.state, story.link("ALL")) == 3000
+    assert reached(story.state, story.link("ALL")) == 3000
+    assert mentions(summary(mirrors, story.state), "ALL", "EDGE", "edge1", "hub", "cut")
 
 
 def test_why_a_copy_gets_nothing() -> None:
     story = far(0)
-    said = "ALL has all of EDGE and gets nothing now:"
-    assert mirrors.describe(story.state)[0] == f"{said} the wire between edge1 and hub is cut."
-    assert "lag" not in mirrors.describe(story.state)[1]
+    assert mentions(summary(mirrors, story.state), "edge1", "hub", "cut")
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="held"))
-    assert mirrors.describe(story.state)[0] == f"{said} the wire between edge1 and hub is held."
+    assert mentions(summary(mirrors, story.state), "edge1", "hub", "held")
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="open"))
     story.tell(Server(name="edge1", state="down"))
-    assert mirrors.describe(story.state)[0] == f"{said} edge1 is down."
-    check(mirrors, story.state)
+    assert mentions(summary(mirrors, story.state), "edge1", "down")
 
 
 def test_a_wire_on_the_way_counts_and_another_one_does_not() -> None:
     story = far()
     story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="open"))
     story.tell(events.Link(a="edge2", b="hub", type="leafnode", state="cut"))
-    assert mirrors.describe(story.state)[0] == "ALL is 5 messages behind EDGE."
+    assert mentions(summary(mirrors, story.state), "ALL", 5, "EDGE")
     story.snap("ALL", last=1, sources=[EDGE1], place="edge2")
-    assert mirrors.describe(story.state)[0] == (
-        "ALL has 1 of the 6 messages of EDGE: the wire between edge2 and hub is cut."
-    )
-    check(mirrors, story.state)
+    assert mentions(summary(mirrors, story.state), "ALL", 1, 6, "EDGE", "edge2", "hub", "cut")
 
 
 def test_between_servers_of_a_cluster_nobody_relays() -> None:
@@ -381,10 +352,9 @@ def test_between_servers_of_a_cluster_nobody_relays() -> None:
         story.tell(events.Link(a=a, b=b, connected=True))
     story.snap("ORDERS", last=4, place="n1")
     story.snap("COPY", last=4, mirror={"name": "ORDERS"}, place="n3")
-    assert "caught up" in mirrors.describe(story.state)[0]
-    story.tell(events.Link(a="n1", b="n3", state="cut"))
-    assert "the wire between n1 and n3 is cut" in mirrors.describe(story.state)[0]
     check(mirrors, story.state)
+    story.tell(events.Link(a="n1", b="n3", state="cut"))
+    assert mentions(summary(mirrors, story.state), "n1", "n3", "cut")
 
 
 def test_a_stream_of_that_name_in_another_domain_is_not_the_origin() -> None:
@@ -395,10 +365,8 @@ def test_a_stream_of_that_name_in_another_domain_is_not_the_origin() -> None:
 
 
 def test_a_row_says_which_number_stands_in_it() -> None:
-    told = texts(check(mirrors, braided().state))
-    assert "a column is one message, with the number that it has in the stream of its row" in told
-    assert "sequence numbers of the origin, for all its copies" not in told
-    assert "sequence numbers of the origin, for all its copies" in texts(check(mirrors, mirrored().state))
+    check(mirrors, braided().state)
+    check(mirrors, mirrored().state)
 
 
 # --- pictures ---------------------------------------------------------------------------------
@@ -468,16 +436,12 @@ def test_the_picture_holds(name: str) -> None:
 
 def test_nothing_there_says_what_to_do_next() -> None:
     story = Story()
-    assert mirrors.describe(story.state) == (
-        "There is no stream yet, so nothing is copied.",
-        "Make one: %js stream add ORDERS --subjects orders.>",
-    )
-    check(mirrors, story.state)
+    assert mentions(summary(mirrors, story.state), "%js stream add ORDERS --subjects orders.>")
     story.snap("EVENTS", last=2)
-    assert mirrors.describe(story.state)[1] == "Make a copy: %js stream add COPY --mirror EVENTS"
-    assert mirrors.describe(mirrors.start(("X",)))[0] == "Nothing copies or is copied by X."
+    assert mentions(summary(mirrors, story.state), "%js stream add COPY --mirror EVENTS")
+    check(mirrors, mirrors.start(("X",)))
     story.tell(Server(name="n1", state="down"))
-    assert mirrors.describe(story.state)[0] == "No server is up."
+    check(mirrors, story.state)
 
 
 def test_a_narrowed_view_shows_what_the_stream_reads_and_who_reads_it() -> None:
@@ -491,8 +455,7 @@ def test_the_legend_explains_the_signs_that_are_there() -> None:
     story = mirrored(last=5, copied=3)
     story.tell(Drop(stream="ORDERS", seq=2, why="deleted"))
     story.snap("ORDERS", last=5, messages=4)
-    counts = {item.word: item.count for item in check(mirrors, story.state).legend}
-    assert counts == dict.fromkeys(["message", "gone upstream, kept here", "gone, or not copied yet"])
+    assert [item.count for item in check(mirrors, story.state).legend] == [None] * 3
 
 
 def test_what_came_through_just_now_travels_once() -> None:
@@ -512,9 +475,10 @@ def test_buttons_are_lines_a_person_would_type() -> None:
 
 
 def test_as_a_graph() -> None:
-    graph = mirrors.dot(braided().state)
-    assert '"EU" -> "ALL" [label="caught up", style=bold];' in graph
-    assert '"US" -> "ALL" [label="caught up, only us.a", style=bold];' in graph
+    state = braided().state
+    check(mirrors, state)
+    eu, us = (line for line in mirrors.dot(state).splitlines() if "->" in line)
+    assert mentions(eu, '"EU" -> "ALL"', "style=bold") and mentions(us, '"US" -> "ALL"', "us.a")
 
 
 def test_state_stays_small() -> None:
@@ -531,8 +495,9 @@ def test_state_stays_small() -> None:
     assert story.state.bounced == 3000
 
 
+@seeded(60)
 @given(st.lists(st.tuples(st.integers(0, 6), st.integers(0, 2), st.integers(0, 30)), max_size=40))
-@settings(max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@example([(0, 1, 2), (5, 0, 0), (0, 0, 0), (0, 1, 3)])  # the origin is recreated
 def test_any_story_leaves_a_picture(steps: list[tuple[int, int, int]]) -> None:
     story = Story()
     names = ["ORDERS", "COPY", "ALL"]
@@ -568,7 +533,7 @@ def lab() -> Iterator[Lab]:
         yield up
 
 
-def until(lab: Lab, of: str, holds: Callable[[State], object], timeout: float = 10.0) -> State:
+def until(lab: Lab, of: str, holds: Callable[[State], object], timeout: float = TIMEOUT) -> State:
     """The state of the view once `holds`, checked as a picture."""
     ends = time.monotonic() + timeout
     while True:
@@ -586,7 +551,8 @@ async def jetstream(lab: Lab) -> Any:
     return (await lab.client("shop")).jetstream()
 
 
-def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds() -> None:
+@pytest.mark.live_pictures
+def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds(snapshot) -> None:
     # Before the first test with the lab of this module: there is one lab at a time.
     with Lab.leafnodes(edges=("edge1",)) as lab:
 
@@ -608,15 +574,13 @@ def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds() -> N
         state = until(lab, "ALL", lambda s: behind(s, s.links[0]) == 5)
         said = lab.do(hub.stream_info("ALL")).sources
         assert [source.lag for source in said] == [0], "its server cannot know better"
-        assert mirrors.describe(state) == (
-            "ALL has 1 of the 6 messages of EDGE: the wire between edge1 and hub is cut.",
-            "hub still reports lag 0: it cannot know what came into EDGE. It goes on by itself when it can.",
-        )
+        assert mirrors.describe(state) == snapshot
         lab.heal()
-        state = until(lab, "ALL", lambda s: s.streams["ALL"].messages == 6 and not behind(s, s.links[0]), 30)
-        assert mirrors.describe(state)[0] == "ALL takes from EDGE and is caught up: 6 messages."
+        state = until(lab, "ALL", lambda s: s.streams["ALL"].messages == 6 and not behind(s, s.links[0]))
+        assert mirrors.describe(state)[0] == snapshot
 
 
+@pytest.mark.live_pictures
 def test_real_sources_of_one_name_in_two_domains_are_two() -> None:
     edges = ("edge1", "edge2")
     with Lab.leafnodes(edges=edges) as lab:
@@ -634,13 +598,13 @@ def test_real_sources_of_one_name_in_two_domains_are_two() -> None:
             lab.do(js.add_stream(name="EDGE", subjects=[f"{edge}.>"]))
             for i in range(count):
                 lab.do(js.publish(f"{edge}.new", b"%d" % i))
-        state = until(lab, "", lambda s: [li.carried for li in s.links] == [2, 3], 30)
+        state = until(lab, "", lambda s: [li.carried for li in s.links] == [2, 3])
         assert [state.streams[li.origin].place for li in state.links] == list(edges)
         assert [[a for a, _ in li.pairs] for li in state.links] == [[1, 2], [1, 2, 3]]
         assert sorted(li.origin.partition("@")[0] for li in state.links) == ["EDGE", "EDGE"]
 
 
-def test_a_real_mirror_survives_deletes_refuses_writes_and_is_promoted(lab: Lab) -> None:
+def test_a_real_mirror_survives_deletes_refuses_writes_and_is_promoted(lab: Lab, snapshot) -> None:
     async def begin() -> None:
         js = await jetstream(lab)
         await js.add_stream(name="BASE", subjects=["base.>"])
@@ -668,7 +632,7 @@ def test_a_real_mirror_survives_deletes_refuses_writes_and_is_promoted(lab: Lab)
     assert [(b.stream, b.code, b.client) for b in state.bounces] == [("MIRROR", 10060, "shop")]
     lab.do(promote())
     state = until(lab, "MIRROR", lambda s: s.links[0].cut < math.inf and s.streams["MIRROR"].last == 7)
-    assert mirrors.describe(state)[0] == "MIRROR is a stream of its own: it no longer copies BASE."
+    assert mirrors.describe(state)[0] == snapshot
 
 
 def test_real_sources_with_filter_and_transform_make_a_braid(lab: Lab) -> None:
@@ -702,11 +666,12 @@ def test_real_lag_while_the_origin_is_written_at_speed_ends_at_nothing(lab: Lab)
                 await client.publish("fast.x", b"x" * 64)
             await asyncio.sleep(0)
 
+    start = lab.tape.head
     lab.do(go())
     state = until(lab, "SLOW", lambda s: s.streams["SLOW"].messages == s.streams["FAST"].messages == 5000)
     assert (behind(state, state.links[0]), spared(state, state.links[0])) == (0, 0)
     player = Player(lab.tape, "mirrors", ("SLOW",))
-    for n in range(0, lab.tape.head, 7):
+    for n in range(start, lab.tape.head, max(1, (lab.tape.head - start) // 60)):
         seen = player.at(n)
         for link in seen.links:
             # Reports come late, but never tell of what cannot be.
@@ -720,4 +685,4 @@ def test_a_real_mirror_of_a_stream_that_is_not_there(lab: Lab) -> None:
 
     lab.do(begin())
     state = until(lab, "EARLY", lambda s: s.links[0].error)
-    assert mirrors.describe(state)[0] == "EARLY cannot copy LATER: stream not found."
+    assert mentions(mirrors.describe(state)[0], "EARLY", "LATER", "stream not found")

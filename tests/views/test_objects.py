@@ -12,6 +12,7 @@ from nats.js.api import ObjectMeta, ObjectMetaOptions
 
 from natslab.tape.event import Store
 from natslab.views import objects
+from tests.kit.wording import mentions
 from tests.views.pictures import check
 from tests.views.test_statements import Desk, desk, shared
 
@@ -25,19 +26,29 @@ def put(tmp_path: Path) -> str:
     return f"js object put FILES {tmp_path / 'map'} --name map -f"
 
 
+def rows(desk, *expected, of=()):
+    """Wait until the rows of FILES have these statuses and numbers of chunks; return the sentences."""
+
+    def holds(state):
+        bucket = state.buckets["FILES"]
+        return tuple((row.status, row.kept) for row in bucket.rows()) == expected
+
+    return desk.until(holds, "objects", *of)
+
+
 @pytest.mark.parametrize("storage", ["file", "memory"])
-def test_the_life_of_an_object(desk: Desk, put: str, storage: str) -> None:
+def test_the_life_of_an_object(desk: Desk, put: str, storage: str, snapshot) -> None:
     desk.do(f"js object add FILES --storage {storage}")
-    desk.until("FILES is empty.", "objects")
+    assert rows(desk) == snapshot
     desk.do(put)
-    desk.until("“map” is whole: 293 KiB in 3 chunks", "objects", "FILES")
-    assert "no such object store" in desk.says("objects", "OTHER")
+    assert rows(desk, ("whole", 3), of=["FILES"]) == snapshot
+    assert not desk.state("objects", "OTHER").buckets
     desk.do("js stream rmm OBJ_FILES 2 -f")
-    desk.until("“map” is damaged: 1 of 3 chunks missing.", "objects")
+    assert rows(desk, ("damaged", 2)) == snapshot
     desk.do(put)
-    assert "3 chunks gone" in desk.until("“map” was replaced", "objects")
+    assert rows(desk, ("whole", 3), ("replaced", 0)) == snapshot
     desk.do("js object del FILES map -f")
-    desk.until("“map” was deleted.\nIts chunks", "objects")
+    assert rows(desk, ("deleted", 0)) == snapshot
     bucket = desk.lab.view("objects").state.buckets["FILES"]
     assert list(bucket.stored) == [m.seq for m in desk.do("js stream view OBJ_FILES")]
     assert len(bucket.uploads) == 1, "the first version is forgotten"
@@ -46,16 +57,16 @@ def test_the_life_of_an_object(desk: Desk, put: str, storage: str) -> None:
 def test_a_click_purges_the_orphans_and_nothing_else(desk: Desk, put: str) -> None:
     desk.do("js object add FILES --max-bucket-size 1MB", f"{put} --description {'long' * 200}")
     desk.do("nats pub '$O.FILES.C.half' abc --count 2 -J")
-    desk.until("FILES has 2 chunks, 6 B, and no meta record.", "objects")
+    assert mentions(rows(desk, ("whole", 3), ("orphaned", 2)), "FILES", 2, "6 B")
     (action,) = [a for mark in objects.draw(desk.lab.view("objects").state).marks for a in mark.actions]
     desk.do(action.line)
-    desk.until("“map” is whole", "objects")
+    rows(desk, ("whole", 3))
     assert desk.do("js stream info OBJ_FILES").state.messages == 4
 
 
 def test_chunks_of_a_record_that_was_not_read_are_no_orphans(desk: Desk, put: str) -> None:
     desk.do("js object add FILES --storage memory", f"{put} --description {'long' * 200}")
-    assert "orphaned" not in desk.until("record not read whole", "objects")
+    rows(desk, ("not known", 0), ("not known", 3))
 
 
 def test_a_busy_store_of_another_program(desk: Desk) -> None:
@@ -73,8 +84,10 @@ def test_a_busy_store_of_another_program(desk: Desk) -> None:
     desk.do("js object add FILES")
     asyncio.run(fill())
     desk.do("js stream rmm OBJ_FILES 700 -f")
-    words = desk.until("“big” is damaged: 1 of 1200 chunks missing.\nIt is still listed", "objects")
-    assert "16 objects, 1230 messages" in words and "orphaned" not in words
+    words = rows(desk, *[("whole", 1), ("replaced", 0)] * 15, ("damaged", 1199))
+    assert mentions(words, "big", 1, 1200)
+    bucket = desk.state("objects").buckets["FILES"]
+    assert (len(bucket.objects), bucket.messages, bucket.unseen) == (16, 1230, 0)
 
 
 @pytest.mark.parametrize(

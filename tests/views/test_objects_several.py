@@ -6,21 +6,29 @@ import asyncio
 from collections.abc import Callable
 
 import nats
+import pytest
 
 from natslab.lab import Lab
 from tests.views.test_statements import Desk
 
 
+@pytest.mark.live_pictures
 def test_a_purge_of_whole_blocks_whose_request_is_not_seen(wait_for: Callable[..., float]) -> None:
     async def replace(desk: Desk) -> None:
         async with await nats.connect(desk.lab.server("n1").url) as client:
             files = await client.jetstream().object_store("FILES")
             for name, size in ("first", 1), ("big", 20_000_000), ("big", 1):
                 await files.put(name, bytes(size))
-                desk.until(f"“{name}”", "objects")
+                desk.until(lambda s, name=name: name in s.buckets["FILES"].objects, "objects")
 
     with Lab.up(servers=3) as lab:  # a cluster does not tell what another program has asked for
         desk = Desk(lab, wait_for)
         desk.do("js object add FILES")
         asyncio.run(replace(desk))
-        assert "2 objects" in desk.until("153 chunks gone", "objects")
+        expected = [("big", "whole", 1), ("big", "replaced", 153), ("first", "whole", 1)]
+        desk.until(
+            lambda s: (
+                [(r.name, r.status, r.meta and r.meta.chunks) for r in s.buckets["FILES"].rows()] == expected
+            ),
+            "objects",
+        )

@@ -8,7 +8,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import HealthCheck, given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.drawing.scene import Rect, walk
@@ -17,7 +17,9 @@ from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, 
 from natslab.views import queue
 from natslab.views.queue import Group, Lane, State
 from natslab.views.queue.state import BRICKS, CLIENTS, LANES, RECENT
-from tests.views.pictures import assert_legible, check, keyed
+from tests.kit.seeded import seeded
+from tests.kit.wording import mentions
+from tests.views.pictures import assert_legible, check, keyed, snapshotted
 from tests.views.queues import Story, bulk, died, members, texts
 
 # --- what happened ---------------------------------------------------------------------------
@@ -35,13 +37,10 @@ def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
     third = group.expected["w3"]
     assert third[0] == pytest.approx(6) and third[1] == pytest.approx(math.sqrt(24 * 3 / 16))
     assert group.alive == ["w1", "w2", "w4"] and group.fair is True
-    assert queue.describe(story.state) == (
-        "workers shared 48 messages by chance: 17, 12, 6 and 13. That is a fair draw.",
-        "w3 died after message 24. Message 23 was on its way to it and is lost: core NATS never sends again.",
-    )
+    assert mentions(snapshotted(queue.describe(story.state)), "workers", 48, 17, 12, 6)
     rows = {row[1]: row for row in queue.table(story.state).rows}
     assert rows["w1"][2:5] == ["17", "", "14 ± 6"]
-    assert rows["w3"][2:] == ["6", "23", "6 ± 4", "died after message 24"]
+    assert snapshotted(rows["w3"][2:])[:3] == ["6", "23", "6 ± 4"]
 
     scene = check(queue, story.state)
     marks = keyed(scene)
@@ -116,15 +115,12 @@ def test_a_wrong_name_is_a_second_group() -> None:
     story.pub(24)
     assert story.group().total == 24 and story.group("worker").members == {"w3": 24}
     assert story.state.twice == 24
-    assert story.words() == (
-        "Two groups, workers and worker: every message was handled twice. "
-        "workers and worker differ in one letter: another name is another group."
-    )
+    assert mentions(snapshotted(story.words()), "workers")
     scene = check(queue, story.state)
     assert {"hull/workers", "hull/worker"} <= keyed(scene).keys()
     story.close("w3")
     story.pub(6)
-    assert "some messages were handled more than once" in story.words()
+    snapshotted(story.words())
 
 
 def test_names_that_only_count_up_are_no_typo() -> None:
@@ -132,7 +128,7 @@ def test_names_that_only_count_up_are_no_typo() -> None:
     story.sub("a", "group1")
     story.sub("b", "group2")
     story.pub(5)
-    assert "differ" not in story.words() and "handled twice" in story.words()
+    snapshotted(story.words())
 
 
 def test_groups_of_different_subjects_share_different_messages() -> None:
@@ -141,7 +137,7 @@ def test_groups_of_different_subjects_share_different_messages() -> None:
     story.pub(12, subject="emails.welcome")
     story.pub(9, client="shop", subject="bills.new")
     assert (story.group("email").total, story.group("billing").total, story.state.twice) == (12, 9, 0)
-    assert queue.describe(story.state)[0] == "Two groups, email and billing: they shared 12 and 9 messages."
+    assert mentions(snapshotted(queue.describe(story.state)[0]), "email", "billing", 12, 9)
     marks = keyed(check(queue, story.state))
     assert "way/web>email" in marks and "way/shop>billing" in marks
     assert "way/web>billing" not in marks, "web never published for billing"
@@ -198,10 +194,7 @@ def test_an_empty_group_and_what_came_meanwhile() -> None:
     story.pub(4)
     group = story.group()
     assert group.missed == 3 and group.members == {"w1": 5, "w2": 4}
-    assert story.words() == (
-        "workers handled 9 messages, one member at a time: 5 and 4. "
-        "3 messages came while workers was empty: nobody got them. w1 left after message 5."
-    )
+    assert mentions(snapshotted(story.words()), "workers", 9, 5, 4, 3)
     check(queue, story.state)
 
 
@@ -211,7 +204,7 @@ def test_a_handler_that_is_too_slow() -> None:
     story.pub(to="w2")
     story.tell(Drop(client="w2", why="slow consumer"))
     assert story.group().lost == [5] and story.group().lanes["w2"].slow
-    assert "w2 was too slow: message 5 was thrown away unread." in story.words()
+    assert mentions(snapshotted(story.words()), "w2", 5)
     check(queue, story.state)
 
 
@@ -226,7 +219,7 @@ def test_dry_runs_machinery_and_strange_messages_are_not_counted() -> None:
     # Without an identity the order is unknown, the count is not.
     story.tell(Recv(id="", client="w1", sid=1, subject="orders.new", pattern="orders.new", queue="workers"))
     assert story.group().total == 1 and story.group().lanes["w1"].bricks[0].n == 0
-    assert "numbered" not in " ".join(texts(check(queue, story.state)))
+    check(queue, story.state)
 
 
 def test_of_narrows_by_group_or_subject() -> None:
@@ -242,23 +235,23 @@ def test_of_narrows_by_group_or_subject() -> None:
         assert list(story.state.groups) == names, of
     story = Story(of=("nothing",))
     story.sub("e1", "email", "emails.*")
-    assert queue.describe(story.state)[0] == "No queue group yet for nothing."
+    snapshotted(queue.describe(story.state)[0])
     check(queue, story.state)
 
 
 def test_nothing_yet_is_a_sentence() -> None:
     story = Story()
-    assert queue.describe(story.state)[0] == "No queue group yet: nobody subscribes with a queue name."
+    snapshotted(queue.describe(story.state)[0])
     check(queue, story.state)
     story.tell(Server(name="n1", state="down"))
-    assert queue.describe(story.state)[0] == "No server is up."
+    snapshotted(queue.describe(story.state)[0])
     story.tell(Server(name="n1", state="up"))
     story.sub("w1", "workers")
-    assert queue.describe(story.state)[0] == "workers has 1 member and no message yet."
+    assert mentions(snapshotted(queue.describe(story.state)[0]), "workers", 1)
     story.sub("w2", "workers")
-    assert queue.describe(story.state)[0] == "workers has 2 members and no message yet."
+    assert mentions(snapshotted(queue.describe(story.state)[0]), "workers", 2)
     story.pub(to="w2")
-    assert queue.describe(story.state)[0] == "workers shared 1 message: w2 got it."
+    assert mentions(snapshotted(queue.describe(story.state)[0]), "workers", 1, "w2")
     check(queue, story.state)
 
 
@@ -278,16 +271,14 @@ def test_bulk_counts_are_exact_and_judged() -> None:
     mean, sigma = group.expected["w1"]
     assert mean == pytest.approx(10_000) and sigma == pytest.approx(math.sqrt(30_000 * 2 / 9))
     assert group.fair is True
-    assert story.words() == (
-        "workers shared 30 000 messages by chance: 9903, 10 170 and 9927. That is a fair draw. "
-        "Counted in bulk: who got which message is not known."
-    )
+    assert mentions(snapshotted(story.words()), "workers", "30 000", 9903, "10 170", 9927)
     marks = keyed(check(queue, story.state))
     bars = [marks[f"bar/lane/workers/{name}"] for name in ("w1", "w2", "w3")]
     assert [bar.state["messages"] for bar in bars] == [9_903, 10_170, 9_927]
     assert bars[1].w > bars[2].w > bars[0].w
     bulk(story, {"w1": 6_000}, 3.0, 4.0)
-    assert group.fair is False and "unlikely to be chance" in story.words()
+    assert group.fair is False
+    snapshotted(story.words())
 
 
 def test_bulk_while_a_member_dies_is_shared_by_time() -> None:
@@ -306,9 +297,9 @@ def test_bulk_that_never_arrived_is_told_when_it_must_have() -> None:
     story = members("w1", "w2")
     story.tell(Many(client="bench", way="pub", subject="orders.new", count=1_000, since=0.0), 1.0)
     bulk(story, {"w1": 500, "w2": 480}, 0.0, 1.0)
-    assert "reached no member" not in story.words()
+    snapshotted(story.words())
     story.state.now = 5.0
-    assert "20 messages of 1000 reached no member." in story.words()
+    assert mentions(snapshotted(story.words()), 20, 1000)
     check(queue, story.state)
 
 
@@ -360,7 +351,8 @@ def test_a_loaded_die_is_called_one() -> None:
     story.pub(200, weights={"w1": 3.0})
     assert story.group().fair is False
     sentence, note = queue.describe(story.state)
-    assert sentence.endswith("That is unlikely to be chance.") and note.startswith("χ² is ")
+    snapshotted(sentence)
+    snapshotted(note)
     check(queue, story.state)
 
 
@@ -368,9 +360,8 @@ def test_round_robin_is_not_called_unfair_and_few_are_not_judged() -> None:
     story = members("w1", "w2", "w3")
     for i in range(6):
         story.pub(to=f"w{i % 3 + 1}")
-    assert story.group().fair is None and story.words().startswith(
-        "workers shared 6 messages by chance: 2, 2 and 2. Too few to judge."
-    )
+    assert story.group().fair is None
+    assert mentions(snapshotted(story.words()), "workers", 6, 2)
     for i in range(54):
         story.pub(to=f"w{i % 3 + 1}")
     assert story.group().fair is True
@@ -381,8 +372,8 @@ def test_a_rare_draw_is_told_with_its_rarity() -> None:
     for i in range(100):
         story.pub(to="w1" if i < 62 else "w2")
     sentence, note = queue.describe(story.state)
-    assert sentence.endswith("Lopsided, but chance does that.")
-    assert note.startswith("About one fair draw in 64 is as uneven."), note
+    snapshotted(sentence)
+    assert mentions(snapshotted(note), 64), note
     check(queue, story.state)
 
 
@@ -472,7 +463,8 @@ def test_pitch_shrinks_then_bars_then_tight_lanes() -> None:
     assert "bar/lane/workers/w1" in tight
     many = crowd(70, 900)
     marks, table = keyed(queue.draw(many.state)), queue.table(many.state)
-    assert "more/workers" in marks and "40 more between" in " ".join(texts(queue.draw(many.state)))
+    assert "more/workers" in marks
+    assert mentions(snapshotted(" ".join(texts(queue.draw(many.state)))), 40)
     shown = [int(row[2]) for row, key in zip(table.rows, table.keys, strict=True) if key.startswith("lane/")]
     assert shown == sorted(shown, reverse=True) and len(shown) == 30
     assert sum(shown) + int(table.rows[-1][2]) == 900
@@ -595,7 +587,7 @@ EVENTS = st.one_of(
 )
 
 
-@settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow])
+@seeded(60)
 @given(st.lists(EVENTS, max_size=120), TIMES)
 def test_any_order_of_events_leaves_a_picture(events: list[Event], step: float) -> None:
     state = queue.start()

@@ -12,8 +12,15 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.views import queue
 from natslab.views.queue import State
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
+from tests.kit.wording import mentions
 from tests.views.pictures import check
+
+pytestmark = pytest.mark.live_pictures
+
+#: The view calls one fair draw in a thousand unfair, so the tests' limit for p is far lower.
+NEVER_BY_CHANCE = 1e-7
 
 # --- a real server ---------------------------------------------------------------------------
 
@@ -55,7 +62,7 @@ def test_a_real_group_is_a_fair_draw() -> None:
     assert group.total == 320 and group.losses == 0 and group.missed == 0
     assert list(group.members) == ["w1", "w2", "w3", "w4"] and all(group.members.values())
     assert group.expected["w3"][0] == pytest.approx(50) and group.lanes["w3"].went == 200
-    assert group.fair is not False, (group.members, group.p)
+    assert group.p > NEVER_BY_CHANCE, group.members
     for name, (mean, sigma) in group.expected.items():
         assert abs(group.members[name] - mean) < 5 * sigma
     assert state.plain == {"audit": 320}
@@ -76,6 +83,7 @@ def test_a_real_burst_is_counted_exactly() -> None:
             await w.hub.sync()
             for _ in range(20_000):
                 await web.publish("orders.new", b"x")
+            await until(lambda: sum(client.stats["in_msgs"] for client in w.hub.clients.values()) >= 40_000)
             await w.settle()
             passed = sum(w.passed("recv", f"w{i + 1}") for i in range(3))
             state = queue.start()
@@ -88,7 +96,7 @@ def test_a_real_burst_is_counted_exactly() -> None:
     assert passed == 20_000
     assert sum(group.members.values()) == group.total == group.issued == 20_000
     assert state.plain == {"audit": 20_000} and group.bulk > 10_000
-    assert group.fair is not False, (group.members, group.p)
+    assert group.p > NEVER_BY_CHANCE, group.members
     assert sum(mean for mean, _ in group.expected.values()) == pytest.approx(20_000)
     check(queue, state)
 
@@ -115,7 +123,7 @@ def test_a_member_that_is_not_the_labs_is_counted_by_the_server_and_chance_is_no
                 await web.publish("orders.new", b"x")
             await web.flush()
             await web.flush()  # one is no barrier
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(TIMEOUT):
                 while sum(heard.values()) < 5_000:
                     await asyncio.sleep(0.001)
             state = lab.view("queue").state
@@ -129,6 +137,7 @@ def test_a_member_that_is_not_the_labs_is_counted_by_the_server_and_chance_is_no
     assert group.members == heard and group.total == 5_000
     assert group.fair is None and group.expected == {"w1": (0, 0), "theirs": (0, 0)}
     sentence, note = queue.describe(state)
-    assert sentence.startswith("workers shared 5000 messages: ") and "chance" not in sentence + note
-    assert "theirs is not a client of this lab: the server counts it." in note
+    assert mentions(sentence, "workers", 5000)
+    assert "chance" not in sentence + note
+    assert mentions(note, "theirs")
     check(queue, state)

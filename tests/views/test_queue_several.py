@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+
+import nats.errors
+import pytest
 
 from natslab.lab import Lab
 from natslab.tape.event import Conn, Server
 from natslab.views import queue
-from tests.views.pictures import check
+from tests.kit.wording import mentions
+from tests.views.pictures import check, snapshotted
 from tests.views.queues import Story, bulk, texts
 
 # --- several servers ----------------------------------------------------------------------------
@@ -25,12 +30,15 @@ def spread_out(**places: str) -> Story:
 
 
 def test_members_on_several_servers_say_where_they_are() -> None:
+    places = ("C-n1", "C-n2", "C-n3")
     story = spread_out(w1="C-n1", w2="C-n2", w3="C-n3")
     story.pub(60)
     scene = check(queue, story.state)
-    assert {"at C-n1", "at C-n2", "at C-n3"} <= set(texts(scene))
-    assert [row[-1] for row in queue.table(story.state).rows[1:]] == ["at C-n1", "at C-n2", "at C-n3"]
-    assert queue.describe(story.state)[1] == "Each message goes to one member, chosen at random."
+    assert mentions(texts(scene), *places)
+    assert all(
+        mentions(row[-1], place) for row, place in zip(queue.table(story.state).rows[1:], places, strict=True)
+    )
+    snapshotted(queue.describe(story.state)[1])
     assert all(19 < lane.mean < 21 for lane in story.group().lanes.values())
 
 
@@ -40,9 +48,7 @@ def test_a_fair_draw_is_one_among_the_members_of_one_cluster() -> None:
     means = {name: round(lane.mean, 6) for name, lane in story.group().lanes.items()}
     assert means == {"w1": 30, "w2": 30, "w3": 0}
     assert story.group().fair is True
-    assert queue.describe(story.state)[1] == (
-        "Members in the publisher's own cluster come first; others get it when there is none."
-    )
+    snapshotted(queue.describe(story.state)[1])
     check(queue, story.state)
     # In bulk the same.
     story = spread_out(w1="EAST-n1", w2="EAST-n2", w3="WEST-n1")
@@ -55,19 +61,34 @@ def test_draws_across_leafnodes_are_not_judged() -> None:
     story.pub(60, weights={"w1": 2.0, "w3": 0.0})
     assert story.group().fair is None and story.group().apart
     sentence, note = queue.describe(story.state)
-    assert sentence.startswith("workers shared 60 messages: ")
-    assert note == "Members at the publisher's own server come first; others get it when there is none."
+    assert mentions(snapshotted(sentence), "workers", 60)
+    snapshotted(note)
     check(queue, story.state)
 
 
+@pytest.mark.live_pictures
 def test_a_real_group_across_servers_is_a_fair_draw_and_across_leafnodes_a_near_one() -> None:
+    async def reply(message) -> None:
+        await message.respond(b"")
+
+    async def wait_until_known(publisher, name: str) -> None:
+        """Interest spreads in order: once this request is answered, the queue subscription is known too."""
+        async with asyncio.timeout(30):
+            while True:
+                with contextlib.suppress(nats.errors.NoRespondersError, nats.errors.TimeoutError):
+                    await publisher.request(f"ready.{name}", timeout=1)
+                    return
+                await asyncio.sleep(0.01)
+
     async def go(lab: Lab, rows: list[tuple[str, str]], where: str) -> None:
         for name, place in rows:
             member = await lab.hub.connect(name, lab.fleet.login(name=place))
             await member.subscribe("jobs", queue="workers")
-            await member.flush()
+            await member.subscribe(f"ready.{name}", cb=reply)
+            await member.sync()
         publisher = await lab.hub.connect("shop", lab.fleet.login(name=where))
-        await asyncio.sleep(0.5)  # until every server knows of every member
+        for name, _ in rows:
+            await wait_until_known(publisher, name)
         for _ in range(90):
             await publisher.publish("jobs", b"")
             await asyncio.sleep(0.002)
@@ -78,7 +99,8 @@ def test_a_real_group_across_servers_is_a_fair_draw_and_across_leafnodes_a_near_
         state = lab.view("queue").state
         check(queue, state)
         group = state.groups["workers"]
-        assert group.total == 90 and group.fair is not False
+        # One fair draw in a thousand is called unfair, so the limit here is far lower.
+        assert group.total == 90 and group.p > 1e-7
         assert queue.table(state).rows[1][-1] == "at n1"
     with Lab.leafnodes() as lab:
         lab.do(go(lab, [("w1", "hub"), ("w2", "edge1")], "edge1"))

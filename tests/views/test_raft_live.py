@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator
 
 import pytest
 
 from natslab.commands.run import parse
 from natslab.drawing.scene import walk
+from natslab.playback.view import View
 from natslab.views import raft
-from natslab.views.raft.state import up
+from natslab.views.raft import focus as facts
+from natslab.views.raft.state import leader_of, up
 from tests.kit.replicas import Trio, play, trio
-from tests.views.pictures import check
+from tests.kit.wording import mentions
+from tests.views.pictures import check, keyed
+
+pytestmark = pytest.mark.live_pictures
 
 
 @pytest.fixture(scope="module")
@@ -44,11 +48,10 @@ def test_a_leader_is_cut_off_one_dies_one_freezes(three: Trio) -> None:
     assert sum(e.messages for e in group.entries.values() if e.done >= 0) == 6, "one of seven was not stored"
     stored = [s for e in group.entries.values() for s in e.seqs]
     assert stored == sorted(stored)
-    assert [line.text for line in group.story if line.what == "server"][-1].endswith("goes on")
+    frozen, thawed = [line for line in group.story if line.what == "server"][-2:]
+    assert frozen.of == thawed.of and up(three.state, *thawed.of)
     film = parse("natslab picture raft ORDERS --film").run()
-    assert re.match(
-        r"\[raft\] n\d is dead; n\d asks for votes in term \d+, n\d grants, and n\d leads", repr(film)
-    )
+    assert repr(film).startswith("[raft] ") and mentions(repr(film).partition("\n")[0], "n1", "n2", "n3")
     assert [row.split()[1] for row in repr(film).split("\n")[3:]] == ["healthy", "silence", "votes", "after"]
 
 
@@ -60,8 +63,9 @@ def test_a_step_down_takes_no_time(three: Trio) -> None:
     group = three.group
     won = next(e for e in reversed(group.elections) if e.won)
     assert (won.before, won.term) == (before, term + 1)
-    assert f"{before} steps down" in [line.text for line in group.story]
-    assert f"{won.who} asks for votes in term {term + 1}: {before} hands over to it" in three.told()
+    newest = {line.what: line for line in group.story}
+    assert (newest["down"].of, newest["ask"].of) == ([before], [won.who])
+    assert mentions(newest["ask"].text, term + 1, before)
     scene = raft.draw(three.state)
     assert scene.burst is not None
     assert not scene.burst.auto
@@ -91,9 +95,9 @@ def test_the_majority_is_lost_and_comes_back(three: Trio) -> None:
     three.lab.server(first).kill()
     three.lab.server(second).freeze()
     assert not three.publish(leader, timeout=1.0)
-    assert "No majority: nobody reaches another, 2 of 3 are needed." in three.view.describe()
-    three.until(lambda: "1 entry waits" in three.view.describe())
-    three.until(lambda: "got no answer" in three.told())
+    assert not any(side.enough for side in facts.sides(three.state, three.group))
+    three.until(lambda: len(facts.open_entries(three.state, three.group)) == 1)
+    three.until(lambda: any(line.what == "timeout" for line in three.group.story))
     check(raft, three.state)
     three.until(lambda: three.group.lost, 40)
     three.lab.server(second).thaw()
@@ -105,18 +109,25 @@ def test_the_majority_is_lost_and_comes_back(three: Trio) -> None:
 
 def test_the_meta_group_and_a_consumer_have_rings_of_their_own(three: Trio) -> None:
     parse("js consumer add ORDERS billing --pull --defaults --replicas 3").run()
+
+    def led_group(view: View) -> str | None:
+        state = view.state
+        group = facts.focus(state)
+        return group.title if group and leader_of(state, group) else None
+
     billing = three.lab.view("raft", "ORDERS", "billing")
-    three.until(lambda: "leads ORDERS > billing in term" in billing.describe())
+    three.until(lambda: led_group(billing) == "ORDERS > billing")
     check(raft, billing.state)
     every = three.lab.view("raft")
-    three.until(lambda: "leads ORDERS in term" in every.describe())
-    scene = check(raft, every.state)
+    three.until(lambda: led_group(every) == "ORDERS")
+    state = every.state
+    others = facts.others(state, state.group("ORDERS"))
+    assert sorted(group.type for group in others) == ["consumer", "meta"]
+    assert {facts.key_of(group) for group in others} <= set(keyed(check(raft, state)))
     meta = three.lab.view("raft", "meta")
-    three.until(lambda: "leads the meta group in term" in meta.describe())
-    assert "Two more groups" in [t for m in walk(scene.marks) for t, _ in getattr(m, "runs", [])]
+    three.until(lambda: led_group(meta) == state.groups["_meta_"].title)
     picture = three.lab.view("raft", "ORDERS").picture()
-    assert repr(picture).startswith("[raft] ")
-    assert "Known to leader" in repr(picture)
+    assert repr(picture).startswith("[raft] ") and mentions(repr(picture), *raft.table(state).columns)
 
 
 @pytest.mark.soak

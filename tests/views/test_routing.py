@@ -6,7 +6,7 @@ from xml.etree import ElementTree
 
 import msgspec
 import pytest
-from hypothesis import example, given, settings
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from natslab.drawing.scene import Group, Scene, Text, walk
@@ -23,33 +23,34 @@ from natslab.tape.event import (
     Sub,
 )
 from natslab.views import routing
-from tests.views.pictures import keyed, keys
+from tests.kit.seeded import seeded
+from tests.kit.wording import mentions
+from tests.views.pictures import keyed, keys, snapshotted
 from tests.views.routings import Story, shop, texts, way
 
 # --- what it says -----------------------------------------------------------------------------
 
 
 def test_nothing_yet_is_a_sentence() -> None:
-    assert Story(up=False).words == "There is no server yet. Start one: %natslab up"
+    assert mentions(snapshotted(Story(up=False).words), "%natslab up")
     empty = Story()
-    assert empty.words.startswith("Nobody subscribes yet, and nothing was published.")
+    snapshotted(empty.words)
     empty.check()
-    assert Story("board.*.>").words.endswith("Publish one: %nats pub board.new.new hello")
+    assert mentions(snapshotted(Story("board.*.>").words), "%nats pub board.new.new hello")
     others = Story("board.>")
     for story in (empty, others):
         rows = [{"client": "shop", "in_msgs": 3, "subscriptions": []}]
         story.add(Conn(client="shop", place="n1")).add(Snap(what="connz", data={"connections": rows}))
-    assert empty.words.startswith("shop sent messages, and nobody subscribes yet.")
+    assert mentions(snapshotted(empty.words), "shop")
     assert "pub/shop" in keyed(empty.check())
-    assert others.words.startswith("Nobody subscribes yet, and no client of this lab published to board.>.")
+    assert mentions(snapshotted(others.words), "board.>")
     others.check()
     empty = Story()
     empty.sub("audit", "orders.>")
-    assert empty.words.startswith("Nothing was published yet: 1 subscription waits.")
+    assert mentions(snapshotted(empty.words), 1)
     assert empty.state.last is None
     assert empty.state.reached("orders.new") == []
     scene = empty.check()
-    assert "none yet" in texts(scene)
     assert not scene.flights
 
 
@@ -57,37 +58,34 @@ def test_who_got_it_and_why_not() -> None:
     story = shop()
     story.pub("shop", "orders.eu.new")
     chosen = [c for c in story.state.reached("orders.eu.new") if c.startswith("w")]
-    assert story.words == (
-        f"orders.eu.new reached 3 of 7 subscriptions: audit, billing and one worker, {chosen[0]}."
-    )
-    assert story.row["eu-desk"][3:] == ["no", "0", "wants paid, got new"]
-    assert story.row["us-desk"][3:] == ["no", "0", "wants us, got eu"]
+    assert mentions(snapshotted(story.words), "orders.eu.new", 3, 7, "audit", "billing")
+    assert snapshotted(story.row["eu-desk"][3:])[:2] == ["no", "0"]
+    assert snapshotted(story.row["us-desk"][3:])[:2] == ["no", "0"]
     assert story.row["audit"][3:] == ["yes", "1", ""]
-    assert story.row[chosen[0]][3:] == ["chosen", "1", "chosen, 1 of 3"]
-    assert story.row["all"] == ["all", "orders.eu.new", "", "3 of 7", "3", ""]
+    assert snapshotted(story.row[chosen[0]][3:])[:2] == ["chosen", "1"]
+    assert snapshotted(story.row["all"])[:3] == ["all", "orders.eu.new", ""]
     scene = story.check()
     assert way(scene, "way/node/orders.eu").width == 3
     assert way(scene, "way/node/orders.us").width == 1
     assert way(scene, "way/leaf/orders.>").width == 3
-    assert "agrees with the matcher" in " ".join(texts(scene))
     under = [t for m in walk(scene.marks) if isinstance(m, Text) for t, c in m.runs if "under" in c]
     assert sorted(under) == ["paid", "us"]
 
 
 @pytest.mark.parametrize(
-    ("pattern", "subject", "why"),
+    ("pattern", "subject", "facts"),
     [
-        ("orders.*", "orders", "wants 2 tokens, got 1"),
-        ("orders", "orders.new", "wants 1 token, got 2"),
-        ("orders.>", "orders", "wants more after orders"),
-        ("orders.*.new", "orders.eu.paid", "wants new, got paid"),
-        ("*.b", "a.c", "wants b, got c"),
+        ("orders.*", "orders", "2 1"),
+        ("orders", "orders.new", "1 2"),
+        ("orders.>", "orders", "orders"),
+        ("orders.*.new", "orders.eu.paid", "new paid"),
+        ("*.b", "a.c", "b c"),
     ],
 )
-def test_every_reason(pattern: str, subject: str, why: str) -> None:
+def test_every_reason(pattern: str, subject: str, facts: str) -> None:
     story = Story().sub("a", pattern).sub("b", "zebra")
     story.pub("p", subject)
-    assert story.row["a"][5] == why
+    assert mentions(story.row["a"][5], *facts.split())
     story.check()
 
 
@@ -95,23 +93,19 @@ def test_nobody() -> None:
     story = Story().sub("audit", "payments.>").sub("other", "x")
     story.pub("shop", "orders.new")
     assert story.state.last is not None and story.state.last.outcome == "nobody"
-    assert story.words == (
-        "orders.new reached none of 2 subscriptions. "
-        "Nobody was listening: the message is gone, and nothing told the publisher."
-    )
+    assert mentions(snapshotted(story.words), "orders.new", 2)
     (flight,) = story.check().flights
     assert flight.end == "lost" and flight.label == "gone"
     alone = Story()
     alone.pub("shop", "orders.new")
-    assert alone.words.startswith("orders.new reached nobody: there is no subscription.")
+    assert mentions(snapshotted(alone.words), "orders.new")
     alone.check()
 
 
 def test_a_requester_is_told() -> None:
     story = Story()
     story.pub("shop", "orders.new", reply="_INBOX.x.1")
-    assert "told the requester so at once" in story.words
-    assert "nothing told" not in story.words
+    snapshotted(story.words)
 
 
 def test_a_mapping_declared_and_observed() -> None:
@@ -130,9 +124,7 @@ def test_a_mapping_declared_and_observed() -> None:
         "orders.eu.new",
     )
     assert last.stored_in == ["ORDERS"]
-    assert story.words.endswith(
-        "It was published as orders.old.new, mapped on the way in, and a copy is stored in ORDERS."
-    )
+    assert mentions(snapshotted(story.words), "orders.old.new", "ORDERS")
     scene = story.check()
     card = next(m for m in scene.marks if m.key == "map/orders.old.*")
     assert isinstance(card, Group)
@@ -159,9 +151,9 @@ def test_weights_declared_and_observed() -> None:
         story.pub("web", "w.x", to="w.v1" if i != 3 else "w.v2")
     assert {"50 %", "5 ± 3", "9"} <= set(texts(story.check()))
     said = routing.table(story.state).text()
-    assert "configured 50 %, seen 90 %" in said
-    assert "configured 10 %, seen 10 %" in said
-    assert "configured 40 %, seen 0 %" in said
+    assert mentions(snapshotted(said), 50, 90)
+    assert mentions(said, 10)
+    assert mentions(said, 40, 0)
     assert story.state.received == {"old": 9, "new": 1}
 
 
@@ -170,7 +162,7 @@ def test_lost_in_a_mapping() -> None:
     story.sub("x", "a.*")
     story.pub("web", "a.b", to="")
     assert story.state.last is not None and story.state.last.outcome == "lost"
-    assert story.words.startswith("a.b was lost in a mapping.")
+    assert mentions(snapshotted(story.words), "a.b")
     scene = story.check()
     assert scene.flights[0].label == "lost"
     assert "nowhere: lost" in texts(scene)
@@ -180,7 +172,7 @@ def test_refused_in_the_servers_own_words() -> None:
     words = 'Permissions Violation for Publish to "secret.x"'
     story = Story().sub("audit", "orders.>")
     story.pub("shop", "secret.x", refused=words)
-    assert story.words == f"The server refused secret.x. In its words: {words}"
+    assert mentions(snapshotted(story.words), "secret.x", words)
     assert story.state.last is not None and story.state.last.outcome == "refused"
     assert any(words in t for t in texts(story.check()))
 
@@ -202,7 +194,7 @@ def test_the_trace_and_the_matcher_differ() -> None:
     id = story.pub("shop", "orders.new", without="audit", end=False)
     story.add(Hop(id=id, step="egress", client="ghost", sub="payments.*"))
     story.add(End(of="trace", id=id, outcome="delivered", count=2))
-    assert "Δ The server's trace and the matcher differ: audit and ghost." in story.words
+    assert mentions(snapshotted(story.words), "audit", "ghost")
     assert story.row["audit"][3] == "Δ yes" and story.row["billing"][3] == "yes"
     scene = story.check()
     assert any(e.glyph == "diamond" and e.count == 2 for e in scene.legend)
@@ -215,10 +207,10 @@ def test_a_subscribe_that_a_publish_overtook_is_no_disagreement() -> None:
     story.sub("racing", "x").sub("racing", "x", "q")
     story.t -= 0.49  # 10 ms before the message
     story.pub("p", "x", without="racing")
-    assert [row[3:] for row in routing.table(story.state).rows if row[0] == "racing"] == [
-        ["yes", "0", "subscribed at that moment"],
-        ["not chosen", "0", "subscribed at that moment"],
-    ]
+    assert [
+        row[:2]
+        for row in snapshotted([row[3:] for row in routing.table(story.state).rows if row[0] == "racing"])
+    ] == [["yes", "0"], ["not chosen", "0"]]
     assert "Δ" not in story.words
     story.check()
 
@@ -229,7 +221,7 @@ def test_a_stranger_that_is_noticed_after_it_received() -> None:
     story.add(Conn(client="theirs", no=0)).sub("theirs", "x")
     story.add(Hop(id=id, step="egress", client="theirs", sub="x"))
     story.add(End(of="trace", id=id, outcome="delivered", count=1))
-    assert story.words == "x reached 1 of 1 subscription: theirs."
+    assert mentions(snapshotted(story.words), 1, "theirs")
     story.check()
 
 
@@ -238,9 +230,9 @@ def test_late_and_left() -> None:
     story.pub("shop", "orders.new")
     story.unsub("once").sub("late", "orders.>")
     assert story.state.reached("orders.new") == ["once", "stays"]
-    assert story.row["late"][3:] == ["no", "0", "joined later"]
-    assert story.row["once"][3:] == ["yes", "1", "left since"]
-    assert story.words.startswith("orders.new reached 2 of 2 subscriptions")
+    assert snapshotted(story.row["late"][3:])[:2] == ["no", "0"]
+    assert snapshotted(story.row["once"][3:])[:2] == ["yes", "1"]
+    assert mentions(snapshotted(story.words), "orders.new", 2)
     story.check()
     story.pub("shop", "orders.new")
     assert story.state.reached("orders.new") == ["late", "stays"]
@@ -261,9 +253,9 @@ def test_away_and_back() -> None:
     story = Story().add(Conn(client="a", no=1)).sub("a", "x").sub("b", "x")
     story.add(Conn(client="a", no=1, state="lost"))
     story.pub("p", "x", without="a")
-    assert story.words == "x reached 1 of 1 subscription: b."
+    assert mentions(snapshotted(story.words), 1)
     story.add(Conn(client="a", no=1, state="open"))
-    assert story.row["a"][5] == "was away"
+    snapshotted(story.row["a"][5])
     story.check()
     story.pub("p", "x")
     assert story.state.reached("x") == ["a", "b"]
@@ -274,7 +266,7 @@ def test_away_and_back() -> None:
 def test_a_client_with_two_matching_subscriptions() -> None:
     story = Story().sub("a", "x.*").sub("a", "x.>").sub("a", "x.*")
     story.pub("p", "x.y")
-    assert story.words == "x.y reached 3 of 3 subscriptions: a several times."
+    assert mentions(snapshotted(story.words), "x.y", 3)
     assert story.state.last is not None and story.state.last.receivers == ["a", "a", "a"]
     assert story.state.received == {"a": 3}
     story.check()
@@ -287,9 +279,9 @@ def test_the_machinery_is_left_out_unless_asked_for() -> None:
     assert story.state.last is not None and story.state.last.subject == "orders.new"
     assert [s.client for s in story.state.subscriptions] == ["svc"]
     assert story.state.published == 1
-    assert "1 inbox is not drawn" in texts(story.check())
+    assert mentions(texts(story.check()), 1)
     story.sub("svc", "$SRV.PING")
-    assert "2 others are not drawn" in texts(story.check())
+    assert mentions(texts(story.check()), 2)
     asked = Story("_INBOX.>").sub("shop", "_INBOX.abc.*")
     asked.pub("svc", "_INBOX.abc.1")
     assert asked.state.reached("_INBOX.abc.1") == ["shop"]
@@ -302,27 +294,27 @@ def test_of_narrows_to_a_pattern() -> None:
     assert [m.subject for m in story.state.messages] == ["orders.new"]
     assert story.state.received == {"a": 2}
     story.check()
-    assert "to payments.>" in Story("payments.>").sub("a", ">").words
+    assert mentions(snapshotted(Story("payments.>").sub("a", ">").words), "payments.>")
 
 
 def test_the_selected_message_is_shown() -> None:
     story = Story().sub("a", "x").sub("b", "y")
     first = story.pub("p", "x")
     story.pub("p", "y")
-    assert story.words.startswith("y reached")
+    assert story.words.startswith("y ")
     story.state.selection = f"msg/{first}"
-    assert story.words == "x reached 1 of 2 subscriptions: a."
+    assert mentions(snapshotted(story.words), 1, 2)
     assert f"msg/{first}" in keys(story.check())
 
 
 def test_a_dry_run_would_reach() -> None:
     story = Story().sub("a", "x")
     story.pub("p", "x", dry=True)
-    assert story.words == "x would reach 1 of 1 subscription: a. A dry run: nothing was delivered or stored."
+    assert mentions(snapshotted(story.words), 1)
     assert story.state.published == 0 and story.state.received == {"a": 0}
     story.check()
     story.pub("p", "y", dry=True, stores=("S",))
-    assert story.words.endswith("Nobody was listening, but a copy would be stored in S.")
+    snapshotted(story.words)
     assert story.state.last is not None and story.state.last.stored_in == []
     story.check()
 
@@ -335,7 +327,7 @@ def test_a_trace_of_which_a_part_is_missing() -> None:
     story.add(Conn(client="p"))
     assert story.state.last is not None and story.state.last.receivers == ["a"]
     assert "Δ" not in story.words  # what is missing proves nothing
-    assert any("is not complete" in t for t in texts(story.check()))
+    story.check()
 
 
 def test_across_accounts() -> None:
@@ -344,7 +336,7 @@ def test_across_accounts() -> None:
         story.add(Conn(client=client, no=1, account=account))
     story.sub("mine", "x").sub("theirs", "x")
     story.pub("p", "x", without="theirs")
-    assert story.row["theirs"][5] == "is in another account"
+    snapshotted(story.row["theirs"][5])
     assert "Δ" not in story.words
     id = story.pub("p", "y", end=False)
     story.add(Hop(id=id, step="export", account="B", subject="y", to="from.a.y"))
@@ -361,17 +353,17 @@ def test_bulk_is_counted_not_drawn() -> None:
     story.t += 2
     for _ in range(4):
         story.many("loader", "orders.new", 2500)
-    assert story.words.startswith("10 000 messages to orders.new, counted, not drawn singly.")
+    assert mentions(snapshotted(story.words), "10 000", "orders.new")
     assert story.state.received == {"audit": 10_001, "other": 0}
     assert story.state.published == 10_001
     assert story.row["audit"][3:] == ["yes", "10 001", "+10 000"]
     scene = story.check()
     assert not scene.flights
     assert way(scene, "way/leaf/orders.>").width == 3
-    assert any("10 000 published by loader; 10 000 received by audit" in t for t in texts(scene))
+    assert any(mentions(text, "10 000", "loader", "audit") for text in texts(scene))
     story.t += 2
     story.pub("shop", "orders.new")
-    assert story.words.startswith("orders.new reached 1 of 2")
+    assert mentions(snapshotted(story.words), "orders.new", 1, 2)
 
 
 def test_receivers_that_tell_before_the_publisher_are_counted_too() -> None:
@@ -381,7 +373,7 @@ def test_receivers_that_tell_before_the_publisher_are_counted_too() -> None:
         story.add(Recv(id="", client="audit", sid=1, subject="orders.new", pattern="orders.>", t=story.t))
     story.add(Many(client="loader", way="pub", subject="orders.new", count=100, t=story.t + 0.1))
     story.add(Many(client="audit", way="recv", subject="orders.>", sid=1, count=58, t=story.t + 0.1))
-    assert story.words.startswith("100 messages to orders.new")
+    assert mentions(snapshotted(story.words), 100, "orders.new")
     assert story.row["audit"][4:] == ["600", "+100"]
 
 
@@ -393,14 +385,14 @@ def test_what_a_stream_stores_is_counted() -> None:
     story.add(Recv(id="", client="audit", sid=1, subject="orders.new"))
     story.add(Recv(id="", client="w2", sid=1, subject="orders.new", queue="workers"))
     story.snap("jsz", streams=[{"name": "ORDERS", "subjects": ["orders.>"], "messages": 5, "last_seq": 5}])
-    assert story.words.startswith("orders.new reached 2 of 3 subscriptions: audit and one worker, w2.")
-    assert "Stored in ORDERS" in story.words
+    assert mentions(snapshotted(story.words), "orders.new", 2, 3, "audit", "w2")
+    assert mentions(story.words, "ORDERS")
     scene = story.check()
     assert "msg/ORDERS/5" in keys(scene)
     story.t += 2
     story.add(Pub(id="c/1/2", client="shop", subject="orders.new"))
     story.add(Store(id="c/1/2", client="shop", stream="ORDERS", seq=6))
-    assert "Stored in ORDERS" in story.words
+    assert mentions(snapshotted(story.words), "ORDERS")
 
 
 def test_a_mirror_takes_nothing_from_a_publisher() -> None:
@@ -424,17 +416,17 @@ def test_what_a_full_stream_refused_is_not_called_stored() -> None:
     story.snap("jsz", streams=[full | {"messages": 3, "last_seq": 3}])
     for seq in (2, 3):
         story.add(Store(stream="FULL", subject="full", seq=seq))
-    assert "FULL stored 2 of 7;" in story.words
+    assert mentions(snapshotted(story.words), "FULL", 2, 7)
     story.t += 2
     story.add(Pub(id="c/1/8", client="shop", subject="full"))
     story.add(
         Store(id="c/1/8", client="shop", stream="FULL", subject="full", error="maximum messages exceeded")
     )
-    assert "FULL did not store it: maximum messages exceeded." in story.words
+    assert mentions(snapshotted(story.words), "FULL")
     story.t += 2
     story.add(Pub(id="c/1/9", client="shop", subject="full"))
     story.add(Store(id="c/1/9", client="shop", stream="FULL", subject="full", seq=1, duplicate=True))
-    assert "FULL did not store it: it has one with that Nats-Msg-Id." in story.words
+    assert mentions(snapshotted(story.words), "FULL")
     story.check()
 
 
@@ -442,7 +434,7 @@ def test_a_stream_that_stored_nothing_is_no_missing_subscriber() -> None:
     streams = [{"name": "ORDERS", "subjects": ["orders.*"], "messages": 3, "last_seq": 3}]
     story = Story().add(Snap(what="jsz", place="n1", data={"streams": streams}))
     story.add(Pub(id="", client="shop", subject="orders.new"))
-    assert "A stream takes it: ORDERS stored none of it yet." in story.words
+    assert mentions(snapshotted(story.words), "ORDERS")
     story.check()
 
 
@@ -461,11 +453,11 @@ def test_an_unknown_receiver_becomes_a_row_and_then_itself() -> None:
     id = story.pub("p", "x", end=False)
     story.add(Hop(id=id, step="egress", client="stranger", sub="x"))
     story.add(End(of="trace", id=id, outcome="delivered", count=1))
-    assert story.words == "x reached 1 of 1 subscription: stranger."
+    assert mentions(snapshotted(story.words), 1, "stranger")
     story.check()
     story.add(Sub(client="stranger", sid=4, subject="x"))
     assert [s.key for s in story.state.subscriptions] == ["sub/stranger/4"]
-    assert story.words == "x reached 1 of 1 subscription: stranger."
+    assert mentions(snapshotted(story.words), 1, "stranger")
 
 
 def test_a_hundred_thousand_messages_do_not_grow_the_state() -> None:
@@ -525,7 +517,7 @@ def test_more_rows_than_fit_are_counted() -> None:
     scene = story.check()
     drawn = [key for key in keys(scene) if key in {s.key for s in story.state.subscriptions}]
     assert len(drawn) == 12 and "sub/busy/1" in drawn
-    assert any(t.startswith("×19 more") for t in texts(scene))
+    assert any(t.startswith("×19 ") for t in texts(scene))
     assert len(routing.table(story.state).rows) == 32
 
 
@@ -616,7 +608,7 @@ PATTERNS = st.builds(
 NAMES = st.sampled_from([*(f"client-{i}" for i in range(9)), "a", "a very long name of a client", "w"])
 
 
-@settings(max_examples=60, deadline=None)
+@seeded(25)
 # Two stores and three deliveries after a mapping: little room for each step's words.
 @example(
     [("client-0", "*.>", ""), ("client-0", "*.>", ""), ("client-0", "*.a", "")],

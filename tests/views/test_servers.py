@@ -5,15 +5,18 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
+import pytest
 
 from natslab import Lab
 from natslab.tape.event import Server, Snap
 from natslab.tape.measurements import KEPT, Reading
 from natslab.views import servers
 from tests.kit.streams import go
-from tests.views.pictures import check
+from tests.kit.wording import mentions
+from tests.views.pictures import check, snapshotted
 
 
+@pytest.mark.live_pictures
 def test_a_lab_tells_its_past_only_when_asked_and_a_restart_is_no_negative_rate(wait_for: Any) -> None:
     with Lab.up() as lab:
         lab.look()
@@ -22,12 +25,12 @@ def test_a_lab_tells_its_past_only_when_asked_and_a_restart_is_no_negative_rate(
         view = lab.view("servers")
         first, *_, last = view.state.series["n1"]
         assert first.in_msgs < 5000 <= last.in_msgs <= lab.server("n1").report("varz")["in_msgs"]
-        wait_for(lambda: len(view.state.series["n1"]) > 2, 10)
+        wait_for(lambda: len(view.state.series["n1"]) > 2)
         lab.server("n1").restart()
-        wait_for(lambda: "n1 has restarted" in view.describe(), 10)
+        wait_for(lambda: view.state.restarts("n1"))
         assert min(rate for _, rate in view.state.points("n1", "in_msgs")) >= 0
         check(servers, view.state)
-        assert lab.view("servers", "n9").describe().startswith("No server has that name.")
+        snapshotted(lab.view("servers", "n9").describe())
 
 
 def test_of_many_servers_the_one_in_trouble_is_shown() -> None:
@@ -42,5 +45,5 @@ def test_of_many_servers_the_one_in_trouble_is_shown() -> None:
         servers.fold(state, Snap(place=name, what="load", data={"readings": msgspec.to_builtins(past)}))
     assert [name.partition("<")[0] for name in state.shown] == ["1", "15", "16", "17", "18", "19"]
     assert [rate for _, rate in state.points(name, "in_msgs")] == [19e6] * (KEPT - 1)
-    assert "counted 1 slow consumer" in servers.describe(state)[0]
+    assert mentions(snapshotted(servers.describe(state)[0]), 1)
     check(servers, state)

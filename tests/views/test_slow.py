@@ -13,6 +13,7 @@ from natslab.lab import Lab
 from natslab.tape.event import Server, Snap
 from natslab.views import slow
 from tests.kit.streams import Bench
+from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
 
@@ -52,21 +53,24 @@ def test_a_burst_between_two_readings(go: Bench, name: str, limits: Any, count: 
     assert (lane.sent, lane.taken, lane.lost, lane.waiting) == (count, len(handled), len(errors), 0)
     assert lane.peak >= 10 and ceiling in slow.table(state).text()
     # A report may catch the burst in the server too, which is a second lane.
-    assert f"{name} dropped {len(errors)} messages" in slow.describe(state)[0]
+    assert mentions(slow.describe(state)[0], name, len(errors))
 
 
-def test_what_waits_is_lost_by_close(go: Bench, wait_for: Callable[..., float]) -> None:
+def test_what_waits_is_lost_by_close(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     async def leave() -> None:
         client = await go.lab.connect("idle")
         await client.subscribe("jobs")
         await client.sync()
         go("nats pub jobs x --count 7")
         await client.sync()
-        wait_for(lambda: slow.describe(seen(go.lab, "jobs"))[0] == "idle is 7 messages behind.")
+        wait_for(lambda: [lane.waiting for lane in seen(go.lab, "jobs").lanes.values()] == [7])
+        assert slow.describe(seen(go.lab, "jobs"))[0] == snapshot
         await client.close()
 
     asyncio.run(leave())
-    assert slow.describe(seen(go.lab, "jobs"))[0] == "idle dropped 7 messages."
+    state = seen(go.lab, "jobs")
+    assert state.lane("idle").lost == 7
+    assert slow.describe(state)[0] == snapshot
 
 
 @pytest.mark.parametrize("name", ["own", "stranger"])
@@ -87,7 +91,7 @@ def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Calla
         alone = slow.start(())  # from nothing but the server's own report
         slow.fold(alone, Snap(place="n1", what="connz", data=n1.report("connz")))
         check(slow, alone)
-        assert alone.lane(name).sent == 30 and "max_pending not known" in slow.table(alone).text()
+        assert alone.lane(name).sent == 30 and not alone.lane(name).limit
 
         lab.do(camera.publish_many(name, bytes(10**6), 70))
         wait_for(lambda: seen(lab, name).lane(name).cut)
@@ -119,7 +123,7 @@ def test_many_readers_with_long_names_over_a_long_time() -> None:
             for cid in range(1, 21)
         ]
         slow.fold(state, Snap(t=n + n // 150 * 3600, place="n1", what="connz", data={"connections": rows}))
-    assert "and 15 more" in keyed(check(slow, state))["more"].runs[0][0]
+    assert mentions(keyed(check(slow, state))["more"].runs[0][0], 15)
     slow.fold(state, Server(t=9000, name="n1", state="down"))
     check(slow, state)
-    assert slow.describe(state)[0].endswith("is gone.")
+    assert all(lane.ended for lane in state.lanes.values())

@@ -12,9 +12,11 @@ from natslab.commands.run import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
 from natslab.servers.clients.jsapi import Api
+from natslab.tape.event import Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
 from natslab.views.stream.state import SLOTS
+from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
 NS = 1_000_000_000
@@ -58,12 +60,15 @@ class Desk:
         state: State = self.lab.view("stream", *of).state
         return state
 
+    def sentence(self):
+        return stream.describe(self.state("ORDERS"))[0]
+
     def stream(self, name: str = "ORDERS") -> Stream:
         return self.state(name).streams[name]
 
     def until(self, condition: Callable[[Stream], object], name: str = "ORDERS") -> Stream:
         """Wait until it holds and the picture agrees with the server; gives back the stream."""
-        self.wait(lambda: name in self.state(name).streams and condition(self.stream(name)), 10)
+        self.wait(lambda: name in self.state(name).streams and condition(self.stream(name)))
         check(stream, self.state(name), timed=True)
         check(stream, self.state(), timed=True)
         return self.stream(name)
@@ -104,7 +109,7 @@ def desk(shared: Lab, wait_for: Callable[..., float]) -> Iterator[Desk]:
             desk.do(f"js stream rm {name} -f")
 
 
-def test_max_msgs_discard_old(desk: Desk) -> None:
+def test_max_msgs_discard_old(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "orders.>", max_msgs=5)
     desk.pub("orders.eu", 4)
     desk.pub("orders.us", 4)
@@ -112,18 +117,18 @@ def test_max_msgs_discard_old(desk: Desk) -> None:
     assert orders.kept == [4, 5, 6, 7, 8] and orders.reasons == {"max_msgs": 3}
     assert orders.removed == {1: "max_msgs", 2: "max_msgs", 3: "max_msgs"}
     assert orders.per_subject == {"orders.eu": 1, "orders.us": 4}
-    assert "ORDERS keeps 5 of 8: 3 fell to max_msgs." in desk.lab.view("stream", "ORDERS").describe()
+    assert desk.sentence() == snapshot
     desk.agrees()
 
 
-def test_max_msgs_discard_new(desk: Desk) -> None:
+def test_max_msgs_discard_new(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "orders.>", max_msgs=3, discard="new")
     desk.pub("orders.eu", 5)
     orders = desk.until(lambda s: s.refused == 2 and s.messages == 3)
     assert orders.full == "max_msgs" and not orders.lets_in("orders.eu")
     answer = orders.answers["orders.eu"]
     assert (answer.what, answer.code, answer.count) == ("refused", 10077, 2)
-    assert "ORDERS is full, 3 of 3: it refuses orders.eu" in desk.lab.view("stream", "ORDERS").describe()
+    assert desk.sentence() == snapshot
     desk.pub("orders.eu", core=True)
     desk.agrees()
 
@@ -136,12 +141,20 @@ def test_max_bytes(desk: Desk) -> None:
     desk.agrees()
 
 
-def test_max_age(desk: Desk) -> None:
+def test_max_age(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "orders.>", max_age=NS // 2)
     desk.pub("orders.eu", 3)
     orders = desk.until(lambda s: s.reasons == {"max_age": 3})
     assert orders.kept == [] and orders.came == 3 and orders.first == 4
-    assert "ORDERS is empty: all 3 messages fell to max_age." in desk.lab.view("stream", "ORDERS").describe()
+    assert desk.sentence() == snapshot
+
+
+def test_max_age_of_messages_that_expired_before_they_were_read(desk: Desk) -> None:
+    desk.make("ORDERS", "orders.>", max_age=NS // 10)
+    with desk.lab.measured():  # the stream's files are not read meanwhile
+        desk.pub("orders.eu", 3)
+        desk.wait(lambda: desk.told()["first_seq"] == 4)
+    assert desk.until(lambda s: sum(s.reasons.values()) == 3).reasons == {"max_age": 3}
 
 
 def test_a_subject_at_its_limit_still_gets_in(desk: Desk) -> None:
@@ -168,12 +181,13 @@ def test_discard_new_per_subject(desk: Desk) -> None:
 
 
 def test_duplicates_inside_and_outside_the_window(desk: Desk) -> None:
-    desk.make("ORDERS", "orders.>", duplicate_window=NS // 2)
+    desk.make("ORDERS", "orders.>", duplicate_window=3600 * NS)
     desk.pub("orders.eu", 2, "-H Nats-Msg-Id:a")
     orders = desk.until(lambda s: s.duplicates == 1)
     assert orders.kept == [1] and orders.slots[1].twice == 1 and orders.slots[1].id == "a"
-    first = orders.slots[1].t
-    desk.wait(lambda: desk.lab.tape.now() > first + 1, 10)
+    desk.do("js stream edit ORDERS --dupe-window 100ms -f")
+    shortened = desk.lab.tape.now()
+    desk.wait(lambda: desk.lab.tape.now() > shortened + 1)
     desk.pub("orders.eu", 1, "-H Nats-Msg-Id:a")
     assert desk.until(lambda s: s.messages == 2).duplicates == 1
 
@@ -210,7 +224,7 @@ def test_the_lines_behind_the_marks_work(desk: Desk) -> None:
     desk.until(lambda s: s.reasons == {"deleted": 1, "purged": 1})
 
 
-def test_a_work_queue(desk: Desk) -> None:
+def test_a_work_queue(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "jobs", retention="workqueue")
     desk.consumer("ORDERS", "w")
     desk.pub("jobs", 5)
@@ -220,7 +234,7 @@ def test_a_work_queue(desk: Desk) -> None:
     assert orders.kept == [3, 4, 5] and orders.removed == {1: "acked", 2: "acked"}
     assert orders.readers["w"].hands[3].state == "out" and orders.readers["w"].hands[3].held
     scene = stream.draw(desk.state("ORDERS"))
-    assert "1 job waits for an ack, 2 for a pull." in scene.note[0][0]
+    assert scene.note[0][0] == snapshot
     desk.do(keyed(scene)["msg/ORDERS/3@w"].actions[0].line)
     orders = desk.until(lambda s: s.reasons == {"acked": 3})
     assert orders.kept == [4, 5]
@@ -254,12 +268,14 @@ def test_interest(desk: Desk, consumers: int) -> None:
 
 def test_ttl_of_one_message(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>", allow_msg_ttl=True)
+    desk.pub("orders.eu", 1)  # it keeps the file, so the next one can be read even after it has expired
+    desk.until(lambda s: s.kept == [1])
+    start = desk.lab.tape.head
     desk.pub("orders.eu", 1, "-H Nats-TTL:1s500ms")  # the server counts whole seconds
-    desk.pub("orders.eu", 1)
-    orders = desk.until(lambda s: s.messages == 2)
-    assert orders.slots[1].ttl == 1.0 and orders.expires(orders.slots[2]) == 0
-    orders = desk.until(lambda s: s.messages == 1)
-    assert orders.removed == {1: "ttl"} and orders.kept == [2]
+    orders = desk.until(lambda s: s.removed == {2: "ttl"} and s.kept == [1])
+    assert orders.expires(orders.slots[1]) == 0
+    stored = [e for e in desk.lab.tape.between(start, desk.lab.tape.head) if isinstance(e, Store)]
+    assert desk.lab.view("stream", "ORDERS").at(stored[0].n).streams["ORDERS"].slots[2].ttl == 1.0
 
 
 def test_rollup(desk: Desk) -> None:
@@ -283,12 +299,12 @@ def test_deleted_and_made_again_on_a_server(desk: Desk) -> None:
     assert orders.kept == [2] and orders.per_subject == {"orders.us": 1}
 
 
-def test_memory(desk: Desk) -> None:
+def test_memory(desk: Desk, snapshot) -> None:
     desk.make("ORDERS", "orders.>", storage="memory", max_msgs=3)
     desk.pub("orders.eu", 5)
     orders = desk.until(lambda s: s.messages == 3 and s.came == 5 and len(s.kept) == 3)
     assert orders.by_events and orders.kept == [3, 4, 5] and orders.reasons == {"max_msgs": 2}
-    assert "reconstructed from events" in desk.lab.view("stream", "ORDERS").describe()
+    assert desk.lab.view("stream", "ORDERS").describe() == snapshot
 
 
 def test_a_hundred_thousand(desk: Desk) -> None:
@@ -296,10 +312,11 @@ def test_a_hundred_thousand(desk: Desk) -> None:
     desk.do("nats pub orders.eu hello --count 100000 --as shop -q")
     orders = desk.until(lambda s: s.messages == 100_000 and s.counted == 100_000)
     assert len(orders.slots) <= SLOTS and orders.first == 1 and orders.last == 100_000
-    assert "ORDERS keeps all 100 000 messages that came." in desk.lab.view("stream", "ORDERS").describe()
+    assert mentions(desk.sentence(), "ORDERS", "100 000")
 
 
-def test_a_server_that_dies_keeps_what_is_in_its_files(wait_for: Callable[..., float]) -> None:
+@pytest.mark.live_pictures
+def test_a_server_that_dies_keeps_what_is_in_its_files(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:
         desk = Desk(lab, wait_for)
         desk.make("ORDERS", "orders.>", max_msgs=4)
@@ -309,7 +326,7 @@ def test_a_server_that_dies_keeps_what_is_in_its_files(wait_for: Callable[..., f
         desk.until(lambda s: s.reasons == {"max_msgs": 2})
         desk.until(lambda s: s.messages == 3, "MEM")
         lab.servers["n1"].kill()
-        assert "No server is up" in lab.view("stream", "ORDERS").describe()
+        assert lab.view("stream", "ORDERS").describe() == snapshot
         check(stream, desk.state(), timed=True)
         lab.servers["n1"].start()
         desk.until(lambda s: not s.messages, "MEM")

@@ -13,7 +13,8 @@ from natslab.errors import ClientError
 from natslab.tape.event import Snap
 from natslab.views import trust
 from tests.kit.streams import go
-from tests.views.pictures import check
+from tests.kit.wording import mentions
+from tests.views.pictures import check, snapshotted
 
 
 def after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
@@ -32,13 +33,13 @@ def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytes
     with Lab.up(auth="jwt") as lab:
         go("auth account add TEAM")
         assert not [event for event in lab.tape.between(0, lab.tape.head) if event.source == "logins"]
-        assert after(lab, "auth user add joe TEAM --credential j")["joe"] == ("none seen", "not pushed")
-        assert after(lab, "pub a b --creds j --timeout 500ms")["joe"] == ("timeout", "not pushed")
+        snapshotted(after(lab, "auth user add joe TEAM --credential j")["joe"])
+        assert snapshotted(after(lab, "pub a b --creds j --timeout 500ms")["joe"])[:1] == ("timeout",)
         (push,) = trust.draw(lab.view("trust").state).controls
-        assert after(lab, push.line)["joe"] == ("refused earlier", "")
+        snapshotted(after(lab, push.line)["joe"])
         listener = go("sub a --creds j")
         assert after(lab, "auth user rm joe TEAM --revoke -f")["joe"] == ("connected", "")
-        assert "TEAM was changed but not pushed" in lab.view("trust").describe()
+        assert mentions(snapshotted(trust.describe(lab.view("trust").state)), "TEAM")
         go(push.line)
         listener.wait()
         assert after(lab)["joe"] == ("User Authentication Revoked", "revoked")
@@ -47,9 +48,9 @@ def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytes
 def test_passwords_and_a_token() -> None:
     with Lab.up() as lab:
         gate = lab.token_server()
-        assert after(lab, "pub a b --user ann --password s3cret")["ann"][1] == "unknown user"
+        snapshotted(after(lab, "pub a b --user ann --password s3cret")["ann"][1])
         assert after(lab, "natslab user add ann", "sub a --user ann")["ann"] == ("connected", "")
-        assert after(lab, f"pub a b -s {gate.url} --token s3cret")["(no name)"][1] == "wrong token"
+        snapshotted(after(lab, f"pub a b -s {gate.url} --token s3cret")["(no name)"][1])
         assert after(lab, f"pub a b -s {gate.url} --token {gate.token}")["(no name)"] == ("accepted", "")
         assert not re.search(f"s3cret|{gate.token}", repr(lab.tape.between(0, lab.tape.head)))
     assert gate.server.state == "down"
@@ -86,5 +87,5 @@ def test_of_a_crowd_the_broken_are_shown(operator: dict[str, str] | None) -> Non
         Snap(what="trust", data={"operator": operator, "accounts": accounts, "users": [*users, broken]}),
     )
     check(trust, state)
-    assert "it is revoked" in trust.describe(state)[0]
-    assert trust.table(state).rows[-1][-1] == "3 accounts and 39 users not shown"
+    assert broken["fault"]["why"] in trust.describe(state)[0]
+    assert mentions(snapshotted(trust.table(state).rows[-1][-1]), 3, 39)

@@ -9,10 +9,11 @@ import pytest
 
 from natslab import Lab
 from natslab.sources.tap.dissector import Dissector
-from natslab.sources.tap.source import FRAMES
 from natslab.views import wire
 from tests.kit.streams import go
 from tests.views.pictures import check
+
+FRAMES = 50
 
 
 def seen(lab: Lab, *of: str) -> Any:
@@ -30,6 +31,7 @@ def seen(lab: Lab, *of: str) -> Any:
         ({"tls_first": True}, ("first", [], "")),
     ],
 )
+@pytest.mark.live_pictures
 def test_what_a_tap_reads(options: Any, expected: Any) -> None:
     with Lab.up(**options) as lab:
         go("%natslab tap ann")
@@ -45,7 +47,9 @@ def test_what_a_tap_reads(options: Any, expected: Any) -> None:
         socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
 
 
-def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape() -> None:
+@pytest.mark.live_pictures
+def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("natslab.sources.tap.source.FRAMES", FRAMES)
     with Lab.up() as lab:
         names = [f"{'W' * 60}{n}" for n in range(4)]
         lab.tap("ann", *names)

@@ -40,7 +40,8 @@ def test_connections_that_the_server_closes(deployment):
         refuse(deployment, connect("uploader") + b"PUB a 100000\r\n")
     refuse(deployment, connect("typo", "wrong"))
     levels = {"rotated": "trouble", "uploader": "trouble", "typo": "note"}
-    expect(deployment.attach(), *(("closed by the server", name, level) for name, level in levels.items()))
+    rule = "closed by the server"  # not a message
+    expect(deployment.attach(), *((rule, name, level) for name, level in levels.items()))
 
 
 def test_an_mqtt_client_that_reconnects(deployment):

@@ -45,7 +45,7 @@ def test_a_refused_leafnode_from_both_ends(deployment):
     assert deployment.address("hub", "leaf") in finding.evidence.text()
     hub = deployment.attach(on="hub")
     (finding,) = until(lambda: hub.look().troubles)
-    assert (finding.rule, finding.kind[:8]) == ("closed by the server", "leafnode")
+    assert (finding.rule, finding.kind[:8]) == ("closed by the server", "leafnode")  # not a message
 
 
 def test_an_inbound_leafnode_does_not_hide_a_missing_remote(deployment):

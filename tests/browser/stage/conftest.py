@@ -35,6 +35,25 @@ window.nextFrame = (n = 2) => new Promise(done => {
   const go = () => n-- > 0 ? requestAnimationFrame(go) : done();
   go();
 });
+// Resolves when the stage's own observer has been notified of the current layout, too.
+window.intersectionsReported = () => new Promise(done => {
+  const observer = new IntersectionObserver(() => { observer.disconnect(); done(); });
+  observer.observe(document.body);
+});
+"""
+
+#: A `setup` that stops the page's clock and timers. Only `advance(ms)` and `nextFrame` (1/60 s) move them.
+SIMULATED_CLOCK = """
+let now = 10000, lastId = 0;
+const timers = new Map(), realFrame = window.nextFrame;
+performance.now = () => now;
+window.setTimeout = (callback, ms = 0) => { timers.set(++lastId, [now + ms, callback]); return lastId; };
+window.clearTimeout = id => timers.delete(id);
+window.advance = ms => {
+  now += ms;
+  for (const [id, [due, callback]] of [...timers]) if (due <= now && timers.delete(id)) callback();
+};
+window.nextFrame = async (n = 2) => { while (n-- > 0) { advance(1000 / 60); await realFrame(1); } };
 """
 
 
@@ -102,12 +121,17 @@ class StagePage:
 
     def wait(self, condition: str) -> None:
         """Until a JavaScript expression is true."""
-        self.page.wait_for_function(condition, timeout=5_000)
+        self.page.wait_for_function(condition)
 
     def settled(self) -> None:
         """Until nothing moves: longer than any change and any flight."""
-        self.page.wait_for_function("() => !document.querySelector('.nl-travels, .nl-gone')", timeout=5_000)
+        self.page.wait_for_function("() => !document.querySelector('.nl-travels, .nl-gone')")
         self.page.wait_for_timeout(200)
+        self.page.evaluate("nextFrame(1)")  # a busy browser may not have drawn one meanwhile
+
+    def advance(self, milliseconds: float) -> None:
+        """Move the SIMULATED_CLOCK forward and draw one frame."""
+        self.page.evaluate("ms => { advance(ms); return nextFrame(1); }", milliseconds)
 
     def mark(self, key: str) -> Locator:
         return self.page.locator(f".natslab svg [data-key={json.dumps(key)}]")
@@ -131,6 +155,7 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
     if not module.is_file():
         pytest.fail("The stage is not built. Build it: cd labextension && npm ci && node scripts/build.mjs")
     css = "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
+    css += "* { animation-duration: 0s !important; }"  # a card that slides in would be measured on its way
     stage = StagePage(blank)
 
     def failed(error: Any) -> None:

@@ -11,7 +11,7 @@ from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Group, Legend, Mark, Rect, Scene
 from natslab.views._contract import selected
 
-from .conftest import cursor, full
+from .conftest import SIMULATED_CLOCK, cursor, full
 
 pytestmark = pytest.mark.browser
 
@@ -54,17 +54,18 @@ def test_a_button_does_its_line_by_click_and_by_enter(open_stage):
 
 
 def test_a_line_that_takes_a_while_says_so_and_then_what_went_wrong(open_stage):
-    stage = open_stage(full(scene(ACK)))
+    stage = open_stage(full(scene(ACK)), setup=SIMULATED_CLOCK)
     notice = stage.page.locator(".nl-notice")
     stage.mark(ACK.key).click()
     assert notice.is_hidden(), "most lines are done at once"
-    notice.wait_for()
+    stage.advance(1000)
+    assert notice.is_visible()
     assert "natslab ack ORDERS billing 7" in notice.inner_text()
     stage.emit({"op": "said", "line": "natslab ack ORDERS billing 7", "error": ""})
     assert notice.is_hidden()
     stage.mark(ACK.key).click()
-    stage.emit({"op": "said", "line": "natslab ack ORDERS billing 7", "error": "Message 7 is not held."})
-    assert "Message 7 is not held." in notice.inner_text()
+    stage.emit({"op": "said", "line": "natslab ack ORDERS billing 7", "error": "refusal 7"})
+    assert "refusal 7" in notice.inner_text()
     assert "runs" not in notice.inner_text()
 
 
@@ -130,19 +131,20 @@ def test_the_life_of_a_thing_is_a_bar_in_its_card(open_stage):
 
 
 def test_a_kernel_that_does_not_answer_has_ended(open_stage):
-    stage = open_stage(full(scene(ACK)))
+    stage = open_stage(full(scene(ACK)), setup=SIMULATED_CLOCK)
     pill = stage.page.locator(".nl-pill")
     stage.page.evaluate("window.m.part()")
     assert stage.sent("hello")[-1] == {"op": "hello"}
     stage.emit(full(scene(ACK), seq=9))
-    stage.page.wait_for_timeout(1300)
+    stage.advance(1300)
     assert pill.inner_text() == "LIVE", "it answered"
     stage.page.evaluate("window.m.part()")
-    stage.wait("document.querySelector('.nl-pill').textContent === 'ENDED'")
+    stage.advance(1300)
+    assert pill.inner_text() == "ENDED"
     stage.forget()
     stage.mark(ACK.key).click(force=True)
     assert stage.sent("act") == []
-    assert "Run the cell again" in stage.page.locator(".nl-waiting").inner_text()
+    assert "cell" in stage.page.locator(".nl-waiting").inner_text()
 
 
 def test_a_recording_says_what_it_is(open_stage):
@@ -162,9 +164,9 @@ def test_a_level_moves_evenly_until_the_next_frame(open_stage):
     def level(height: float) -> Rect:
         return Rect(key="level", x=100, y=200 - height, w=20, h=height, classes="fill flight level")
 
-    stage = open_stage(full(scene(level(80))))
+    stage = open_stage(full(scene(level(80))), setup=SIMULATED_CLOCK)
     stage.emit(delta(2, level(70)))
-    stage.page.wait_for_timeout(400)
+    stage.advance(400)
     seen = stage.page.evaluate(
         """async message => {
              window.m.emit(message);

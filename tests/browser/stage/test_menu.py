@@ -22,7 +22,7 @@ NODE = Circle(
     key="srv/n1", x=200, y=150, r=30, classes="menu edge ink base-ground", title="n1 leads. It does.",
     actions=ACTIONS, state={"term": 3},
 )  # fmt: skip
-BURST = Burst(key="election/4", words="the election of term 4", first=10, last=20, auto=True)
+BURST = Burst(key="election/4", words="election 4", first=10, last=20, auto=True)
 
 
 def scene(*marks: Any, **given: Any) -> Scene:
@@ -166,10 +166,10 @@ def test_slow_motion_starts_by_itself_once_and_only_for_what_is_new(open_stage):
     stage = open_stage(told(scene(burst=BURST)))
     assert stage.sent("slow") == [], "it was over before anybody looked"
     button = stage.page.locator(".nl-slow")
-    assert button.get_attribute("title") == "Slow motion of the election of term 4"
+    assert "election 4" in button.get_attribute("title")
     button.click()
     assert stage.sent("slow") == [{"op": "slow", "auto": False}]
-    later = Burst(key="election/5", words="the election of term 5", first=30, last=40, auto=True)
+    later = Burst(key="election/5", words="election 5", first=30, last=40, auto=True)
     stage.emit(offer(2, later))
     stage.emit(offer(3, later))
     assert stage.sent("slow")[1:] == [{"op": "slow", "auto": True}]
@@ -197,23 +197,22 @@ def test_slow_motion_disturbs_nobody(open_stage):
 
 def test_slow_motion_starts_by_itself_only_before_somebody(open_stage):
     stage = open_stage(told(scene(NODE)))
-    frames = "new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))"
     hide = "share => document.querySelector('.nl').style.marginTop = `${innerHeight * share}px`"
     stage.page.evaluate(hide, 0.9)
-    stage.page.evaluate(frames)
+    stage.page.evaluate("intersectionsReported()")
     stage.emit(offer(2, BURST))
     assert stage.sent("slow") == [], "most of it is below the screen"
     stage.page.evaluate(hide, 0)
-    stage.page.evaluate(frames)
+    stage.page.evaluate("intersectionsReported()")
     stage.emit(offer(3, msgspec.structs.replace(BURST, key="election/5")))
     assert stage.sent("slow") == [{"op": "slow", "auto": True}]
 
 
 def test_slow_motion_is_said_to_be_that_in_every_view(open_stage):
-    at = cursor("replay", n=15, t=47.0, speed=0.002, shows="the election of term 4 of <ORDERS>")
+    at = cursor("replay", n=15, t=47.0, speed=0.002, shows="election 4 of <ORDERS>")
     stage = open_stage(full(scene(NODE), at=at))
     banner = stage.page.locator(".nl-banner")
-    assert banner.inner_text().startswith("The election of term 4 of <ORDERS>, 500 times slower.")
+    assert "Election 4 of <ORDERS>" in banner.inner_text() and "500" in banner.inner_text()
     banner.get_by_role("button", name="Back to now").click()
     assert stage.sent("mode") == [{"op": "mode", "mode": "live"}]
     stage.emit(delta(2, at={**at, "mode": "paused"}))

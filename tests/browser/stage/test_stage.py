@@ -10,7 +10,7 @@ import pytest
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Action, Circle, Flight, Group, Legend, Mark, Path, Rect, Scene, Text, walk
 
-from .conftest import cursor, full
+from .conftest import SIMULATED_CLOCK, cursor, full
 
 pytestmark = pytest.mark.browser
 
@@ -60,7 +60,7 @@ def test_every_key_and_class_of_the_scene_is_drawn(open_stage):
 
 
 def test_a_changed_mark_moves_and_is_not_made_anew(open_stage):
-    stage = open_stage(full(scene(brick("a", 50), brick("b", 80))))
+    stage = open_stage(full(scene(brick("a", 50), brick("b", 80))), setup=SIMULATED_CLOCK)
     stage.page.evaluate("document.querySelector('[data-key=a]').mine = true")
     seen = stage.page.evaluate(
         """async message => {
@@ -97,7 +97,9 @@ def test_groups_are_joined_by_key_too(open_stage):
 
 
 def test_a_path_morphs_only_into_a_path_of_the_same_shape(open_stage):
-    stage = open_stage(full(scene(Path(key="p", d="M0 100L100 100", classes="edge ink"))))
+    stage = open_stage(
+        full(scene(Path(key="p", d="M0 100L100 100", classes="edge ink"))), setup=SIMULATED_CLOCK
+    )
     frames = """async message => {
       window.m.emit(message);
       const seen = new Set();
@@ -118,7 +120,6 @@ def test_a_path_morphs_only_into_a_path_of_the_same_shape(open_stage):
         frames, delta(4, Path(key="p", d="M0 100A9 9 0 0 0 50 60", classes="edge ink"))
     )
     assert flipped == ["M0 100A9 9 0 0 0 50 60"], "half an arc flag is not a path"
-    stage.settled()
     assert stage.page.locator(".nl-picture path.nl-gone").count() == 0
 
 
@@ -167,13 +168,12 @@ PLACES = """async ([message, key, frames]) => {
 
 
 def test_a_flight_travels_once_then_rests(open_stage):
-    stage = open_stage(full(scene()))
+    stage = open_stage(full(scene()), setup=SIMULATED_CLOCK)
     message = delta(2, flights=msgspec.to_builtins([flight("f")]))
     xs = stage.page.evaluate(PLACES, [message, "f", 40])
     assert xs[0] == 100
     assert xs == sorted(xs)
     assert len({x for x in xs if 100 < x < 700}) > 5, "it jumped"
-    stage.settled()
     assert stage.attribute("f", "transform") == "translate(710 200)"
     # The same key again is the same message: it stays where it is.
     again = stage.page.evaluate(PLACES, [{**message, "seq": 3}, "f", 5])
@@ -181,7 +181,7 @@ def test_a_flight_travels_once_then_rests(open_stage):
 
 
 def test_copies_of_one_message_are_one_dot_until_their_ways_part(open_stage):
-    stage = open_stage(full(scene()))
+    stage = open_stage(full(scene()), setup=SIMULATED_CLOCK)
     flights = [
         flight("near", d="M100 200H400V150", x=400, y=150, group="m", t1=1.5),
         flight("far", d="M100 200H400V280H800", x=800, y=280, group="m", t1=1.5),
@@ -205,10 +205,11 @@ def test_copies_of_one_message_are_one_dot_until_their_ways_part(open_stage):
 
 
 def test_a_flight_that_is_gone_still_arrives(open_stage):
-    stage = open_stage(full(scene()))
+    stage = open_stage(full(scene()), setup=SIMULATED_CLOCK)
     stage.emit(delta(2, flights=msgspec.to_builtins([flight("f")])), {**delta(3), "gone": ["f"]})
     assert stage.mark("f").count() == 1
-    stage.settled()
+    stage.advance(1000)  # it arrives
+    stage.advance(1000)  # and fades
     assert stage.mark("f").count() == 0
 
 
@@ -228,19 +229,23 @@ def test_while_paused_flights_are_at_rest(open_stage):
 
 def test_in_a_replay_flights_are_as_slow_as_it_is(open_stage):
     """Half a second at least in slow motion, and their own time by its factor."""
-    stage = open_stage(full(scene(), at=cursor("replay", speed=0.01)))
-    began = stage.page.evaluate("performance.now()")
-    stage.emit(
-        delta(2, flights=msgspec.to_builtins([flight("f", t1=1.015)]), at=cursor("replay", speed=0.01))
-    )
-    stage.wait("() => !document.querySelector('.nl-travels')")
-    assert 1_400 < stage.page.evaluate("performance.now()") - began < 3_000
-    stage = open_stage(full(scene(), at=cursor("replay", speed=0.01)))
+    replay = cursor("replay", speed=0.01)
+
+    def travel_time(dot: Flight) -> float:
+        stage = open_stage(full(scene(), at=replay), setup=SIMULATED_CLOCK)
+        return stage.page.evaluate(
+            """async message => {
+                 const began = performance.now();
+                 window.m.emit(message);
+                 while (document.querySelector('.nl-travels')) await nextFrame(1);
+                 return performance.now() - began;
+               }""",
+            delta(2, flights=msgspec.to_builtins([dot]), at=replay),
+        )
+
+    assert travel_time(flight("f", t1=1.015)) == pytest.approx(1500, abs=20)
     lone = flight("f", t1=1.0001, group="g", delay=1.0)
-    began = stage.page.evaluate("performance.now()")
-    stage.emit(delta(2, flights=msgspec.to_builtins([lone]), at=cursor("replay", speed=0.01)))
-    stage.wait("() => !document.querySelector('.nl-travels')")
-    assert 450 < stage.page.evaluate("performance.now()") - began < 900, "what it waits for was here before"
+    assert travel_time(lone) == pytest.approx(500, abs=20), "what it waits for was here before"
 
 
 def test_a_hollow_dot_keeps_its_outline_and_a_sign_stands_in_it(open_stage):
@@ -256,7 +261,7 @@ def test_a_hollow_dot_keeps_its_outline_and_a_sign_stands_in_it(open_stage):
 def test_nothing_moves_off_screen(open_stage):
     stage = open_stage(full(scene(brick("a", 50))), height=400)
     stage.page.evaluate("document.body.style.paddingTop = '3000px'")
-    stage.page.wait_for_timeout(150)
+    stage.page.evaluate("intersectionsReported()")
     message = delta(2, brick("a", 450), flights=msgspec.to_builtins([flight("f")]))
     assert stage.page.evaluate(PLACES, [message, "f", 1]) == [710]
     assert stage.attribute("a", "x") == "450"
@@ -410,14 +415,15 @@ def test_painting_is_reported_only_when_measured(open_stage):
 
 
 def test_the_sentence_is_announced_politely(open_stage):
-    stage = open_stage(full(scene(sentence=[("One.", "")])))
+    stage = open_stage(full(scene(sentence=[("One.", "")])), setup=SIMULATED_CLOCK)
     log = stage.page.locator("[role=log]")
     assert log.get_attribute("aria-live") == "polite"
     assert log.text_content() == "One."
     for i in range(2, 6):
         stage.emit(delta(i, head={"said": f"Number {i}."}))
     assert log.text_content() == "One.", "not more than one announcement in two seconds"
-    stage.wait("document.querySelector('[role=log]').textContent === 'Number 5.'")
+    stage.advance(2000)
+    assert log.text_content() == "Number 5."
     assert stage.root.get_attribute("aria-label") == "Test: Number 5."
 
 
@@ -429,7 +435,7 @@ def test_a_text_mark_keeps_its_spaces(open_stage):
 
 def test_a_stage_that_cannot_follow_says_so(open_stage):
     """Frames that wait in the browser show an ever older past; the kernel must send fewer."""
-    stage = open_stage(full(scene(brick("a", 100))))
+    stage = open_stage(full(scene(brick("a", 100))), setup=SIMULATED_CLOCK)
     for seq in range(2, 6):
         stage.emit({"op": "delta", "seq": seq, "cursor": cursor(now=107.5 + seq)})
     assert stage.sent("behind") == []

@@ -80,6 +80,12 @@ class Desk:
             if well:
                 put_away(self._notebook)
             else:
+                print((self._jupyter.docs.parent / "jupyter.log").read_text()[-3000:])
+                print(
+                    *self._notebook.console,
+                    " ".join(self._notebook.page.inner_text("body").split()),
+                    sep="\n",
+                )
                 self.close()
 
     def close(self) -> None:

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.browser
 STAGES = """
 import natslab, time
 views = {v.name: v for v in natslab.current().views}
-for _ in range(60):
+for _ in range(600):
     if not views["requests"].stages:
         break
     time.sleep(0.05)
@@ -33,6 +33,7 @@ LAID_OUT = """async () => {
     await new Promise(resolve => setTimeout(resolve, 100));
   }
 }"""
+RUN_IN_KERNEL = "code => window.kernel.requestExecute({code}).done.then(() => 0)"
 
 
 def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
@@ -105,13 +106,17 @@ def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
     expect(b.nb.cell(6)).to_contain_text("'requests': 0")
 
     # Without its kernel it says why, and with it comes back.
-    page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()")
+    page.evaluate("() => { window.kernel = jupyterapp.shell.currentWidget.sessionContext.session.kernel; }")
+    page.evaluate("() => window.kernel.restart()")
     expect(routing).to_have_count(0, timeout=20_000)
     sorry = docked.first.locator(".natslab-docked-sorry")
-    expect(sorry).to_contain_text("natslab is not loaded", timeout=20_000)
+    expect(sorry).to_have_attribute("data-offer", "load", timeout=20_000)
     sorry.get_by_role("button", name="Load natslab").click()
-    expect(sorry).to_contain_text("No lab in this kernel", timeout=20_000)
-    sorry.get_by_role("button", name="Start a lab").click()
+    expect(sorry).to_have_attribute("data-offer", "up", timeout=20_000)
+    # The button outlasts the updates that a running cell causes, so a slow click still counts.
+    button = sorry.get_by_role("button", name="Start a lab").element_handle()
+    page.evaluate(RUN_IN_KERNEL, "import time; time.sleep(0.3)")
+    button.click()
     expect(docked.locator(".nl-pill").first).to_have_text("LIVE", timeout=20_000)
     assert b.nb.faults == []
 
@@ -143,7 +148,7 @@ def test_a_view_follows_its_notebook_to_another_name_and_into_a_second_place(
     expect(pill).to_have_text("LIVE")
     b.nb.run(2)
     expect(pill).to_have_text("ENDED", timeout=20_000)
-    expect(b.sorry).to_contain_text("No lab in this kernel.")
+    expect(b.sorry).to_have_attribute("data-offer", "up")
     b.nb.command("docmanager:save")
     page.get_by_role("tab", name="after.ipynb").locator(".lm-TabBar-tabCloseIcon").click()
     expect(page.locator(".natslab-docked")).to_have_count(0)

@@ -23,7 +23,7 @@ REPLY = "%%nats reply help\ndef handle(msg): return 'OK'"
 
 
 def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> None:
-    cells = [START, LINES, CONFIG, CONF, BODY, SCRIPT, REPLY, "import time; time.sleep(15)", "x = 1"]
+    cells = [START, LINES, CONFIG, CONF, BODY, SCRIPT, REPLY, "import time; time.sleep(600)", "x = 1"]
     b = bench("editing.ipynb", cells)
     page = b.page
 
@@ -64,7 +64,7 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     expect(wrong).to_have_text("--cuont")
     wrong.hover()
     tip = page.locator(".cm-nats-help")
-    expect(tip).to_contain_text("There is no flag '--cuont' for publish.")
+    expect(tip).to_contain_text("--cuont")
     expect(tip).to_contain_text("Did you mean --count?")
     typed("%nats pub a b --count 3")
     expect(wrong).to_have_count(0)
@@ -84,7 +84,7 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     page.keyboard.press("Enter")
     page.keyboard.type(" add X --subj")
     page.keyboard.press("Tab")
-    item.filter(has_text="--subjects").click(timeout=10_000)
+    item.filter(has_text="--subjects").click()
     expect(line).to_have_text("%nats stream add X --subjects")
     typed("%natslab kill ")
     page.keyboard.press("Tab")
@@ -96,5 +96,5 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
 
 
 def described(item: Locator, word: str, says: str) -> Any:
-    expect(item).to_contain_text(word, timeout=10_000)
+    expect(item).to_contain_text(word)
     expect(item).to_contain_text(says, ignore_case=True)

@@ -20,7 +20,7 @@ def test_the_workbench_in_notebook_7(browser: Browser, tmp_path_factory: pytest.
         jupyter.put("seven.ipynb", [START, "%nats pub a b --cuont 3", "%natslab view routing --dock right"])
         nb = open_notebook(browser, jupyter, "seven.ipynb")
         b = Bench(nb)
-        expect(b.sorry).to_contain_text("natslab is not loaded", timeout=20_000)
+        expect(b.sorry).to_have_attribute("data-offer", "load", timeout=20_000)
         nb.run(0)
         b.up()
         expect(nb.cell(1).locator(".cm-nats-wrong").first).to_be_visible()
@@ -31,7 +31,7 @@ def test_the_workbench_in_notebook_7(browser: Browser, tmp_path_factory: pytest.
         docked = b.page.locator(".natslab-docked")
         expect(docked.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)
         b.page.locator(".lm-MenuBar-itemLabel", has_text="NATS").click()
-        b.page.get_by_text("Stop the NATS lab of this notebook").click()
-        expect(b.sorry).to_contain_text("No lab in this kernel.")
+        b.page.locator("[data-command='natslab:down']").click()
+        expect(b.sorry).to_have_attribute("data-offer", "up")
         assert nb.faults == []
         close_notebook(nb)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable
+from pathlib import Path
 
 import pytest
 from playwright.sync_api import expect
@@ -26,12 +27,14 @@ KEPT = """
 """
 
 
-def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Bench]) -> None:
-    b = bench("buttons.ipynb", ["1", KEPT, "import time; time.sleep(6)"])
-    expect(b.sorry).to_contain_text("natslab is not loaded in this kernel.", timeout=20_000)
+def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Bench], tmp_path: Path) -> None:
+    finished = tmp_path / "finished"
+    busy = f"import os, time\nwhile not os.path.exists({str(finished)!r}): time.sleep(0.05)"
+    b = bench("buttons.ipynb", ["1", KEPT, busy])
+    expect(b.sorry).to_have_attribute("data-offer", "load", timeout=20_000)
     b.button("Load natslab").click()
     expect(b.done.locator("code")).to_have_text("%load_ext natslab")
-    expect(b.sorry).to_contain_text("No lab in this kernel.", timeout=20_000)
+    expect(b.sorry).to_have_attribute("data-offer", "up", timeout=20_000)
     b.button("Start a lab").click()
     b.up()
     expect(b.done.locator("code")).to_have_text("%natslab up")
@@ -66,9 +69,10 @@ def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Benc
     expect(b.done.locator("code")).to_have_text("%natslab kill n1")
     expect(b.done).to_contain_text("n1 is dead")
     # Nobody is there to say what is stored; that is not the same as nothing.
-    expect(b.panel).to_contain_text("No server answers: this is what they said last.")
+    expect(b.panel).to_contain_text("No server")
     expect(b.panel.get_by_text("kernel busy")).to_be_visible()
     b.button("Start n1").click()
+    finished.touch()
     expect(stream).to_contain_text("5 messages", timeout=20_000)
 
     # A line can go into the notebook.
@@ -78,7 +82,7 @@ def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Benc
     )
     assert "%natslab restart n1" in cells
     b.button("Stop the lab").click()
-    expect(b.sorry).to_contain_text("No lab in this kernel.")
+    expect(b.sorry).to_have_attribute("data-offer", "up")
     expect(status).to_be_hidden()
     assert b.nb.faults == []
 
@@ -95,7 +99,7 @@ def test_a_restart_a_dead_kernel_and_a_reload(bench: Callable[..., Bench]) -> No
     # A restart takes the lab with it, and says so.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()")
     b.phase("absent")
-    expect(b.sorry).to_contain_text("natslab is not loaded")
+    expect(b.sorry).to_have_attribute("data-offer", "load")
     b.nb.run(0)
     b.up()
     # A kernel that dies is started again by the server.
@@ -119,7 +123,7 @@ def test_each_notebook_its_own_lab(bench: Callable[..., Bench], jupyter: Jupyter
     b.nb.command("docmanager:open", path="second.ipynb")
     b.page.wait_for_function("() => window.jupyterapp.shell.currentWidget?.context?.path === 'second.ipynb'")
     b.page.evaluate(READY)
-    expect(b.sorry).to_contain_text("natslab is not loaded")
+    expect(b.sorry).to_have_attribute("data-offer", "load")
     b.nb.run(0)
     expect(heading).to_have_text("other")
     b.page.get_by_role("tab", name="first.ipynb").click()

@@ -59,7 +59,9 @@ def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks
 
     def kernel(cell: int) -> list[int]:
         b.nb.run(cell)
-        return list(ast.literal_eval(b.nb.cell(cell).locator(".jp-OutputArea-output").inner_text()))
+        output = b.nb.cell(cell).locator(".jp-OutputArea-output")
+        expect(output).to_contain_text("]")
+        return list(ast.literal_eval(output.inner_text()))
 
     def docked_left() -> int:
         """Views beside the notebook that are kept somewhere although they were closed."""

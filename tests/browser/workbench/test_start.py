@@ -16,6 +16,15 @@ from tests.browser.workbench.conftest import Bench
 pytestmark = pytest.mark.browser
 
 
+@pytest.fixture
+def restored_settings(desk, jupyter):
+    """Later tests share this JupyterLab, and expect natslab's default settings."""
+    yield
+    desk.close()
+    (jupyter.docs.parent / "settings/natslab/plugin.jupyterlab-settings").unlink(missing_ok=True)
+
+
+@pytest.mark.usefixtures("restored_settings")
 def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None:
     b = bench("begin.ipynb", ["1"])
     page = b.page
@@ -54,14 +63,16 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     # The palette and the menu know the same commands.
     b.nb.command("apputils:activate-command-palette")
     page.locator(".lm-CommandPalette-input").fill("nats")
-    for label in ("NATS lessons", "New NATS cluster notebook", "Stop the NATS lab of this notebook"):
-        expect(page.locator(".lm-CommandPalette-itemLabel", has_text=label).first).to_be_visible()
+    for command in ("open-lessons", "new-cluster", "down"):
+        expect(
+            page.locator(f".lm-CommandPalette-item[data-command='natslab:{command}']").first
+        ).to_be_visible()
     page.keyboard.press("Escape")
     page.locator(".lm-MenuBar-itemLabel", has_text="NATS").click()
     menu = page.locator(".lm-Menu")
     expect(menu).to_contain_text("NATS panel")
-    menu.get_by_text("Stop the NATS lab of this notebook").click()
-    expect(b.sorry).to_contain_text("No lab in this kernel.")
+    menu.locator("[data-command='natslab:down']").click()
+    expect(b.sorry).to_have_attribute("data-offer", "up")
     page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
 
 

@@ -1,0 +1,80 @@
+"""How step-down and balance report elections that do not end as asked.
+
+A real election cannot be made to fail on demand, so each test scripts who leads at each look.
+"""
+
+import itertools
+
+import pytest
+
+from natslab.commands.cli.info import StreamInfo
+from natslab.commands.cli.leader_balance import balanced
+from natslab.commands.cli.leadership import Lead, let_another_lead, look_at
+from natslab.errors import Timeout
+from natslab.servers.clients.jsapi import Api, JetStreamError
+from tests.kit.refusals import assert_message, raises
+
+PEERS = ("n1", "n2", "n3")
+
+
+def looks(*leaders):
+    """A function that reports these leaders in turn, and then the last one for ever."""
+    script = itertools.chain(leaders, itertools.repeat(leaders[-1]))
+
+    async def look(_timeout):
+        return Lead(next(script), "", PEERS, "east")
+
+    return look
+
+
+@pytest.fixture
+def step_down(lab):
+    def run(look, preferred=None, timeout=5):
+        api = Api(lab.do(lab.client("you")), timeout=timeout)
+        harmless_request = "INFO"
+        return lab.do(let_another_lead(api, harmless_request, look, "stream S", preferred, "", True, 0.01))
+
+    return run
+
+
+def test_no_leader_can_step_down(step_down, snapshot):
+    with raises(Timeout, snapshot, "stream S"):
+        step_down(looks(""), timeout=0.01)
+
+
+def test_no_successor_is_elected(step_down, snapshot):
+    with raises(Timeout, snapshot, "n1", "stream S"):
+        step_down(looks("n1", ""))
+
+
+def test_another_than_the_preferred_server_is_elected(step_down, snapshot):
+    result = step_down(looks("n1", "n3"), preferred="n2")
+    assert (result.json()["before"], result.json()["leader"]) == ("n1", "n3")
+    assert_message(result.notes, snapshot, "n2", "n3")
+
+
+def test_unknown_stream_is_not_taken_for_one_without_a_leader(lab):
+    with pytest.raises(JetStreamError) as caught:
+        lab.do(look_at(Api(lab.do(lab.client("you"))), "STREAM.INFO.NOPE")(5))
+    assert caught.value.code == 10059
+
+
+async def ignore_step_down(_name, _target):
+    pass
+
+
+def test_balance_stops_when_a_stream_has_no_leader(lab, snapshot):
+    with raises(Timeout, snapshot, "A", "n1"):
+        lab.do(balanced("stream", {"A": looks("n1", ""), "B": looks("n1")}, ignore_step_down, 0.01))
+
+
+def test_balance_reports_another_winner(lab, snapshot):
+    result = lab.do(balanced("stream", {"A": looks("n1", "n3"), "B": looks("n1")}, ignore_step_down, 0.01))
+    assert result.leaders == {"n1": 1, "n2": 0, "n3": 1}
+    assert_message(result.notes, snapshot, "A", "n3", "n2")
+
+
+def test_info_shows_where_a_stream_is_moving(snapshot):
+    cluster = {"name": "east", "leader": "n1", "desired": {"replicas": [{"name": "n3"}, {"name": "n2"}]}}
+    info = StreamInfo({"config": {"name": "S"}, "state": {}, "cluster": cluster})
+    assert info.sections()["Cluster Information"] == snapshot

@@ -1,0 +1,144 @@
+"""Bets, checks, hints and progress, as the cells of a lesson run them."""
+
+import pytest
+
+from natslab.commands import parse
+from natslab.commands.learning import bet, task
+from natslab.errors import CommandError
+from natslab.learning import editions, lessons, progress
+from tests.kit.streams import go, refusal
+from tests.kit.wording import mentions, stable
+
+LESSON = "01-publish-subscribe.ipynb"
+BET = "How many?\n- 1\n- 5"
+CHECK = "# hint: Count.\n# hint: Five.\nassert copies == 5, 'too few'"
+
+
+@pytest.fixture(autouse=True)
+def lesson_folder(tmp_path, monkeypatch):
+    lessons.lay_out(lessons.shipped(), tmp_path)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / LESSON))
+    monkeypatch.setattr(bet, "_asked", {})
+    monkeypatch.setattr(task, "_checked", {})
+    return tmp_path
+
+
+def check(copies, body=CHECK, name="count"):
+    return parse(f"natslab check {name}", body, names={"copies": copies}).run()
+
+
+def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
+    card = go("natslab predict copies", BET)
+    card.say("1")
+    answer = go("natslab answer copies 5")
+    assert answer.json() == {
+        "question": "How many?", "options": ["1", "5"], "said": ["1"], "seen": ["5"], "right": False,
+    }  # fmt: skip
+    (note,) = progress.read(lesson_folder)
+    assert (note.lesson, note.kind, note.id, note.right, note.said) == ("01", "bet", "copies", False, "1")
+    assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "shaky bet")]
+
+
+def test_unanswered_bet_is_not_recorded(lesson_folder):
+    go("natslab predict copies", BET)
+    go("natslab answer copies 5")
+    assert progress.read(lesson_folder) == []
+
+
+def test_rerunning_a_bet_keeps_the_choice_until_it_is_answered():
+    go("natslab predict copies", BET).say("5")
+    assert go("natslab predict copies", BET).bet.said == ["5"]
+    go("natslab answer copies 5")
+    assert go("natslab predict copies", BET).bet.said == []
+
+
+@pytest.mark.parametrize(
+    ("body", "choice", "values"),
+    [
+        pytest.param(BET, "1", "5", id="wrong"),
+        pytest.param(BET, "5", "5", id="right"),
+        pytest.param(BET, "", "5", id="no choice"),
+        pytest.param("How many?", "4", "5", id="number"),
+        pytest.param("How many?", "", "5", id="no number"),
+        pytest.param("Order?\n1. b\n2. a", "a", "b a", id="order"),
+        pytest.param("Who?\n- [ ] a\n- [ ] b", "a", "b", id="several"),
+    ],
+)
+def test_bet_card_before_and_after_its_answer(body, choice, values, snapshot):
+    card = go("natslab predict copies", body)
+    pages = [card.html(False), card.html(True)]
+    if choice:
+        card.say(choice)
+        pages.append(card.html(True))
+    answer = go(f"natslab answer copies {values}")
+    card.say("1")
+    assert card.bet.said == ([choice] if choice else [])
+    assert "\n".join([*pages, answer.html(True), answer.html(False)]) == snapshot
+
+
+def test_unwritable_progress_file_is_a_warning(lesson_folder):
+    (lesson_folder / progress.FILE).mkdir()
+    go("natslab predict copies", BET).say("5")
+    for card in (go("natslab answer copies 5"), check(5)):
+        assert mentions(repr(card), progress.FILE)
+
+
+def test_solution_opens_after_two_failed_tries(lesson_folder, snapshot):
+    name = next(item.id for item in editions.asked(lessons.authors(LESSON)) if item.kind == "task")
+    cards = [check(1, name=name).html(True)]
+    assert mentions(refusal(f"natslab solution {name}"), 1, f"%natslab hint {name}")
+    hints = [repr(go(f"natslab hint {name}")) for _ in range(3)]
+    assert [hint.rpartition(" ")[2] for hint in hints] == ["Count.", "Five.", "Five."]
+    cards.append(check(2, name=name).html(True))
+    assert repr(go(f"natslab solution {name}")) == editions.solution_of(lessons.authors(LESSON), name) != ""
+    cards.append(check(5, name=name).html(True))
+    notes = [(note.right, note.seen) for note in progress.read(lesson_folder)]
+    assert notes == [(False, ""), (False, ""), (True, "solution")]
+    assert "\n".join(cards).replace(name, "TASK") == snapshot
+
+
+def test_task_without_hints():
+    check(1, "assert copies == 5")
+    assert mentions(go("natslab hint count"), "count")
+
+
+def test_unsolved_task_fails_its_cell_under_nbgrader(monkeypatch):
+    monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
+    assert check(5).json()["state"] == "done"
+    with pytest.raises(CommandError, match="too few"):
+        check(1)
+
+
+def test_check_does_not_repeat_an_assignment_to_explain_a_failure():
+    calls = []
+    body = "assert (n := copies.append(1)) == 5, 'too few'"
+    assert check(calls, body).verdict.state == "not yet"
+    assert calls == [1]
+
+
+def test_check_finds_a_subscription_by_its_name(lab):
+    old = go("sub news --as reader")
+    old.stop()
+    go("sub sport --as reader")
+    for names in ({}, {"reader": old}):
+        card = parse("natslab check count", "assert reader.subject == 'sport'", names=names).run()
+        assert card.verdict.state == "done"
+
+
+def test_lesson_command_counts_bets_and_tasks_and_changes_nothing(lesson_folder):
+    (lesson_folder / LESSON).write_text(work := (lesson_folder / LESSON).read_text().replace("news", "mine"))
+    kinds = [item.kind for item in editions.asked(lessons.authors(LESSON))]
+    assert mentions(go("natslab lesson"), LESSON, f"{kinds.count('bet')} bets", kinds.count("task"))
+    assert (lesson_folder / LESSON).read_text() == work
+    assert mentions(go("natslab lesson 15-silence"), "15-silence.ipynb")
+
+
+@pytest.mark.parametrize(
+    "command", ["lesson", "check count", "predict copies", "answer nope 1", "hint nope", "solution nope"]
+)
+def test_command_outside_its_place_is_refused(command, monkeypatch, snapshot):
+    monkeypatch.delenv("JPY_SESSION_NAME")
+    error = refusal(f"natslab {command}")
+    assert isinstance(error, CommandError)
+    assert stable(error) == snapshot

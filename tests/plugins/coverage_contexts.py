@@ -1,0 +1,55 @@
+"""Under `make coverage`: record which test ran each branch, and measure natslab's isolated child processes.
+
+Kernels and other child processes start coverage.py through COVERAGE_PROCESS_START. They inherit
+PYTEST_CURRENT_TEST, which `pyproject.toml` makes their context.
+"""
+
+import os
+
+import coverage
+import pytest
+
+#: The supervisor, the proxy and the benchmark workers run with `python -S`, which skips coverage.py's .pth
+#: file. The last two end by SIGKILL, so they must save their data while they run.
+START = "import site; site.main()\n"
+#: The supervisor imports its module from outside the package, where coverage.py would ignore it.
+IMPORT_FROM_PACKAGE = """\
+import importlib, sys
+sys.modules["supervisor_child"] = importlib.import_module("natslab.servers.process.supervisor_child")
+"""
+SAVE_PERIODICALLY = """\
+import coverage, threading, time
+def save_periodically():
+    while True:
+        time.sleep(0.3)
+        coverage.Coverage.current().save()
+threading.Thread(target=save_periodically, daemon=True).start()
+"""
+#: Benchmark workers fork, which is unsafe beside a thread. They report to their parent with os.write.
+SAVE_BEFORE_REPORTING = """\
+import contextlib, coverage, os
+def save_and_write(descriptor, data, write=os.write):
+    if not data.startswith(b'{"count"'):
+        with contextlib.suppress(Exception):  # a test may have limited the size of files
+            coverage.Coverage.current().save()
+    return write(descriptor, data)
+os.write = save_and_write
+"""
+
+
+def pytest_configure():
+    if "COVERAGE_PROCESS_START" not in os.environ:
+        return
+    from natslab.bench import processes
+    from natslab.servers.process import supervisor
+    from natslab.servers.proxy import process
+
+    supervisor._CHILD = START + IMPORT_FROM_PACKAGE + supervisor._CHILD
+    process._CHILD = START + SAVE_PERIODICALLY + process._CHILD
+    processes._LEADER = START + SAVE_BEFORE_REPORTING + processes._LEADER
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item):
+    if measurement := coverage.Coverage.current():
+        measurement.switch_context(item.nodeid)

@@ -1,0 +1,69 @@
+"""A test that needs an optional program is skipped without it. In CI, where all are installed, it fails.
+
+`python -m tests.plugins.missing_programs` lists the missing programs; `make test` ends with that list.
+"""
+
+import os
+import shutil
+from collections.abc import Callable
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"
+
+
+class Program(NamedTuple):
+    find: Callable[[], str | None]
+    needed_by: str
+    installation: str
+
+
+def find_chromium():
+    """The browser's path: NATSLAB_CHROMIUM, or Chromium on the PATH. None if there is neither."""
+    return os.environ.get("NATSLAB_CHROMIUM") or shutil.which("chromium") or shutil.which("chromium-browser")
+
+
+PROGRAMS = {
+    "chromium": Program(find_chromium, "all browser tests", "apt install chromium, or set NATSLAB_CHROMIUM"),
+    "prometheus": Program(
+        lambda: shutil.which("prometheus"), "tests of scraping and alert rules", "apt install prometheus"
+    ),
+    "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
+    "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),
+    "node": Program(
+        lambda: shutil.which("node") if NODE_MODULES.is_dir() else None,
+        "the TypeScript tests",
+        "install Node.js, then run `npm ci` in labextension/",
+    ),
+}
+
+
+def require(name):
+    """Return the path of one of PROGRAMS, or skip the test."""
+    program = PROGRAMS[name]
+    return program.find() or pytest.skip(f"{name} is missing: {program.installation}")
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item, call):
+    """In CI, only a `skipif` marker may skip a test. Use it for what depends on the platform."""
+    report = yield
+    by_marker = call.when == "setup" and any(mark.args[0] for mark in item.iter_markers("skipif"))
+    if os.environ.get("CI") and report.skipped and not by_marker and not hasattr(report, "wasxfail"):
+        report.outcome = "failed"
+        report.longrepr = f"A test must not be skipped in CI; see .ci/run. {report.longrepr[2]}"
+    return report
+
+
+def main():
+    missing = {name: program for name, program in PROGRAMS.items() if not program.find()}
+    if missing:
+        print("Some tests were skipped because a program is missing:")
+    for name, program in missing.items():
+        print(f"  {name}: {program.needed_by}. To run them: {program.installation}")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,102 @@
+"""The boundaries of the doctor's rules about servers and their links."""
+
+from natslab.sources.diagnosis import error_counters, links, servers
+from natslab.sources.diagnosis.reports import ServerLink
+from tests.sources.diagnosis.rounds import NS, ORDERS, ago, cases, client, entry, judge, shop, stream
+
+SILENT = {"n2": {"id": "N2", "time": ago(30), "cluster": "C1"}}
+
+
+def led(active, **fields):
+    peers = [{"name": "n2", "current": False, "active": active}]
+    return stream(cluster__leader="n1", cluster__replicas=peers, state__messages=1, **fields)
+
+
+def meta(*names, leader=""):
+    return [entry(server=name, domain="", cluster__leader=leader, cluster__cluster_size=3) for name in names]
+
+
+@cases(
+    down=[shop(silent=SILENT), "server down"],
+    down_with_a_stream=[shop(silent=SILENT, missing={ORDERS: "n2"}), "server down"],
+    down_by_its_leader=[shop(led(60 * NS)), "server down"],
+    heard_just_now=[shop(led(NS))],
+    lame_duck=[shop(silent=SILENT, lame_ducks={"N2": 5}), "server down (note)"],
+    stream_missing=[shop(missing={ORDERS: "n1"}), "stream missing"],
+    election=[shop(meta=meta("n1", "n2")), "no meta leader"],
+    no_majority=[shop(meta=meta("n1")), "no meta leader"],
+    led=[shop(meta=meta("n1", "n2", leader="n1"))],
+)
+def test_servers(reports, expected, snapshot):
+    judge([servers.down, servers.leaderless], reports, expected, snapshot)
+
+
+def network(varz, *connected, reported="", clusters=None, **fields):
+    """Servers with their VARZ and links; `reported` is the kind of link that all of them have listed."""
+    names = dict.fromkeys(varz, "C1") | (clusters or {})
+    return shop(
+        varz=varz,
+        servers={name: {"cluster": cluster} for name, cluster in names.items()},
+        links=[ServerLink(*link) for link in connected],
+        link_reports={(name, reported) for name in varz},
+        **fields,
+    )
+
+
+def member(remotes):
+    return {"remotes": remotes, "cluster": {"cluster_port": 6222, "urls": ["a:6222", "b:6222"]}}
+
+
+GATEWAY = {"gateway": {"name": "C1", "gateways": [{"name": "C1"}, {"name": "WEST", "urls": ["w:7222"]}]}}
+REMOTES = {"leaf": {"remotes": [{"local_account": "SHOP", "urls": ["hub:7422"]}]}, "leafnodes": 1}
+TWO_HUBS = [("edge", "leafnode", hub, "", "SHOP", True) for hub in ("h1", "h2")]
+BACKED_UP = {"pending_bytes": (100_000, 200_000), "out_bytes": (0, 100_000)}
+
+
+@cases(
+    routes=[network({"n1": member(1), "n2": member(1)})],
+    route_down=[network({"n1": member(0), "n2": member(0)}, reported="route"), "route down"],
+    route_never_up=[network({"n1": member(0)}), "route down"],
+    route_to_a_server_that_is_down=[network({"n1": member(0)}, silent=SILENT)],
+    gateway=[network({"n1": GATEWAY}, ("n1", "gateway", "w1", "WEST"), reported="gateway")],
+    gateway_down=[network({"n1": GATEWAY}), "gateway down"],
+    gateway_missing_on_one=[network({"n1": GATEWAY, "n2": {}}, clusters={"w1": "WEST"}), "gateway down"],
+    leafnode=[network({"n1": REMOTES})],
+    leafnode_only_inbound=[network({"n1": REMOTES}, reported="leafnode"), "leafnode down"],
+    two_links_one_cluster=[network({}, *TWO_HUBS, clusters={"h1": "HUB", "h2": "HUB"}), "leafnode loop"],
+    two_links_unknown=[network({}, *TWO_HUBS), "leafnode loop (note)"],
+    two_hubs=[network({}, *TWO_HUBS, clusters={"h1": "A", "h2": "B"})],
+    import_broken=[shop(claims={"SHOP": {"missing_imports": ["prices.>"]}}), "import broken"],
+    not_reading=[shop(None, None, client(**BACKED_UP)), "not reading"],
+    reading=[shop(None, None, client(**BACKED_UP | {"out_bytes": (0, 900_000)}))],
+    backed_up_briefly=[shop(None, None, client(**BACKED_UP, span=2))],
+)
+def test_links(reports, expected, snapshot):
+    rules = [
+        links.routes,
+        links.gateways,
+        links.gateway_members,
+        links.leafnodes,
+        links.duplicate_leafnodes,
+        links.imports,
+        links.stalled,
+    ]
+    judge(rules, reports, expected, snapshot)
+
+
+FAILING = {("SHOP", "", ""): entry(api__errors=(0, 90), api__total=(0, 100))}
+
+
+@cases(
+    api=[shop(accounts=FAILING), "API errors"],
+    api_few=[shop(accounts={("SHOP", "", ""): entry(api__errors=(0, 4), api__total=(0, 4))})],
+    api_key_lookups=[shop(stream(config__max_msgs_per_subject=1), accounts=FAILING), "API errors (note)"],
+    api_without_meta_leader=[shop(accounts=FAILING, meta=meta("n1"))],
+    stale_routes=[shop(server_stats={"n1": entry(stale_connection_stats__routes=(0, 1))}), "server errors"],
+    stalls=[shop(server_stats={"n1": entry(stalled_clients=(0, 1))}), "server errors (note)"],
+    slow_consumers=[shop(account_stats={"n1": entry(slow_consumers=(1, 2))}), "slow consumer"],
+    old_slow_consumers=[shop(account_stats={"n1": entry(slow_consumers=2)}), "slow consumer (note)"],
+)
+def test_error_counters(reports, expected, snapshot):
+    rules = [error_counters.api_errors, error_counters.server_counters, error_counters.unnamed_slow_consumers]
+    judge(rules, reports, expected, snapshot)

@@ -1,0 +1,166 @@
+"""Between polls, the JetStream sources emit events from files, clients and advisories."""
+
+import contextlib
+
+import nats
+import pytest
+
+from natslab.loop import run
+from natslab.sources import acks, streams
+from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
+from tests.kit.waiting import until
+from tests.kit.watching import watching
+from tests.sources.test_acks import fetch_all, newest, start, story
+from tests.sources.test_streams import agree, make, put
+
+
+@contextlib.asynccontextmanager
+async def another_program(w):
+    """The JetStream context of a client that does not report to the lab."""
+    async with await nats.connect(**w.fleet.login()) as client:
+        yield client.jetstream()
+
+
+async def stop_polling(w):
+    assert await w.jetstream()
+    await w.monitor.stop()
+
+
+def test_stored_messages_and_a_deleted_stream_need_no_poll():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await make(js)
+            await stop_polling(w)
+            await put(js, "s.1")
+            await until(lambda: w.all(Store, seq=1))
+            await js.delete_stream("S")
+            await until(lambda: w.all(Snap, what="stream", data={"name": "S", "gone": True}))
+
+    run(go())
+
+
+def test_a_message_is_read_from_its_file_before_its_delivery_is_listed():
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            sub = await start(w, 0)
+            await stop_polling(w)
+            w.streams.resting += 1
+            await put(js, "s.1")
+            await sub.fetch(1)
+            await w.settle()
+            ((stored,), (delivered,)) = w.all(Store), w.all(Deliver)
+            assert stored.n < delivered.n and stored.payload == b"x"
+
+    run(go())
+
+
+def test_a_flood_says_which_messages_it_replaced(monkeypatch):
+    monkeypatch.setattr(streams, "SINGLES", 1)
+
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await make(js, max_msgs_per_subject=1)
+            await stop_polling(w)
+            w.streams.resting += 1
+            await put(js, "s.kept", "s.a", "s.a", "s.b", "s.last")
+            w.streams.catch_up()
+            assert [(drop.seq, drop.why) for drop in w.all(Drop)] == [(2, "max_msgs_per_subject")]
+
+    run(go())
+
+
+def test_a_message_deleted_from_memory_is_dropped_by_its_audit():
+    async def go():
+        async with watching() as w:
+            js = (await w.connect("a")).jetstream()
+            await make(js, storage="memory")
+            await put(js, "s.1", "s.2", "s.3")
+            await agree(w, js)
+            await stop_polling(w)
+            await js.delete_msg("S", 2)
+            await until(lambda: w.all(Drop, seq=2, why="deleted"))
+
+    run(go())
+
+
+def test_unchanged_counters_are_repeated_after_an_answer():
+    """A view can only trust counters that are newer than the events it has seen."""
+
+    async def go():
+        async with watching() as w:
+            (message,) = await (await start(w, 1)).fetch(1)
+            assert await w.jetstream()
+            await message._client.request(message.reply, b"+WPI", timeout=5)
+            assert await w.jetstream()
+            assert w.all(Snap, what="consumer")[-1].n > w.all(Ack)[0].n
+
+    run(go())
+
+
+def test_long_lists_in_a_state_file_are_cut(monkeypatch):
+    monkeypatch.setattr(acks, "MOST", 2)
+
+    async def go():
+        async with watching() as w:
+            sub = await start(w, 5)
+            for message in (await fetch_all(sub, 5))[:3]:
+                await message._client.request(message.reply, b"-NAK", timeout=5)
+            await fetch_all(sub, 3)
+            assert await w.jetstream()
+            state = newest(w, "pending")
+            assert (len(state["pending"]), state["left_out"], state["left_out_again"]) == (2, 3, 1)
+
+    run(go())
+
+
+def test_only_so_many_deliveries_to_other_programs_are_inferred_at_once(monkeypatch):
+    monkeypatch.setattr(acks, "GUESSES", 1)
+    monkeypatch.setattr(acks, "PACE", 3600)
+
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await start(w, 6)
+            await fetch_all(await js.pull_subscribe_bind("C", "S"), 6)
+            assert await w.jetstream()
+            assert 0 < len(w.all(Deliver, how="inferred")) < 6
+
+    run(go())
+
+
+@pytest.mark.parametrize("fault", ["restart", "freeze"])
+def test_only_a_restart_counts_ack_wait_from_when_the_message_was_stored(fault):
+    async def go():
+        async with watching() as w:
+            sub = await start(w, 1, ack_wait=2)
+            await until(lambda: any(w.tape.now() > store.t + 2 for store in w.all(Store)))
+            await sub.fetch(1)
+            assert await w.jetstream()
+            server = w.fleet.servers["n1"]
+            await getattr(server, fault)()
+            if fault == "freeze":
+                await server.thaw()
+            resumed = w.tape.now()
+            await until(lambda: w.all(Ack, verb="expired"))
+            (delivery,), (expiry,) = w.all(Deliver), w.all(Ack)
+            assert (expiry.t <= resumed) if fault == "restart" else (expiry.t >= delivery.t + 1.99)
+            assert story(w, 1) == ["deliver 1", "expired 1?"]
+
+    run(go())
+
+
+def test_an_ack_after_a_consumer_reset_is_not_ignored():
+    """A reset starts the consumer sequence at 1 again, which is below the last known ack floor."""
+
+    async def go():
+        async with watching() as w:
+            sub = await start(w, 3, ack_policy="all")
+            await (await fetch_all(sub, 2))[1].ack_sync(5)
+            await stop_polling(w)
+            await sub._nc.request("$JS.API.CONSUMER.RESET.S.C", timeout=5)
+            (message,) = await fetch_all(sub, 1)
+            await message.ack_sync(5)
+            assert (await sub.consumer_info()).ack_floor.stream_seq == 3
+            await until(lambda: w.all(Ack, seq=3))
+            assert [(ack.cseq, ack.ignored) for ack in w.all(Ack)] == [(2, False), (1, False)]
+
+    run(go())

@@ -1,0 +1,104 @@
+"""The guards of this test suite notice what they should. Each case runs pytest on a small file."""
+
+import ast
+import os
+import subprocess
+import sys
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+ROOT = Path(__file__).parents[1]
+IMPORTS = "import os, signal, subprocess, sys, threading, time, pytest, natslab\n"
+SLEEPER = "subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(60)'])"
+
+
+def run_pytest(folder, files, **environment):
+    """Run files given as {name: source}; return each file's problems, "" if it passed, or "skipped"."""
+    (folder / "conftest.py").write_text(
+        "pytest_plugins = ['tests.plugins.leaks', 'tests.plugins.missing_programs']\n"
+        "def pytest_sessionstart():\n    import tests.plugins.leaks as leaks\n    leaks.GRACE = 0.3\n"
+    )
+    for name, source in files.items():
+        (folder / f"test_{name}.py").write_text(IMPORTS + source + "\n")
+    command = [sys.executable, "-m", "pytest", "-p", "no:nbval", "--junitxml=results.xml"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT), "CI": "", **environment}
+    subprocess.run(command, cwd=folder, env=environment, capture_output=True)
+    problems = {}
+    for case in ElementTree.parse(folder / "results.xml").iter("testcase"):
+        name = case.get("classname").removeprefix("test_")
+        reports = ["skipped" if report.tag == "skipped" else report.text for report in case]
+        problems[name] = problems.get(name, "") + "".join(reports)
+    return problems
+
+
+def test_leaks_fail_only_the_file_that_caused_them(tmp_path, alive):
+    problems = run_pytest(
+        tmp_path,
+        {
+            "a_process": f"def test(): open('pid', 'w').write(str({SLEEPER}.pid))",
+            "b_thread": "def test(): threading.Thread(None, time.sleep, 'T1', [60], daemon=True).start()",
+            "c_lab": "def test(): natslab.Lab.up()",
+            "d_variable": "def test(): os.environ['LEAKED'] = '1'",
+            "e_directory": "def test(): os.chdir('..')",
+            "f_handler": "def test(): signal.signal(signal.SIGTERM, print)",
+            "g_session": f"@pytest.fixture(scope='session')\ndef child():\n    process = {SLEEPER}\n"
+            "    yield\n    process.kill()\ndef test(child): pass",
+            "h_clean": "def test(monkeypatch):\n    assert 'LEAKED' not in os.environ\n"
+            "    assert os.path.exists('pid')\n    pytest.raises(natslab.LabError, natslab.current)\n"
+            "    monkeypatch.setenv('KEPT', '1')\n    monkeypatch.chdir('..')\n"
+            "    with natslab.Lab.up(): pass",
+        },
+    )
+    expected = {
+        "a_process": "time.sleep(60)", "b_thread": "T1", "c_lab": "nats-server", "d_variable": "LEAKED",
+        "e_directory": "working directory", "f_handler": "SIGTERM",
+    }  # fmt: skip
+    assert {name for name, problem in problems.items() if problem} == set(expected)
+    assert all(fact in problems[name] for name, fact in expected.items()), problems
+    assert not alive(int((tmp_path / "pid").read_text()))
+
+
+@pytest.mark.parametrize("ci", ["", "true"])
+def test_missing_program_skips_locally_and_fails_in_ci(ci, tmp_path):
+    files = {
+        "program": "from tests.plugins.missing_programs import require\ndef test(): require('fish')",
+        "package": "def test(): pytest.importorskip('no_such_package')",
+        "platform": "@pytest.mark.skipif(True, reason='platform')\ndef test(): pass",
+    }
+    problems = run_pytest(tmp_path, files, CI=ci, PATH=str(tmp_path))
+    assert problems["platform"] == "skipped"
+    for name, fact in [("program", "apt install fish"), ("package", "no_such_package")]:
+        assert fact in problems[name] if ci else problems[name] == "skipped"
+
+
+def test_missing_programs_are_listed_with_their_installation(tmp_path):
+    (tmp_path / "zsh").touch(0o755)
+    environment = {**os.environ, "PATH": str(tmp_path), "NATSLAB_CHROMIUM": ""}
+    command = [sys.executable, "-m", "tests.plugins.missing_programs"]
+    listed = subprocess.run(
+        command, cwd=ROOT, env=environment, capture_output=True, text=True, check=True
+    ).stdout
+    assert "apt install chromium" in listed and "apt install prometheus" in listed
+    assert "zsh" not in listed
+
+
+def test_at_most_ten_tests_are_retried_and_each_has_a_reason():
+    trees = (ast.parse(path.read_bytes()) for path in (ROOT / "tests").rglob("*.py"))
+    nodes = [node for tree in trees for node in ast.walk(tree)]
+    marks = {node for node in nodes if isinstance(node, ast.Attribute) and node.attr == "flaky"}
+    # On a class or in `pytestmark`, one mark would retry many tests.
+    explained = {
+        decorator.func
+        for node in nodes
+        if isinstance(node, ast.FunctionDef)
+        for decorator in node.decorator_list
+        if isinstance(decorator, ast.Call) and any(keyword.arg == "reason" for keyword in decorator.keywords)
+    }
+    assert len(marks) <= 10
+    assert marks <= explained
+
+
+def test_no_test_file_reaches_800_lines():
+    assert [path for path in (ROOT / "tests").rglob("*.py") if path.read_bytes().count(b"\n") >= 800] == []

@@ -1,0 +1,307 @@
+"""Pictures, sentences and tables of the acks view, from hand-written events. Snapshots hold the details."""
+
+import pytest
+
+from natslab.tape.event import Server, Snap
+from natslab.views import acks
+from natslab.views.acks import settle
+from tests.kit.wording import mentions
+from tests.views.acks_story import NS, Story
+from tests.views.pictures import check, keyed
+from tests.views.summaries import summary
+
+CELL = "msg/ORDERS/1@billing"
+CARD = "card/ORDERS/{}@billing/{}"
+
+
+def test_nothing_to_draw_suggests_the_next_step():
+    assert mentions(summary(acks, acks.start()), "%js stream add ORDERS")
+    assert mentions(summary(acks, acks.start(("NOPE",))), "%js stream add NOPE")
+    assert mentions(summary(acks, Story(of=("ORDERS", "audit")).state), "%js consumer add ORDERS audit")
+    story = Story(0, consumer="")
+    assert mentions(summary(acks, story.state), "%js consumer add ORDERS")
+    story.add("billing")
+    assert mentions(summary(acks, story.state), "ORDERS", "billing")
+    story.advisory("consumer", "delete")
+    assert mentions(summary(acks, story.state), "billing", "deleted")
+    story.emit(Server(name="n1", state="down"))
+    assert not story.draw().marks
+
+
+def test_nothing_delivered_yet():
+    story = Story(3)
+    assert mentions(summary(acks, story.state), 3, "%js consumer next ORDERS billing")
+    assert "%js" not in summary(acks, Story(3, deliver_subject="to.billing").state)
+    story = Story(3, consumer="")
+    for name in ("billing", "audit"):
+        story.configs[name] = {"deliver_policy": "new"}
+        story.report(3, 3, dseq=0, dfloor=0, name=name)
+        assert "%js" not in summary(acks, story.state)
+    story = Story(0, filter_subject="orders.us")
+    story.store("orders.eu")
+    story.report(num_pending=0)
+    assert mentions(summary(acks, story.state), "orders.us")
+
+
+def test_every_kind_of_cell_and_its_card():
+    story = Story(12, max_deliver=3, max_ack_pending=8)
+    story.store(*["orders.new"] * 12)
+    story.report(1, 1)
+    story.deliveries["billing"] = 1
+    story.deliver(*range(2, 8))
+    story.deliver(8, held=True)
+    story.rest(3)
+    story.answer("nak", 2, delay=20)
+    story.answer("wpi", 3)
+    story.answer("term", 4, reason="broken")
+    story.answer("ack", 5)
+    story.drop("deleted", 6)
+    story.answer("nak", 7)
+    story.deliver(7, client="w2")
+    story.rest(1)
+    story.file(1, 9, [2, 3, 7, 8, 9], {7: 1}, dseq=10)
+    story.drop("deleted", 11)
+    marks = keyed(story.draw(*range(1, 12), 8))
+    assert [action.line for action in marks[CARD.format(8, "+ACK")].actions] == [
+        "natslab ack ORDERS billing 8"
+    ]
+    assert not marks["msg/ORDERS/3@billing"].actions
+    details = marks["msg/ORDERS/7@billing"].state
+    assert mentions(details["attempt"], 2, 3) and details["client"] == "w2"
+
+
+def test_a_message_expires_until_it_is_given_up():
+    story = Story(4, max_deliver=2)
+    story.deliver(1, 2, 3)
+    story.answer("ack", 2, 3)
+    story.rest(11)
+    assert f"{CELL}/wait" in keyed(story.draw(1))
+    story.answer("expired", 1)
+    story.deliver(1)
+    story.draw(1)
+    story.rest(10.1)
+    story.answer("expired", 1)
+    story.draw()
+    story.answer("exhausted", 1)
+    assert mentions(summary(acks, story.state), 1, 2, "billing", "ack floor", 0)
+    assert "blocks" in keyed(story.draw(1))
+    story.deliver(4)
+    story.answer("ack", 4)
+    assert story.billing.floor == 4
+    story.draw()
+
+
+@pytest.mark.parametrize(("first", "count"), [(2, 3), (1, 5), (10_001, 5)])
+def test_several_exhausted_messages(first, count):
+    story = Story(first + count, max_deliver=2)
+    if first > 2:
+        story.report(first - 1, first - 1)
+    seqs = range(first, first + count)
+    story.deliver(*seqs)
+    story.answer("exhausted", first, attempt=2)
+    story.answer("exhausted", *seqs[1:])
+    assert story.totals.exhausted == count
+    story.draw()
+
+
+@pytest.mark.parametrize("config", [{}, {"deliver_subject": "to.billing"}], ids=["pull", "push"])
+def test_only_a_pull_consumer_waits_for_a_pull(config):
+    story = Story(3, **config)
+    story.deliver(1, 2)
+    story.answer("nak", 1, 2)
+    story.rest(0.2)
+    assert ("waits" in keyed(story.draw())) == (not config)
+    story.report(0, 2, 2, num_waiting=1, paused=True)
+    assert "waits" not in keyed(story.draw())
+
+
+def test_a_delayed_nak_counts_down():
+    story = Story(2, ack_wait=600 * NS)
+    story.deliver(1)
+    story.answer("nak", 1, delay=300)
+    story.rest(30)
+    story.draw(1)
+    story.deliver(2)
+    story.rest(200)
+    story.draw()
+
+
+def test_max_ack_pending_is_reached_and_exceeded():
+    story = Story(5, max_ack_pending=3)
+    story.deliver(1, 2, 3)
+    assert mentions(summary(acks, story.state), "billing", 3, 2)
+    story.configs["billing"]["max_ack_pending"] = 1
+    story.report(0, 3, 3)
+    assert mentions(summary(acks, story.state), "billing", 3, 1)
+    story.emit(Server(name="n1", state="frozen"))
+    assert mentions(summary(acks, story.state), 3, 1, "n1", "frozen")
+
+
+def test_counters_that_disagree_are_shown_once_they_last():
+    story = Story(5, ack_wait=600 * NS)
+    story.deliver(1, 2)
+    story.report(0, 2, 7, num_redelivered=4, num_pending=12_456_789)
+    delta = "says/ORDERS/billing/ack pending/delta/n"
+    assert delta not in keyed(story.draw())
+    story.wait(2)
+    assert delta in keyed(story.draw())
+    story.add("audit")
+    story.deliver(1, name="audit")
+    story.answer("exhausted", 1, name="audit")
+    story.report(0, 1, name="audit")
+    story.wait(2)
+    story.draw()
+    story.emit(Server(name="n1", state="down"))
+    assert delta not in keyed(story.draw())
+
+
+@pytest.mark.parametrize(
+    "config",
+    [{"ack_policy": "none"}, {"ack_policy": "all"}, {"backoff": [n * NS for n in range(1, 20)]}],
+    ids=["none", "all", "backoff"],
+)
+def test_settings_and_a_late_ack(config):
+    story = Story(2, **config)
+    story.deliver(1)
+    story.rest(10)
+    story.answer("expired", 1)
+    story.rest(5)
+    story.answer("ack", 1)
+    assert story.cells == {1: "acked"}
+    story.draw(1)
+
+
+def test_more_attempts_than_rows():
+    story = Story(3)
+    story.deliver(1, attempt=2)
+    for attempt in range(3, 9):
+        story.rest(0.01 if attempt < 6 else 4)
+        story.answer("nak", 1, attempt=attempt - 1)
+        story.rest(attempt - 3)
+        story.deliver(1, attempt=attempt)
+    marks = keyed(story.draw(1))
+    assert "lane/ORDERS/billing/row/5" in marks and "lane/ORDERS/billing/row/6" not in marks
+    story.answer("ack", 1, attempt=8)
+    story.draw()
+
+
+def test_cards_of_deliveries_that_were_seen_in_part():
+    story = Story(3, mem_storage=True)
+    story.deliver(1, 2, how="inferred", client="")
+    story.rest(1)
+    story.draw(1)
+    story.file(0, 2, [1], {1: 1}, dseq=3)
+    story.answer("exhausted", 2)
+    assert CARD.format(1, "unseen") in keyed(story.draw(2, 1))
+
+
+def test_a_shared_consumer_names_who_got_each_message():
+    story = Story(9)
+    for client, seqs in (("ann", (1, 2, 3)), ("bob", (4,)), ("a-long-name", (5,)), ("ann", (6, 7))):
+        story.deliver(*seqs, client=client)
+    story.answer("ack", *range(1, 8))
+    marks = keyed(story.draw(7))
+    assert marks["try/ORDERS/1@billing/to"].runs[0][0] == "ann" and "try/ORDERS/2@billing/to" not in marks
+
+
+def test_several_lanes_and_streams():
+    story = Story(6, filter_subjects=["a", "b"], max_deliver=5)
+    story.store(*"abcabc")
+    story.stream(3, name="OTHER")
+    story.add("elsewhere", stream="OTHER")
+    story.add("memory", mem_storage=True)
+    story.deliver(1, 1, 2)
+    story.deliver(1, 2, name="memory")
+    story.answer("nak", 1, name="memory", delay=5)
+    story.deliver(1, name="not-reported")
+    assert "stream/OTHER" in keyed(story.draw(2))
+    story.state.selection = "msg/OTHER/2"
+    assert "stream/ORDERS" in keyed(check(acks, story.state))
+    for selection in ("msg/ORDERS/x@billing", "msg/NOPE/1@billing", "lane/ORDERS/billing"):
+        story.state.selection = selection
+        assert not [mark for mark in acks.draw(story.state).marks if mark.key.startswith("card/")]
+
+
+def test_all_is_acked_for_consumers_with_long_names():
+    story = Story(1, consumer="")
+    for name in ("first-long-consumer", "second-long-consumer", "third-long-consumer"):
+        story.add(name)
+        story.deliver(1, name=name)
+        story.answer("ack", 1, name=name)
+    assert "first" not in summary(acks, story.state)
+
+
+def test_the_consumer_with_the_worst_problem_is_expanded():
+    names = ["idle", "pending", "refused", "full", "unpulled", "differs", "blocked"]
+    story = Story(2, consumer="")
+    for name in names:
+        story.add(name, ack_wait=600 * NS, max_ack_pending=1 if name == "full" else 10)
+        if name != "idle":
+            story.deliver(1, name=name)
+            if name in ("refused", "unpulled"):
+                story.answer("nak", 1, name=name, delay=500 if name == "refused" else 0)
+            if name == "blocked":
+                story.answer("exhausted", 1, name=name)
+            story.report(0, 1, {"differs": 2, "blocked": 0}.get(name, 1), name=name)
+        story.wait(2)
+        marks = keyed(acks.draw(story.state))
+        assert [key for key in marks if key.endswith("/max_deliver")] == [f"says/ORDERS/{name}/max_deliver"]
+
+
+def test_many_consumers_become_bands_and_a_count():
+    story = Story(2, consumer="")
+    for n in range(13):
+        story.add(f"c{n}")
+        story.deliver(1, name=f"c{n}")
+    assert "more" in keyed(story.draw())
+
+
+def test_quiet_stretches_are_left_out():
+    story = Story(900)
+    story.report(99, 99)
+    story.deliver(100, 104, 400, 500)
+    story.file(99, 500, [100, 104, 400, 500])
+    marks = keyed(story.draw(300))
+    assert "left-out" in marks and "msg/ORDERS/300@billing" in marks and "msg/ORDERS/200@billing" not in marks
+
+
+@pytest.mark.parametrize("pending", [1, 2, 4, 24, 36, 55])
+def test_columns_shrink_to_fit(pending):
+    story = Story(10_020 + pending, max_ack_pending=16)
+    story.report(10_020, 10_020)
+    story.deliver(*range(10_021, 10_021 + pending))
+    assert story.billing.pending == pending
+    story.draw()
+
+
+def test_thousands_of_messages_become_bars(monkeypatch):
+    monkeypatch.setattr(settle, "KNOWN", 100)
+    story = Story(9_000, max_deliver=1)
+    story.file(3_000, 3_000)
+    story.deliveries["billing"] = 3_000
+    story.deliver(*range(3_001, 3_301))
+    story.answer("exhausted", 3_001)
+    story.answer("nak", 3_002)
+    story.answer("term", 3_003)
+    story.wait(0.2)
+    marks = keyed(story.draw(3_050))
+    bars = [mark for key, mark in marks.items() if key.startswith("bar/") and mark.state]
+    assert sum(bar.state.get("stored", 0) for bar in bars) == 5_700
+    story.file(3_000, 6_000, range(3_001, 3_101), left_out=2_000)
+    assert story.totals.ack_pending >= 2_098
+    story.draw()
+
+
+def test_bars_of_filtered_consumers_and_bands():
+    story = Story(0, filter_subject="a")
+    story.store(*"ab" * 300)
+    story.file(100, 400, range(101, 400, 2), dseq=200)
+    for n in range(4):
+        story.add(f"c{n}")
+    assert any(key.startswith("bar/ORDERS/c0/") for key in keyed(story.draw()))
+
+
+def test_a_stream_that_is_gone_leaves_an_empty_picture():
+    story = Story()
+    story.emit(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
+    assert not story.draw().marks

@@ -1,0 +1,75 @@
+"""The alert board, drawn from evaluations of rules and from faults."""
+
+from natslab.tape.alerts import ALERTS, Evaluation, Reading
+from natslab.tape.event import Link, Mark
+from natslab.tape.overview import Evidence, Finding, Overview
+from natslab.views import alerts
+from natslab.views.alerts.state import EPISODES, POINTS
+from tests.views.replay import Replay
+
+
+def evaluate(replay, storage=0, firing=(), down=0, after=1.0):
+    readings = [
+        Reading("storage", 80, "%", 2, storage, list(firing)),
+        Reading("down", 0, "", 0, down, ["n1"] * down),
+    ]
+    return replay.snap(ALERTS, Evaluation(10, readings), after=after)
+
+
+def test_without_rules_it_offers_to_start_them_and_ignores_faults():
+    replay = Replay(alerts).add(Mark(what="fault", text="disk full"))
+    replay.check("%natslab metrics")
+    assert replay.controls == ["natslab metrics"] and not replay.state.faults
+
+
+def test_an_alert_is_pending_then_fires_then_clears_its_marked_fault():
+    replay = evaluate(Replay(alerts), 10)
+    assert "rule/storage/peak" in replay.check()
+    replay.add(Mark(what="fault", text="disk full"), Mark(what="fault", text="%natslab kill n1"), after=0.5)
+    assert "rule/storage/held" in evaluate(replay, 90).check() and not replay.state.fired
+    marks = evaluate(replay, 95, ["n1"], after=2).check("storage")
+    assert replay.state.firing == ["storage"] and marks["fault/0"].light == ["rule/storage"]
+    assert "rule/storage/0/cleared" in " ".join(evaluate(replay, 20).check("storage"))
+    (episode,), (fault,) = replay.state.rows["storage"].episodes, replay.state.faults
+    assert (episode.cause, episode.ended) == (fault.began, fault.ended)
+    assert (replay.state.firing, replay.state.fired, replay.state.rows["storage"].peak) == (
+        [],
+        ["storage"],
+        95,
+    )
+
+
+def test_faults_of_servers_and_links_last_until_they_are_healed():
+    replay = evaluate(Replay(alerts, servers=("n1", "n2")))
+    replay.server("n1", "down", after=1).server("n1", "down").add(Link(a="n1", b="n2", state="cut"), after=2)
+    evaluate(replay, down=1).check("down")
+    assert replay.controls == ["natslab restart n1", "natslab kill n2"]
+    replay.server("n1", "starting").server("n1", "up")
+    assert [(fault.of, fault.ended is None) for fault in replay.state.faults] == [
+        ("n1", False),
+        ("n1-n2", True),
+    ]
+    evaluate(replay.add(Link(a="n1", b="n2"))).check("down")
+    assert all(fault.ended for fault in replay.state.faults)
+
+
+def test_rules_can_be_chosen_and_judged_by_another_threshold():
+    replay = Replay(alerts, "storage", "storage=50")
+    assert not evaluate(replay, 60).state.firing
+    evaluate(replay, 60, after=2).check("storage")
+    assert list(replay.state.rows) == replay.state.firing == ["storage"]
+
+
+def test_a_quiet_board_names_what_the_doctor_found():
+    finding = Finding("never acks", "billing", "consumer", "", "", Evidence("", ""))
+    replay = evaluate(Replay(alerts, foreign=True)).snap("overview", Overview(findings=[finding]))
+    replay.check("billing", "%natslab view overview")
+
+
+def test_history_is_bounded_and_keeps_the_peak_and_the_alert():
+    replay = evaluate(Replay(alerts), 99, ["n1"])
+    for n in range(POINTS + 20):
+        evaluate(replay, 85 * (n % 2))
+    storage, flat = replay.state.rows.values()
+    assert (len(storage.points), len(storage.episodes), len(flat.points)) == (POINTS, EPISODES, 2)
+    assert storage.points[0][1] == 99 and len(storage.alerts) == 1

@@ -1,0 +1,75 @@
+"""Every view, along whole tapes: the pictures of what happens one after another."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from natslab.drawing.scene import Scene
+from natslab.playback.player import Player
+from natslab.tape.event import Event
+from natslab.tape.tape import Tape
+from natslab.views._contract import names
+from tests.kit import lives
+from tests.kit.replicas import TAPE
+from tests.views.pictures import check
+
+
+def recorded(path: Path) -> Iterable[Event]:
+    tape = Tape.open(path)
+    return tape.between(0, tape.head)
+
+
+#: Those of a seed, an election that was recorded, and a tape as the first release saved it.
+LIVES: dict[str, Callable[[], Iterable[Event]]] = {
+    "core": lambda: lives.core(3, 60),
+    "jetstream": lambda: lives.jetstream(3, 60),
+    "raft": lambda: recorded(TAPE),
+    "released": lambda: recorded(TAPE.parent / "released" / "tape-0.1.0"),
+}
+
+
+#: The views that have something to show on each tape.
+SECOND_RELEASE = {
+    "tape-lab": "accounts acks alerts deadletters events journey kv latency objects permissions queue "
+    "requests routing servers services slow stream topology trust wire",
+    "tape-jwt": "trust",
+    "tape-attached": "acks events journey overview routing servers stream topology",
+}
+OF_ORDERS = {("released", "acks"), ("released", "stream"), ("raft", "raft")}
+
+
+@pytest.mark.parametrize("life", LIVES)
+@pytest.mark.parametrize("view", names())
+def test_along_a_tape(view: str, life: str) -> None:
+    tape = Tape()
+    for event in itertools.islice(LIVES[life](), 1500):
+        tape.append(event)
+    player = Player(tape, view, ("ORDERS",) if (life, view) in OF_ORDERS else ())
+    check_along(player, 25)
+    tape.close()
+
+
+@pytest.mark.parametrize(
+    ("name", "view"),
+    [(name, view) for name, views in SECOND_RELEASE.items() for view in views.split()],
+)
+def test_along_a_tape_of_the_second_release(name: str, view: str) -> None:
+    tape = Tape.open(TAPE.parent / "released" / "5f1054a" / name)
+    assert check_along(Player(tape, view), 8).marks
+
+
+def check_along(player: Player, steps: int) -> Scene:
+    """Check the view at evenly spaced events and at the last one, skipping repeats. Return the last scene."""
+    head, previous = player.tape.head, None
+    for n in [*range(1, head, max(1, head // steps)), head]:
+        state = player.at(n)
+        shown = replace(player.view.draw(state), now=0), player.view.describe(state), player.view.table(state)
+        if shown != previous:
+            check(player.view, state, timed=player.name == "requests")
+        previous = shown
+    return shown[0]

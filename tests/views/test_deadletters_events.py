@@ -1,0 +1,86 @@
+"""The dead letters view, from hand-written events."""
+
+import pytest
+
+from natslab.tape.event import Ack, Deliver, Drop, Server, Snap, Store
+from natslab.views import deadletters
+from tests.kit.wording import mentions
+from tests.views.pictures import check
+from tests.views.summaries import summary
+
+
+class Story:
+    """Events about the stream JOBS and its consumer crew, a second apart."""
+
+    def __init__(self, *of):
+        self.state, self.t = deadletters.start(of), 0
+
+    @property
+    def statuses(self):
+        return [trail.status for trail in self.state.trails()]
+
+    def emit(self, event):
+        self.t += 1
+        event.t = event.n = self.t
+        deadletters.fold(self.state, event)
+
+    def store(self, stream, seq, payload=b"bad", **fields):
+        self.emit(Store(stream=stream, seq=seq, subject=stream.lower(), payload=payload, size=3, **fields))
+
+    def answer(self, seq, *verbs, **fields):
+        for attempt, verb in enumerate(verbs, 1):
+            attempt -= verb == "exhausted"
+            self.emit(Ack(stream="JOBS", consumer="crew", seq=seq, verb=verb, attempt=attempt, **fields))
+
+
+def test_a_letter_is_parked_sent_back_and_done():
+    story = Story()
+    story.store("JOBS", 1)
+    story.answer(1, "expired", "expired", "exhausted")
+    for step, expected in (
+        (lambda: story.store("DEAD", 1), ["parked"]),
+        (lambda: story.emit(Drop(stream="JOBS", seq=1, why="deleted")), ["parked"]),
+        (lambda: story.store("JOBS", 1, duplicate=True), ["parked"]),
+        (lambda: story.store("JOBS", 2), ["redriven"]),
+        (lambda: story.answer(2, "term", reason="again"), ["dead again", "stored"]),
+        (lambda: story.store("JOBS", 3), ["dead again", "redriven"]),
+        (lambda: story.answer(3, "ack", "term"), ["dead again", "done"]),
+    ):
+        step()
+        assert story.statuses == expected
+        check(deadletters, story.state)
+
+
+@pytest.mark.parametrize("kind", ["mirror", "source"])
+def test_a_copy_that_the_server_made_does_not_park_a_letter(kind):
+    story = Story()
+    story.emit(Snap(what="stream", data={"name": "COPY", "config": {kind: {"name": "JOBS"}}}))
+    story.store("JOBS", 1)
+    story.store("COPY", 1, headers=[("Nats-Stream-Source", "JOBS 1")] if kind == "source" else [])
+    story.answer(1, "term")
+    assert story.statuses == ["stored"]
+
+
+def test_a_letter_known_only_from_its_delivery():
+    story = Story()
+    story.emit(Deliver(stream="JOBS", consumer="crew", seq=1, subject="jobs.eu"))
+    story.answer(1, "term")
+    (trail,) = story.state.trails()
+    assert (trail.original.subject, trail.followed) == ("jobs.eu", False)
+    story.emit(Drop(stream="JOBS", seq=1, why="max_age"))
+    assert story.statuses == ["gone"]
+    check(deadletters, story.state)
+    story.emit(Snap(what="stream", data={"name": "JOBS", "gone": True}))
+    assert not story.state.letters and not story.state.messages
+
+
+def test_answers_that_make_no_dead_letter():
+    story = Story("JOBS", "others")
+    story.answer(1, "term")
+    assert not story.state.letters
+    story = Story()
+    story.answer(1, "term", ignored=True)
+    assert not story.state.letters
+    check(deadletters, story.state)
+    story.emit(Server(name="n1", state="frozen"))
+    assert mentions(summary(deadletters, story.state), "n1", "frozen")

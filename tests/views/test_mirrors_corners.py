@@ -1,0 +1,129 @@
+"""The mirrors view with late, repeated and unusual events."""
+
+import pytest
+
+from natslab.tape import event as events
+from natslab.tape.event import Drop, Server, Snap
+from natslab.views import mirrors
+from natslab.views.mirrors import behind, reached
+from natslab.views.mirrors.state import RECENT, STREAMS
+from tests.kit.wording import mentions
+from tests.views.pictures import check
+from tests.views.summaries import summary
+from tests.views.test_mirrors import EDGE1, Story, braided, far, mirrored
+
+
+def delete(story, name):
+    story.tell(Snap(what="stream", data={"name": name, "gone": True}))
+
+
+def test_only_so_many_streams_and_subjects_are_remembered():
+    story = Story()
+    for n in range(STREAMS + 1):
+        story.store(f"S{n}", 1)
+    story.snap("ONE-TOO-MANY")
+    for seq in range(1, RECENT + 2):
+        story.store("S0", seq, "a")
+    assert len(story.state.streams) == STREAMS
+    assert list(story.state.streams["S0"].recent) == list(range(2, RECENT + 2))
+
+
+@pytest.mark.parametrize("header", ["EU", "EU x", "ASIA 6 > >"])
+def test_a_source_header_that_names_no_link_is_ignored(header):
+    story = braided()
+    story.store("ALL", 11, "eu.a", source=header)
+    story.store("ALL", 9, "eu.a", source="EU 5 > > eu.a x")  # reported twice
+    assert [link.carried for link in story.state.links] == [5, 5]
+
+
+def test_a_deleted_origin_and_its_successor():
+    story = mirrored(last=3000, copied=3000)
+    story.snap("UNRELATED")
+    delete(story, "UNRELATED")
+    delete(story, "ORDERS")
+    story.store("ORDERS", 3001)
+    assert (list(story.state.streams), story.state.streams["ORDERS"].last) == (["ORDERS", "COPY"], 3000)
+    check(mirrors, story.state)
+    story.snap("ORDERS", last=0)
+    assert story.state.streams["ORDERS"].last == 0
+    assert mentions(summary(mirrors, story.state), "COPY", "ORDERS", "recreated", 3000)
+    story.snap("ORDERS", last=3000)
+    assert not mentions(summary(mirrors, story.state), "recreated")
+
+
+def test_a_report_that_is_older_than_the_newest_messages():
+    story = mirrored()
+    story.store("ORDERS", 7)
+    story.store("COPY", 7)
+    assert (story.link("COPY").moved, story.state.streams["COPY"].own) == (story.t, 0)
+    story.snap("ORDERS", last=6)
+    assert (story.state.streams["ORDERS"].messages, story.state.streams["ORDERS"].last) == (7, 7)
+
+
+def test_a_promoted_mirror_is_neither_behind_nor_in_trouble():
+    story = mirrored(last=9, copied=6)
+    story.snap("COPY", last=6)
+    assert behind(story.state, story.link("COPY")) == 0
+    check(mirrors, story.state)
+    delete(story, "ORDERS")
+    check(mirrors, story.state)
+
+
+def test_an_origin_that_is_never_reported():
+    story = Story()
+    story.snap("ALL", last=3, sources=[{"name": "NOPE"}])
+    story.store("ALL", 4, "a", source="NOPE 7 > >")
+    assert reached(story.state, story.link("ALL")) == 7
+    check(mirrors, story.state)
+    story.state.now += 2
+    assert mentions(summary(mirrors, story.state), "ALL", "NOPE")
+
+
+def test_an_origin_behind_an_unknown_prefix_is_not_a_local_stream_of_that_name():
+    story = Story()
+    story.snap("EDGE", last=9)
+    story.snap("ALL", last=0, sources=[{"name": "EDGE", "external": {"api": "other.API"}}], lag=2)
+    assert behind(story.state, story.link("ALL")) == 2
+
+
+def test_wires_between_a_copy_and_its_origin():
+    story = far()
+    story.tell(events.Link(a="edge1", b="edge2", type="leafnode", state="cut"))
+    story.tell(events.Link(a="edge1", b="hub", type="leafnode", state="removed"))
+    story.tell(events.Link(a="edge1", b="hub2", type="leafnode", state="cut"))
+    story.tell(events.Link(a="hub", b="hub2"))
+    assert "edge1>hub" not in story.state.wires
+    assert mentions(summary(mirrors, story.state), 2, "hub", "edge1")
+
+
+def test_a_frozen_server_does_not_cut_a_copy_off_from_itself():
+    story = Story()
+    story.tell(Server(name="n2", state="up"))
+    story.snap("ORDERS", last=2, place="n1")
+    story.snap("COPY", last=2, mirror={"name": "ORDERS"}, place="n1")
+    story.tell(Server(name="n1", state="frozen"))
+    assert not mentions(summary(mirrors, story.state).partition(".")[0], "frozen")
+
+
+def test_sources_of_one_name_in_two_domains():
+    story = Story()
+    edge2 = {"name": "EDGE", "external": {"api": "$JS.edge2.API"}}
+    for name in ("hub", "edge1", "edge2"):
+        story.tell(Server(name=name, state="up", domain=name))
+    story.snap("ALL", last=0, sources=[EDGE1, edge2], place="hub")
+    story.snap("EDGE", last=1, place="edge1")
+    story.snap("EDGE@edge2", last=1, place="edge2")
+    assert [link.origin for link in story.state.links] == ["EDGE", "EDGE@edge2"]
+
+
+def test_holes_in_a_long_origin_and_in_a_source():
+    story = mirrored(last=3000, copied=3000)
+    story.tell(Drop(stream="ORDERS", seq=1500, why="deleted"))
+    check(mirrors, story.state)
+    story = braided()
+    story.tell(Drop(stream="ALL", seq=3, why="deleted"))
+    story.snap("EU", first=4, last=5)
+    check(mirrors, story.state)
+    story.snap("ALL", last=0, sources=[{"name": "EU"}, {"name": "US"}])
+    story.snap("NEW", last=9, sources=[{"name": "EU"}, {"name": "US"}])
+    check(mirrors, story.state)

@@ -1,0 +1,113 @@
+"""The overview, drawn from verdicts as the doctor stores them."""
+
+import pytest
+
+from natslab.tape.overview import Bar, Cost, Evidence, Finding, Node, Overview
+from natslab.views import overview
+from natslab.views.overview.words import coverage
+from tests.views.replay import Replay
+
+CLUSTER = [Node(name, "C1", "2.15.1", clients=2, leads=1) for name in ("n1", "n2", "n3")]
+
+
+def finding(name, evidence=None, **fields):
+    fields = {"rule": "never acks", "line": f"%js consumer info ORDERS {name}", **fields}
+    evidence = evidence or Evidence("3", "pending")
+    return Finding(name=name, kind="consumer on ORDERS", sentence="It is stuck.", evidence=evidence, **fields)
+
+
+def shown(*of, **fields):
+    return Replay(overview, *of, foreign=True).snap("overview", Overview(**{"servers": CLUSTER, **fields}))
+
+
+def test_no_verdict_draws_nothing():
+    assert Replay(overview).check() == {}
+    assert Replay(overview).server("n1", "frozen").check("n1") == {}
+
+
+def test_healthy_system_shows_counts_checks_and_cost():
+    counts = {"streams": 1, "consumers": 12_000, "connections": 40}
+    marks = shown(counts=counts, all_servers=True, checked=["limits"], cost=Cost(2, 30, 9000)).check()
+    assert [marks[f"rest/{key}"].runs[0][0] for key in ("servers", *counts)] == ["3", "1", "12 000", "40"]
+    assert {"rest/tick", "checks/0/title", "card/0/title"} <= set(marks)
+    assert not {"checks/1/title", "card/1/title"} & set(marks)
+
+
+def test_incomplete_reports_show_gaps_and_no_tick():
+    marks = shown(
+        counts={"streams": 2},
+        complete=False,
+        logins=[("SHOP", "its own streams")],
+        gaps=["n3 timed out."],
+        checked=["limits"],
+        unchecked=["routes"],
+        cost=Cost(1, 1, 10),
+    ).check()
+    assert "rest/tick" not in marks and "card/0/line2" in marks
+    assert marks["checks/0/ground"].y == marks["checks/1/ground"].y
+
+
+@pytest.mark.parametrize(
+    ("evidence", "parts"),
+    [
+        (
+            Evidence("9 of 10", "used", "1 free", [Bar([(9, "used"), (1, "free"), (0, "dead")])]),
+            "bar0/free more",
+        ),
+        (
+            Evidence("4", "behind", "x", [Bar([(8, "stored")], "n1"), Bar([(4, "missing")], "n2")]),
+            "bar1 bar1/missing",
+        ),
+        (Evidence("2", "restarts", moments=[5, 200], span=300), "axis from"),
+        (Evidence("9", "drops", moments=list(range(0, 90, 10)), span=100), "axis at20"),
+        (Evidence("1", "letter", names=["orders.new", "order.new"]), "published awaited"),
+    ],
+    ids=["bar", "two bars", "moments", "many moments", "names"],
+)
+def test_each_kind_of_evidence_is_drawn(evidence, parts):
+    findings = [finding("billing", evidence, server="n2", advice="Restart the worker.")]
+    marks = shown(findings=findings, counts={"streams": 1}).check("billing")
+    assert {f"finding/1/{part}" for part in parts.split()} <= set(marks)
+    assert "srv/n2/number" in marks and "srv/n1/number" not in marks
+
+
+def test_findings_beyond_five_are_only_in_the_table():
+    findings = [finding(name) for name in "abcdef"] + [finding("g", level="note")]
+    replay = shown(findings=findings)
+    marks = replay.check("a")
+    assert "more" in marks and "finding/6" not in marks
+    assert replay.column(0) == list("abcdefg")
+    narrowed = shown("g", findings=findings)
+    narrowed.check()
+    assert narrowed.column(0) == ["g"]
+
+
+def test_sample_command_needs_a_second_click():
+    findings = [finding("a", line="%natslab sample 'orders.>'"), finding("b")]
+    sample, info = (mark for mark in shown(findings=findings).check().values() if mark.actions)
+    assert [action.line for action in sample.actions] == ["natslab sample 'orders.>'"]
+    assert "button" not in sample.classes and "button" in info.classes
+
+
+def test_servers_that_do_not_answer_stay_on_a_crowded_map():
+    nodes = [Node(f"{cluster}-node-{n}", cluster) for cluster in ("east", "north", "west") for n in range(6)]
+    nodes[-1].up = False
+    marks = shown(servers=nodes).check()
+    assert {"srv/west-node-5/cross", "servers/more"} <= set(marks) and "srv/west-node-4" not in marks
+    assert marks["cluster/1/floor"].y > marks["cluster/0/floor"].y
+
+
+def test_each_headline_is_different():
+    verdicts = [
+        {"servers": [Node("n1")], "all_servers": True},
+        {"all_servers": True},
+        {},
+        {"servers": [Node("n1"), Node("n2", up=False)]},
+        {"servers": [Node("n1", up=False), Node("n2", up=False)]},
+        {"servers": []},
+    ]
+    replays = [shown(**verdict) for verdict in verdicts]
+    for replay in replays:
+        replay.check()
+    assert len({overview.describe(replay.state) for replay in replays}) == len(verdicts)
+    assert len(coverage(["limits"], [])) == 1

@@ -1,0 +1,238 @@
+"""The raft view: publishes, entries and the links that carry them."""
+
+from __future__ import annotations
+
+import pytest
+
+from natslab.drawing.scene import Circle, Flight, Path, Scene, Text, walk
+from natslab.drawing.svg import to_svg
+from natslab.tape.event import End, Pub
+from natslab.views import raft
+from natslab.views.raft.state import reach
+from tests.kit.wording import mentions
+from tests.views.pictures import snapshotted
+from tests.views.rafts import Rig, look, mark, texts, told
+
+# --- publishes ----------------------------------------------------------------------------------
+
+
+def test_the_lane_says_what_publishers_know() -> None:
+    rig = Rig().healthy()
+    rig.publish()
+    entry = rig.group.entries["7/1"]
+    assert (entry.messages, entry.asked, entry.seqs) == (1, 1, [6])
+    assert mentions(snapshotted(mark(look(rig), "entry/7/1").title), 6)
+    rig.isolate("n1")
+    open_ = rig.publish()
+    snapshotted(mark(look(rig), "entry/8/1").title)
+    rig.wait(2)
+    rig.timeout(open_)
+    assert mentions(snapshotted(told(rig)[-1]), "n1")
+    snapshotted(mark(look(rig), "entry/8/1").title)
+    rig.refused()
+    look(rig)
+    assert mentions(snapshotted(told(rig)[-1]), "n1")
+    rig.refused()
+    assert mentions(snapshotted(told(rig)[-1]), 2)
+
+
+def test_what_is_not_committed_for_a_while_is_news() -> None:
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    rig.publish()
+    rig.wait(0.2)
+    rig.publish()
+    assert isinstance(mark(look(rig), "entry/8/1/level"), Circle | Path), "on its way"
+    rig.wait(1.2)
+    rig.heartbeat()
+    assert mentions(snapshotted(told(rig)[-2:]), 7, "n1", 8)
+    assert mark(look(rig), "entry/8/1/q")
+
+
+def test_the_story_goes_forward_in_time_whenever_it_becomes_known() -> None:
+    rig = Rig().healthy()
+    rig.server("n1", "down", "kill")
+    rig.refused()
+    rig.wait(6)
+    asked = rig.t
+    rig.elect("n2", 2)
+    rig.publish()
+    rig.asked += 1
+    id_ = f"c/1/{rig.asked}"
+    rig.tell(Pub(id=id_, client="shop", subject="orders.new", reply="_INBOX.1", t=asked - 0.03))
+    rig.tell(End(of="request", id=id_, client="shop", outcome="no responders", t=asked - 0.02))
+    story = rig.group.story
+    assert [line.t for line in story] == sorted(line.t for line in story)
+    assert mentions(snapshotted(told(rig)[-6:]), "n1", 2, "n2", "6.0", "n3")
+    many = story[-5]
+    assert many.until == pytest.approx(asked - 0.02)
+    assert many.n < story[-4].n, "a click on it does not lead to what came after"
+    time = mark(look(rig), f"line/{many.id}/t")
+    assert isinstance(time, Text)
+    assert time.runs[0][0] == f"{many.t:.3f}–{many.until:.1f}", "it was a while"
+
+
+def test_one_index_of_two_entries_has_its_term_in_the_story() -> None:
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    rig.publish()
+    rig.wait(1.2)
+    rig.heartbeat()
+    assert mentions(snapshotted(told(rig)[-1]), 7, "n1"), "there is one 7"
+    rig.wait(6)
+    rig.elect("n2", 2)
+    assert mentions(snapshotted(told(rig)), 7, 1, "n1")
+    assert mentions(snapshotted(told(rig)[-1]), 7, 2)
+    assert mentions(told(rig), 1, 6)
+    rig.isolate("n1", state="open")
+    rig.catch_up("n1")
+    assert mentions(snapshotted(told(rig)), "n1", 7, 1)
+
+
+def test_the_legend_explains_every_kind_of_mark_that_is_there() -> None:
+    rig = Rig().healthy()
+    rig.server("n3", "down", "kill")
+    legend = look(rig).legend
+    assert [e.count for e in legend if e.count][:2] == [12, 6], "committed on n1 and n2, last known on n3"
+    snapshotted([(e.word, e.count, e.title) for e in legend])
+    rig.state.mode = "live"
+    live_only = [e for e in raft.draw(rig.state).legend if e.word not in {e.word for e in legend}]
+    assert live_only and all(e.count is None for e in live_only), "it does not flicker"
+    rig.isolate("n1")
+    rig.publish()
+    rig.wait(1.5)
+    assert all(e.title.endswith(".") for e in look(rig).legend)
+
+
+def test_a_silent_server_was_heard_so_long_ago() -> None:
+    rig = Rig().healthy()
+    rig.server("n3", "down", "kill")
+    rig.wait(1.4)
+    assert mentions(texts(look(rig)), "1.4")
+
+
+def test_what_a_leader_without_wires_stored_is_in_its_report() -> None:
+    """Its appends go to nobody, so they are seen nowhere."""
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    rig.tell(Pub(id="c/1/77", client="shop", subject="orders.new", reply="_INBOX.1"))
+    rig.logs["n1"].append(1)
+    rig.wait(0.4)
+    rig.report("n1")
+    entry = rig.group.entries["7/1"]
+    assert (entry.guess, entry.by, entry.messages, entry.asked) == (True, "n1", 1, 1)
+    snapshotted(mark(look(rig), "entry/7/1").title)
+    rig.wait(1.2)
+    rig.report("n1")
+    assert mentions(snapshotted(told(rig)[-1]), 7, "n1")
+    rig.link("n1", "n2", "open")
+    rig.say("append", "n1", "n2", index=6, last_term=1, entries=1, ops=["message"], commit=6)
+    entry = rig.group.entries["7/1"]
+    assert (entry.guess, entry.messages, entry.asked) == (False, 1, 1)
+
+
+def test_entries_of_other_kinds_are_no_publishes() -> None:
+    rig = Rig().healthy()
+    rig.append(ops=["delivered", "ack"], count=2)
+    snapshotted(mark(look(rig), "entry/7/1").title)
+    assert not [m for m in walk(look(rig).marks) if m.key == "entry/7/1/tick"]
+    rig.append(ops=["message"] * 8, count=30)
+    assert rig.group.entries["8/1"].messages == 30
+
+
+# --- wires --------------------------------------------------------------------------------------
+
+
+def test_what_a_wall_holds_up_is_counted() -> None:
+    rig = Rig().healthy()
+    rig.isolate("n1")
+    rig.heartbeat()
+    rig.heartbeat()
+    scene = look(rig)
+    lost = {m.key: m.state["lost"] for m in walk(scene.marks) if m.key in ("lost/n1>n2", "lost/n1>n3")}
+    assert lost == {"lost/n1>n2": 2, "lost/n1>n3": 2}
+    assert mark(scene, "wall/n1").actions[0].line == "natslab heal"
+    rig.link("n1", "n2", "open")
+    rig.link("n1", "n3", "open")
+    assert not rig.group.gone
+
+
+@pytest.mark.parametrize("servers", [2, 3, 4, 5, 6, 7])
+def test_a_wall_stands_between_any_two_parts(servers: int) -> None:
+    for part in range(1, servers):
+        rig = Rig(servers).healthy(3)
+        rig.isolate(*rig.names[:part])
+        rig.publish()
+        scene = look(rig)
+        walls = [m for m in walk(scene.marks) if m.key.startswith("wall/") and m.actions]
+        assert walls
+        crossed = [
+            m for m in walk(scene.marks) if m.key.startswith("link/") and m.state.get("state") == "cut"
+        ]
+        assert len(crossed) == part * (servers - part)
+
+
+def test_one_wire_that_is_held_leaves_the_others() -> None:
+    rig = Rig().healthy()
+    rig.link("n1", "n3", "held")
+    rig.beat(2)
+    assert mentions(snapshotted(raft.describe(rig.state)), "n1", 1, "n3")
+    assert mentions(snapshotted(told(rig)[-1]), "n1", "n3")
+    scene = look(rig)
+    assert "held" in texts(scene)
+    group = rig.group
+    assert (reach(rig.state, group, "n1"), reach(rig.state, group, "n2")) == (
+        ["n1", "n2"],
+        ["n1", "n2", "n3"],
+    )
+
+
+def test_a_slow_wire_shows_where_a_message_is() -> None:
+    rig = Rig().healthy()
+    rig.link("n1", "n3", "delayed", 2.0)
+    rig.wait(1)
+    rig.say("append", "n1", "n3", index=6, last_term=1, commit=6)
+    rig.wait(0.1)
+    rig.state.mode = "paused"
+    near = flight(raft.draw(rig.state), "n1", "n3")
+    rig.wait(1.0)
+    far = flight(raft.draw(rig.state), "n1", "n3")
+    assert near.exact
+    assert (far.x - near.x) ** 2 + (far.y - near.y) ** 2 > 20**2
+    assert near.t1 is not None
+    assert near.t1 - near.t0 == pytest.approx(2.0, abs=0.01)
+    assert rig.group.members["n3"].heard == pytest.approx(near.t1, abs=0.001)
+    look(rig)
+
+
+def flight(scene: Scene, a: str, b: str) -> Flight:
+    (found,) = [f for f in scene.flights if mentions(f.title, a, b)]
+    return found
+
+
+def test_messages_are_requests_and_answers() -> None:
+    rig = Rig().healthy()
+    rig.wait(2)
+    index, last = rig.last("n1")
+    rig.say("append", "n1", "n2", index=index, last_term=last, entries=3, ops=["message"] * 3, commit=6)
+    rig.state.mode = "paused"
+    (request,) = raft.draw(rig.state).flights
+    assert (request.sign, request.classes, request.end) == ("3", "flight fill", "delivered")
+    rig.say("appended", "n2", "n1", index=index + 1, ok=True)
+    (answer,) = raft.draw(rig.state).flights
+    assert (answer.sign, "edge" in answer.classes, answer.group) == ("+", True, request.group)
+    rig.state.mode = "live"
+    assert {f.sign for f in raft.draw(rig.state).flights} == {"3", "+"}, "one after the other"
+    rig.wait(1)
+    assert raft.draw(rig.state).flights == []
+    svg = to_svg(raft.draw(rig.state))
+    assert "NaN" not in svg
+
+
+def test_what_is_not_told_singly_has_its_count() -> None:
+    rig = Rig().healthy()
+    rig.wait(2)
+    rig.say("append", "n1", "n2", index=600, last_term=1, entries=1, ops=["message"], count=312, commit=600)
+    (many,) = raft.draw(rig.state).flights
+    assert many.sign == "…" and mentions(many.title, 312)
+    look(rig)

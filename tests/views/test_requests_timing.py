@@ -1,0 +1,39 @@
+"""The labels of the requests view stay legible however the delays between a request's events fall."""
+
+import copy
+import random
+
+import pytest
+
+from natslab.tape.event import End, Hop
+from natslab.views import requests
+from tests.views.pictures import assert_legible, check_narrow
+from tests.views.test_requests import three_outcomes
+
+
+def replay_with_delays(events, rng):
+    """Fold the events in their order, with random delays from microseconds to tens of milliseconds."""
+    state, now, times = requests.start(), 1.0, {}
+    for event in map(copy.copy, events):
+        now += 10 ** rng.uniform(-5.5, -1.5)
+        # A server's trace has its own clock, so the replies' arrows may cross.
+        event.t = now + isinstance(event, Hop) * rng.choice((-1, 0, 1)) * 10 ** rng.uniform(-5, -2)
+        started = times.setdefault(getattr(event, "id", ""), now)
+        if isinstance(event, End):
+            event.took = now - started
+        requests.fold(state, event)
+    return state
+
+
+@pytest.mark.parametrize("traced", [True, False])
+def test_labels_do_not_overlap(traced):
+    story = three_outcomes()
+    story.traced = traced
+    for name in ("price-1", "price-2", "price-3"):
+        story.sub(name, "help.*")
+    story.ask("help.me", work={"price-1": 0.001, "price-2": 0.002, "price-3": 0.00201})
+    story.ask("help.all", wants=3)
+    for seed in range(100):
+        state = replay_with_delays(story.log, random.Random(seed))
+        assert_legible(requests.draw(state))
+        check_narrow(requests, state)

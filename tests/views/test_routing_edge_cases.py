@@ -1,0 +1,286 @@
+"""The routing view in rarer situations: outside clients, accounts, changing mappings and streams."""
+
+from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
+from natslab.views import journey, routing
+from natslab.views.routing.fold import PENDING
+from natslab.views.routing.rules import RULES
+from natslab.views.routing.state import fills
+from natslab.views.routing.switches import BRANCHES
+from natslab.views.routing.words import TABLE
+from tests.kit.wording import mentions
+from tests.views.pictures import keyed, snapshotted
+from tests.views.replay import Replay
+from tests.views.routings import Story, texts
+
+
+def mappings(story, **rules):
+    """Configure mappings; each is a list of (destination, running total of the weights)."""
+    reported = {
+        source: [{"subject": to, "weight": total} for to, total in rule] for source, rule in rules.items()
+    }
+    return story.snap("accountz", account_name="A", mappings=reported)
+
+
+def outsider(story, client, subject, **connection):
+    """Report a client that is not the lab's, as the server lists it."""
+    subscriptions = [{"sid": "1", "subject": subject, "msgs": 0}]
+    story.add(Conn(client=client, place="n1")).add(
+        Sub(client=client, sid=1, subject=subject, source="monitor")
+    )
+    return story.add(
+        Snap(
+            what="connz",
+            data={"connections": [{"client": client, "subscriptions": subscriptions, **connection}]},
+        )
+    )
+
+
+def accounts(story, **clients):
+    for client, account in clients.items():
+        story.add(Conn(client=client, no=1, account=account))
+    return story
+
+
+def test_mqtt_subscribers_are_unknown_and_not_missed():
+    story = outsider(Story(), "sensor", "x", type="mqtt")
+    assert mentions(snapshotted(story.words), 1)
+    story.pub("p", "x")
+    assert mentions(snapshotted(story.words), "MQTT") and "Δ" not in story.words
+    snapshotted(routing.table(story.state).rows)
+    story.add(Pub(id="", client="p", subject="x", t=9))
+    assert not mentions(snapshotted(story.words), "MQTT")
+
+
+def test_the_journey_of_a_message_for_an_mqtt_client_is_not_a_loss():
+    replay = Replay(journey).add(Conn(client="sensor", place="n1"), Sub(client="sensor", sid=1, subject="x"))
+    subscriptions = [{"sid": "1", "subject": "x"}]
+    replay.snap(
+        "connz", {"connections": [{"client": "sensor", "type": "mqtt", "subscriptions": subscriptions}]}
+    )
+    replay.add(
+        Pub(id="m", client="p", subject="x", traced=True), Hop(id="m", step="in", subject="x", place="n1")
+    )
+    case = journey.case_of(replay.add(End(of="trace", id="m", outcome="nobody")).state)
+    assert mentions(case.gap, "MQTT") and not case.losses
+
+
+def test_a_message_that_an_outside_client_passes_on_is_not_counted_twice():
+    story = Story().sub("a", "x").sub("b", "y")
+    message = story.pub("p", "x", end=False)
+    story.add(Hop(id=message, step="in", client="a", subject="y"))
+    story.add(Hop(id=message, step="egress", client="b", subject="y", sub="y"))
+    story.add(End(of="trace", id=message, outcome="delivered", count=1))
+    assert story.state.last.receivers == ["a"]
+
+
+def test_subscribers_in_another_account_get_neither_traced_nor_counted_messages():
+    story = accounts(Story(), p="A", theirs="B", other="B").sub("theirs", "x").sub("other", "y")
+    story.pub("p", "x", without="theirs")
+    assert mentions(snapshotted(story.words), "theirs", "B")
+    reason = story.row["theirs"][5]
+    assert story.row["other"][5] == reason
+    story.t += 5
+    story.add(Many(client="p", way="pub", subject="x", count=100))
+    assert snapshotted(story.row["theirs"])[5] == reason
+
+
+def test_a_delivery_behind_an_import_is_shown_at_the_importers_subscription():
+    story = accounts(Story(), p="A", theirs="B").sub("theirs", "from.a.*")
+    message = story.pub("p", "y", end=False)
+    story.add(Hop(id=message, step="export", account="B", subject="y", to="from.a.y"))
+    story.add(Hop(id=message, step="egress", account="B", client="theirs", subject="y", sub="*"))
+    assert story.state.last.hops[-1].sub == "from.a.*"
+    story.add(Hop(id=message, step="export", account="C", subject="y", to="from.a.y"))
+    story.add(Hop(id=message, step="egress", account="A", client="theirs", subject="y", sub="*"))
+    assert story.state.last.hops[-1].sub == "*"
+
+
+def test_an_attached_system_claims_only_what_its_traces_say():
+    replay = Replay(routing, foreign=True)
+    replay.add(
+        Hop(id="m", step="in", client="shop", subject="x", place="n1"),
+        End(of="trace", id="m", outcome="nobody"),
+    )
+    assert (replay.state.last.publisher, replay.state.last.published_as) == ("shop", "x")
+    replay.add(Conn(client="late", place="n1"), Sub(client="late", sid=1, subject="x")).check("x")
+    replay.add(Hop(id="n", step="in", client="shop", subject="y", place="n1"))
+    replay.add(Hop(id="n", step="egress", client="brief", subject="y", sub="y", place="n1"))
+    replay.add(End(of="trace", id="n", outcome="delivered", count=1))
+    assert [sub.client for sub in replay.state.subs.values() if sub.open] == ["late", "brief"]
+    replay.snap("traffic", {"seconds": 0, "grown": [], "left_out": 0})
+    assert [sub.client for sub in replay.state.subs.values() if sub.open] == ["late"]
+
+
+def test_counts_of_a_mapping_are_forgotten_when_it_changes():
+    story = mappings(Story(), x=[("x", 50), ("y", 100)])
+    story.pub("p", "x", to="x")
+    story.check()
+    assert story.state.branches == {"x": {"x": 1}}
+    assert mappings(story, x=[("z", 100)]).state.branches == {}
+
+
+def test_mappings_and_destinations_without_room_are_counted():
+    wide = [(f"to.{n}", 10 * n + 10) for n in range(BRANCHES + 2)]
+    story = mappings(Story(), a=wide, **{f"s{n}": [(f"t{n}", 100)] for n in range(RULES)})
+    story.pub("p", "a", to="to.0")
+    assert sum(key.endswith("/more") for key in keyed(story.check())) == 2
+
+
+def test_templates_that_split_a_token_match_several():
+    assert fills("a.{{split(1,-)}}", "a.b.c") and fills("a.>", "a.b.c")
+    assert not fills("a.{{wildcard(1)}}", "a.b.c")
+
+
+def test_streams_store_refuse_and_disappear():
+    story = (
+        Story()
+        .sub("a", "x")
+        .sub("w1", "x", "workers")
+        .snap("jsz", streams=[{"name": "S", "subjects": ["x"]}])
+    )
+    story.pub("p", "x", stores=("S",))
+    assert mentions(snapshotted(story.words), "S")
+    message = story.pub("p", "x", end=False)
+    story.add(Hop(id=message, step="store", stream="S", subject="x", error="maximum messages exceeded"))
+    story.add(End(of="trace", id=message, outcome="delivered", count=2)).check()
+    story.t += 5
+    story.many("p", "x", 500).add(Store(stream="S", subject="x", seq=501, count=500))
+    story.add(Many(client="w1", way="recv", subject="x", sid=1, queue="workers", count=500))
+    assert mentions(snapshotted(story.words), "S", 500)
+    assert not story.snap("jsz", streams=[]).state.streams
+
+
+def test_bulk_and_traces_on_inboxes_are_hidden():
+    story = Story().sub("shop", "_INBOX.a.*").many("svc", "_INBOX.a.1", 500)
+    assert (story.state.published, story.state.received) == (0, {}) and not story.state.wants("x", "_INBOX.a")
+
+
+def test_a_subscription_at_its_limit_is_no_disagreement():
+    story = Story().sub("once", "x", limit=1)
+    story.pub("p", "x")
+    story.pub("p", "x", without="once")
+    assert mentions(snapshotted(story.row["once"][5]), 1) and "Δ" not in story.words
+
+
+def test_steps_and_rows_without_room_are_counted():
+    story = Story().sub("a", "x.y")
+    story.pub("p", "x.y.z.0.1", stores=tuple(f"S{n}" for n in range(20)))
+    story.add(Server(name="n1", state="frozen"))
+    assert any(key.endswith("more/dot") for key in keyed(story.check()))
+    for n in range(TABLE + 2):
+        story.sub(f"c{n}", "x.y")
+    story.pub("p", "x.y")
+    assert mentions(snapshotted(routing.table(story.state).rows[TABLE])[0], 3)
+
+
+def test_a_trace_without_steps_and_a_long_refusal():
+    story = Story().add(Pub(id="m", client="p", subject="x", traced=True))
+    story.add(End(of="trace", id="m", outcome="nobody")).check()
+    story.pub("p", "x", refused="Permissions Violation " * 20)
+    assert routing.describe(story.state)[1].endswith("…")
+
+
+def test_unfinished_traces_and_publishers_are_bounded():
+    story = Story()
+    for n in range(PENDING + 1):
+        story.add(Pub(id=str(n), client=f"p{n}", subject="x", traced=True))
+    assert len(story.state.pending) == len(story.state.publishers) == PENDING
+    for n in range(PENDING + 1):
+        story.pub("p", f"s{n}", to="t")
+    assert len(story.state.branches) == PENDING
+
+
+def test_outcomes_and_the_shown_subject_of_refused_and_lost_messages():
+    story = Story().sub("a", "x")
+    message = story.pub("p", "x", end=False)
+    story.add(End(of="trace", id=message, outcome="nobody"))
+    assert story.state.last.outcome == "delivered"
+    message = story.pub("p", "old.one", to="new.two", refused="Permissions Violation", end=False)
+    story.add(End(of="trace", id=message, outcome="nobody"))
+    assert story.state.last.outcome == "refused"
+    assert "old" in texts(story.check())
+
+
+def test_late_parts_of_a_trace_join_their_message():
+    story = Story().sub("a", "x").add(Hop(id="m", step="in", client="p", subject="x"))
+    story.add(End(of="trace", id="m", outcome="delivered", count=1))
+    story.add(Hop(id="m", step="egress", client="a", subject="x", sub="x"))
+    story.add(Pub(id="m", client="p", subject="x", size=7, traced=True))
+    story.add(Hop(id="hidden", step="in", client="p", subject="_INBOX.a.1"))
+    assert (story.state.last.receivers, story.state.last.size, story.state.pending) == (["a"], 7, {})
+
+
+def test_a_limit_set_later_belongs_to_the_same_subscription_and_status_messages_do_not_count():
+    story = Story().sub("a", "x")
+    assert story.state.received == {"a": 0}
+    story.pub("p", "x")
+    story.add(Sub(client="a", sid=1, subject="x", limit=5))
+    story.add(Recv(id="", client="a", sid=1, subject="x", status="503"))
+    (subscription,) = story.state.subs.values()
+    assert (subscription.limit, subscription.received, len(subscription.spans)) == (5, 1, 1)
+
+
+def test_reports_give_accounts_and_a_closed_outside_client_is_forgotten():
+    story = outsider(Story(), "sensor", "x", type="mqtt", account="B")
+    assert story.state.accounts["sensor"] == "B"
+    story.add(Conn(client="sensor", state="closed"))
+    assert (story.state.strangers, story.state.mqtt) == ([], [])
+
+
+def test_only_the_leader_of_a_stream_updates_it():
+    def report(server, subject):
+        streams = [{"name": "S", "subjects": [subject], "leader": "n1"}]
+        story.add(Snap(what="jsz", place=server, data={"streams": streams}))
+
+    story = Story()
+    report("n1", "new")
+    report("n2", "stale")
+    assert (story.state.streams["S"].subjects, story.state.streams["S"].servers) == (["new"], ["n1", "n2"])
+
+
+def test_a_mapping_is_counted_by_the_rule_of_the_server_that_applied_it():
+    story = Story()
+    for server, to in (("n1", "a"), ("n2", "b")):
+        data = {"account_name": "A", "mappings": {"x": [{"subject": to, "weight": 100}]}}
+        story.add(Snap(what="accountz", place=server, data=data))
+    story.add(Hop(id="m", step="in", place="n1", client="p", subject="x"))
+    story.add(Hop(id="m", step="map", place="n1", subject="x", to="a"))
+    story.add(End(of="trace", id="m", outcome="nobody"))
+    assert story.state.rules["A"]["x"] == story.state.rules_at["n1"]["x"]
+
+
+def test_an_attached_system_lists_only_matching_subscriptions_of_a_traced_message():
+    replay = Replay(routing, foreign=True)
+    for client, subject in (("left", "x"), ("other", "y")):
+        replay.add(Conn(client=client, place="n1"), Sub(client=client, sid=1, subject=subject))
+    replay.add(Hop(id="m", step="in", client="shop", subject="x", place="n1"), after=5)
+    replay.add(End(of="trace", id="m", outcome="nobody")).check("x")
+    assert "Δ" not in routing.describe(replay.state)[1]
+
+
+def test_subscriptions_without_any_server():
+    Story(up=False).sub("a", "x").check()
+
+
+def test_what_outside_clients_may_have_sent_or_received_is_not_denied():
+    story = outsider(Story("x"), "theirs", "x", in_msgs=3)
+    assert snapshotted(story.words) != Story("x").sub("theirs", "x").words
+    story = outsider(Story(), "theirs", "x")
+    story.add(Pub(id="", client="p", subject="x"))
+    assert (
+        snapshotted(story.words) != Story().sub("theirs", "x").add(Pub(id="", client="p", subject="x")).words
+    )
+
+
+def test_a_dry_run_that_reaches_nobody_loses_nothing():
+    dry, real = Story(), Story()
+    dry.pub("p", "x", dry=True)
+    real.pub("p", "x")
+    assert routing.describe(real.state)[1] not in snapshotted(dry.words)
+
+
+def test_an_unfinished_trace_is_shown_after_a_while():
+    story = Story().sub("a", "x")
+    story.pub("p", "x", end=False)
+    story.add(Server(name="n1", state="up", t=story.t + 10))
+    assert story.state.last.torn

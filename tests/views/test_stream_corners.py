@@ -1,0 +1,219 @@
+"""The stream view with late, repeated and unusual events."""
+
+import importlib
+
+import pytest
+
+from natslab.tape.event import Ack, Server, Snap
+from natslab.views import stream
+from natslab.views.stream.state import TEXTS
+from tests.kit.wording import mentions
+from tests.views.pictures import keyed
+from tests.views.test_stream import Story
+
+folding = importlib.import_module("natslab.views.stream.fold")  # the package's `fold` is a function
+
+
+def answer(story, verb, seq, **fields):
+    story.tell(Ack(stream="ORDERS", consumer="w", seq=seq, verb=verb, **fields))
+
+
+def states(orders):
+    return {seq: hand.state for seq, hand in orders.readers["w"].hands.items()}
+
+
+def test_a_memory_consumer_that_is_too_fast_has_no_state_file():
+    story = Story()
+    orders = story.made(storage="memory", kept="events")
+    story.store(1)
+    story.hand(1, "w")
+    story.tell(Snap(what="pending", data={"stream": "ORDERS", "consumer": "w", "singly": False}))
+    assert states(orders) == {1: "out"}
+
+
+def test_answers_change_a_readers_messages():
+    story = Story()
+    orders = story.made()
+    story.consumer("w", ack_policy="all")
+    for seq in range(1, 5):
+        story.hand(seq, "w")
+    answer(story, "ack", 2)
+    answer(story, "nak", 1)
+    answer(story, "ack", 3, ignored=True)
+    answer(story, "wpi", 4)
+    assert states(orders) == {1: "acked", 2: "acked", 3: "out", 4: "out"}
+    assert orders.readers["w"].hands[4].t == story.state.now
+    story.consumer("w", delivered=4, floor=3)
+    assert states(orders)[3] == "acked"
+    story.tell(Snap(what="consumer", data={"stream": "ORDERS", "name": "w", "gone": True}))
+    assert not orders.readers
+
+
+def test_a_term_settles_earlier_messages_with_ack_all():
+    story = Story()
+    orders = story.made()
+    story.consumer("w", ack_policy="all")
+    for seq in range(1, 4):
+        story.hand(seq, "w")
+    answer(story, "term", 2)
+    assert states(orders) == {1: "acked", 2: "term", 3: "out"}
+    assert (orders.readers["w"].floor, orders.readers["w"].out) == (2, 1)
+
+
+@pytest.mark.parametrize(
+    ("config", "consumer", "why"),
+    [
+        ({"retention": "interest", "kept": "events"}, None, "no interest"),
+        ({"retention": "interest"}, {"delivered": 1, "floor": 1}, "acked"),
+        ({"retention": "workqueue"}, {"delivered": 1, "ack_policy": "none"}, "acked"),
+        ({"retention": "workqueue"}, {"delivered": 1}, ""),
+        ({"max_msgs_per_subject": 2}, None, "max_msgs_per_subject"),
+        ({"max_msgs": 2}, None, "max_msgs"),
+        ({"max_bytes": 100}, None, "max_bytes"),
+    ],
+)
+def test_the_reason_for_an_unreported_removal_follows_from_the_limits(config, consumer, why):
+    story = Story()
+    orders = story.made(**config)
+    if consumer:
+        story.consumer("w", **consumer)
+    story.store(1, 2, 3)
+    story.report("ORDERS", 2, 2, 3, **config)
+    assert orders.removed == {1: why}
+
+
+@pytest.mark.parametrize("limit", ["max_msgs", "max_bytes"])
+def test_a_lowered_limit_is_taken_from_the_next_report(limit):
+    story = Story()
+    orders = story.made()
+    story.store(1, 2)
+    story.drop(f"new {limit}", 1)
+    story.report("ORDERS", 1, 2, 2, **{limit: 77})
+    assert orders.gone[0].limit == 77
+    story.draw()
+
+
+def test_messages_that_are_only_counted():
+    story = Story()
+    orders = story.made()
+    story.store(0)
+    story.drop("max_age", 0, count=5)
+    assert (orders.messages, orders.hint) == (0, "max_age")
+    story.store(100, count=100, subject="")
+    assert orders.messages == 100
+    story.drop("purged", 91, last=100, count=10)
+    assert [(block.first, block.last, block.count) for block in orders.ranges] == [(1, 90, 90)]
+    story.drop("purged", 1, last=90, count=90)
+    assert not orders.ranges
+    story.store(101, 102)
+    story.store(102, count=2, subject="other")  # both are known already
+    assert orders.subjects == {"": 0, "orders.new": 2}
+
+
+def test_memory_stays_bounded(monkeypatch):
+    for name, value in {"SUBJECTS": 2, "SLOTS": 5, "LEAST": 5, "BLOCK": 1, "RANGES": 3}.items():
+        monkeypatch.setattr(folding, name, value)
+    story = Story()
+    orders = story.made()
+    for seq, subject in enumerate("abc", 1):
+        story.store(seq, subject=subject)
+    assert orders.subjects == {"a": 1, "b": 1}
+    story.drop("deleted", 1)
+    story.store(*range(4, 30), subject="d")
+    assert list(orders.subjects) == ["b", "d"]
+    assert len(orders.ranges) <= 3 and orders.counted == 28
+
+
+def test_only_the_newest_payloads_are_remembered():
+    story = Story()
+    orders = story.made()
+    story.store(*range(1, TEXTS + 2), payload=b"hi")
+    assert [orders.slots[seq].text for seq in (1, 2)] == ["", "hi"]
+
+
+@pytest.mark.parametrize(("count", "why"), [(1, "ttl"), (2, "purged"), (3, "max_age")])
+def test_a_stream_that_was_emptied(count, why):
+    story = Story()
+    story.made(sources=[{"name": "EU"}])
+    story.store(*range(1, count + 1))
+    story.drop(why, *range(1, count + 1))
+    story.state.selection = "msg/ORDERS/1"
+    assert mentions(story.words(), "ORDERS", "EU", count + 1)
+
+
+def test_an_interest_stream_waits_for_every_consumer():
+    story = Story()
+    story.made(retention="interest")
+    story.consumer("a")
+    story.store(1, 2, 3)
+    assert mentions(story.words(), "ORDERS", 3)
+    story.consumer("b")
+    story.hand(1, "a", ack=True)
+    story.draw()
+    story.hand(1, "b", ack=True)
+    story.drop("acked", 1)
+    story.made("OTHER")
+    story.draw()
+
+
+def test_a_work_queue_shows_who_holds_which_jobs():
+    story = Story()
+    story.made(retention="workqueue")
+    story.store(*range(1, 7))
+    story.draw()
+    for seq, client in ((1, "ann"), (2, "ann"), (3, "bob"), (5, "bob")):
+        story.hand(seq, "w", client)
+    story.draw()
+    for n in range(9):
+        story.consumer(f"c{n}", filter_subject=f"orders.{n}")
+    story.draw()
+
+
+def test_a_full_shelf_makes_room_in_a_full_stream():
+    story = Story()
+    story.made(discard="new", max_msgs=2, max_msgs_per_subject=2)
+    story.store(1, 2, client="shop")
+    story.drop("max_msgs_per_subject", 1)
+    story.draw()
+    story.store(3, client="shop", headers=[("Nats-Marker-Reason", "MaxAge")])
+    assert mentions(story.words(), "orders.new", 3, 1)
+
+
+def test_the_table_names_the_message_that_pushed_one_out():
+    story = Story()
+    story.made(max_msgs=2)
+    story.store(1, 2, 3)
+    story.drop("max_msgs", 1)
+    story.draw()
+    assert [row for row in stream.table(story.state).rows if row[1] == "1" and mentions(row[4], 3)]
+
+
+def test_more_subjects_than_shelves():
+    story = Story()
+    story.made(discard="new", max_msgs=50)
+    for seq in range(1, 13):
+        story.store(seq, subject=f"orders.s{seq}")
+    shelves = [key for key in keyed(story.draw()) if key.startswith("shelf/") and key.count("/") == 2]
+    assert 1 < len(shelves) < 12
+
+
+def test_more_streams_than_cards():
+    story = Story()
+    story.tell(Server(name="n1", state="down"))
+    story.draw()
+    story.tell(Server(name="n1", state="up"))
+    for n in range(9):
+        story.made(f"S{n}")
+    story.report("S0", 3, 1, 3, storage="memory", kept="events")
+    assert mentions(keyed(story.draw())["more/streams"].runs[0][0], "S8")
+    note = stream.describe(story.state)[1]
+    assert mentions(note, 1, "%natslab view stream") and not mentions(note, "table")
+
+
+def test_a_replay_has_no_flights():
+    story = Story()
+    story.made()
+    story.store(1, client="shop")
+    assert stream.draw(story.state).flights
+    story.state.mode = "replay"
+    assert not stream.draw(story.state).flights
