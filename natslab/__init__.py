@@ -1,6 +1,9 @@
 """natslab: learn NATS by running it, with a live picture of what the server really did.
 
-In a notebook: `%load_ext natslab`, then `%natslab up`. In Python: `with natslab.Lab.up() as lab:`.
+In a notebook: `%load_ext natslab`, then `%natslab up`. In Python:
+
+>>> with natslab.Lab.start() as lab:
+...     lab.run("pub orders.new hello")
 """
 
 from __future__ import annotations
@@ -8,7 +11,7 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING, Any
 
-from natslab import former_paths
+from natslab._compat import moved_modules
 from natslab.errors import (
     Cancelled,
     ClientError,
@@ -22,31 +25,38 @@ from natslab.errors import (
 )
 
 if TYPE_CHECKING:
+    from natslab.auth.grant import AuthRequest, Grant
+    from natslab.clients.jsapi import JetStreamError
     from natslab.commands.lab.attach import attach
-    from natslab.lab import Lab, current, open
-    from natslab.servers.authority.grant import AuthRequest, Grant
-    from natslab.servers.clients.jsapi import JetStreamError
+    from natslab.lab import Lab, open
     from natslab.servers.process.binary import version as server_version
+    from natslab.session import Session
+    from natslab.session import current_lab as current
     from natslab.tape import event as events
     from natslab.tape.subject import matches
 
 __version__ = "0.2.0"
-former_paths.install()
+moved_modules.install()
 __all__ = [
     "AuthRequest", "Cancelled", "ClientError", "CommandError", "Grant",
-    "HandlerError", "JetStreamError", "Lab", "LabError",
-    "NatslabError", "NoResponders", "ServerError", "Timeout", "__version__", "attach", "current", "events",
+    "HandlerError", "JetStreamError", "Lab", "LabError", "NatslabError", "NoResponders", "ServerError",
+    "Session", "Timeout", "__version__", "attach", "current", "events",
     "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
 ]  # fmt: skip
 
 
-#: Other public names, each with its module and its name there.
-_LATER = {
-    "AuthRequest": ("natslab.servers.authority.grant", "AuthRequest"),
-    "Grant": ("natslab.servers.authority.grant", "Grant"),
-    "JetStreamError": ("natslab.servers.clients.jsapi", "JetStreamError"),
+#: Public names that are imported on first use, so that `%load_ext natslab` stays quick: module, attribute.
+_LAZY = {
+    "AuthRequest": ("natslab.auth.grant", "AuthRequest"),
+    "Grant": ("natslab.auth.grant", "Grant"),
+    "JetStreamError": ("natslab.clients.jsapi", "JetStreamError"),
+    "Lab": ("natslab.lab", "Lab"),
+    "Session": ("natslab.session", "Session"),
+    "attach": ("natslab.commands.lab.attach", "attach"),
+    "current": ("natslab.lab", "current"),
     "events": ("natslab.tape.event", ""),
     "matches": ("natslab.tape.subject", "matches"),
+    "open": ("natslab.lab", "open"),
     "server_version": ("natslab.servers.process.binary", "version"),
 }
 
@@ -56,41 +66,35 @@ def __dir__() -> list[str]:
 
 
 def __getattr__(name: str) -> Any:
-    # Loading the extension must stay quick: the lab and the client come with the first use.
-    if name in ("Lab", "current", "open"):
-        from natslab import front, lab
+    if f"natslab.{name}" in moved_modules.MOVED:
+        return importlib.import_module(f"natslab.{name}")
+    if name not in _LAZY:
+        raise AttributeError(f"module 'natslab' has no attribute {name!r}")
+    module_name, attribute = _LAZY[name]
+    module = importlib.import_module(module_name)
+    if name in ("Lab", "attach", "current", "open"):  # their views have buttons, even without the magics
+        from natslab import frontend
 
-        front.otherwise(front.Front(act=_act))
-        return getattr(lab, name)
-    if name == "attach":
-        from natslab import front
-        from natslab.commands.lab.attach import attach
-
-        front.otherwise(front.Front(act=_act))
-        return attach
-    if name in _LATER:
-        module, what = _LATER[name]
-        found = importlib.import_module(module)
-        return getattr(found, what) if what else found
-    raise AttributeError(f"module 'natslab' has no attribute {name!r}")
+        frontend.set_default(frontend.Frontend(run_command=_run_command))
+    return getattr(module, attribute) if attribute else module
 
 
-def _act(line: str) -> None:
-    """Run the line behind a button where there are no magics."""
+def _run_command(line: str, body: str | None = None) -> Any:
+    """Run a command without evaluating `{=expr}`; the way in for layers below `natslab.commands`."""
     from natslab.commands import parse
 
-    parse(line, python=False).run()
+    return parse(line, body, python=False).run()
 
 
 def load_ipython_extension(ip: Any) -> None:
-    """`%load_ext natslab`: the magics."""
+    """Register the magics `%nats`, `%js` and `%natslab`; IPython calls this for `%load_ext natslab`."""
     from natslab.magics import register
 
     register.load(ip)
 
 
 def unload_ipython_extension(ip: Any) -> None:
-    """`%unload_ext natslab`: takes the magics away again."""
+    """Remove the magics, for `%unload_ext natslab`. A running lab keeps running."""
     from natslab.magics import register
 
     register.unload(ip)

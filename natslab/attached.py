@@ -7,10 +7,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from natslab import labs
 from natslab.errors import ClientError
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
+from natslab.session import current_session
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.load import Load
 from natslab.sources.survey.clients import Clients
@@ -39,6 +39,7 @@ class Attached(Recording):
 
     def __init__(self, name: str, tape: Tape, survey: Survey, flags: Mapping[str, Any]) -> None:
         super().__init__(tape)
+        self.session = current_session()
         self.name = name
         self.survey = survey
         self.flags = flags
@@ -66,8 +67,8 @@ class Attached(Recording):
 
     def detach(self) -> None:
         """End its live verbs and close its connections; its views stay readable."""
-        if labs.attached is self:
-            labs.attach(None)
+        if self.session.attached is self:
+            self.session.set_attached(None)
         for handle in list(self.jobs.values()):
             handle.stop()
         run(self._close())
@@ -126,7 +127,9 @@ class Attached(Recording):
         if key not in self._views:
             if name == "servers":
                 loop().post(self._load.follow)
-            self._views[key] = View(self.tape, name, of, settle=self.settle, act=labs.acting_on(self))
+            self._views[key] = View(
+                self.tape, name, of, settle=self.settle, act=self.session.button_handler(self)
+            )
         return self._views[key]
 
     @property

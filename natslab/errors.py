@@ -22,8 +22,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from natslab.escaping import escape_line
-from natslab.secrecy import hidden
+from natslab._util.escaping import escape_line
+from natslab._util.redaction import hidden
 
 
 class NatslabError(Exception):

@@ -6,28 +6,40 @@ import asyncio
 import contextlib
 import functools
 import os
-import threading
 import time
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
 
-from natslab import front, labs
+import natslab
+from natslab import frontend
+from natslab._util.text import available
+from natslab.clients.client import Client
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import CommandError, LabError
 from natslab.lab_server import LabServer as LabServer
-from natslab.labs import current as current
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster import configuring, leaders
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.token_server import TokenServer
-from natslab.servers.config.topology import Topology, cluster, leafnodes, single, supercluster
+from natslab.servers.config.server import MB
+from natslab.servers.config.topology import (
+    AuthMode,
+    LabOptions,
+    Mappings,
+    Topology,
+    cluster,
+    leafnodes,
+    single,
+    supercluster,
+)
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.wires import End
+from natslab.session import Session, current_session
+from natslab.session import current_lab as current  # noqa: F401  a released import path
 from natslab.sources.acks import Acks
 from natslab.sources.advisories import Advisories
 from natslab.sources.clients import Clients
@@ -42,7 +54,6 @@ from natslab.sources.tap.source import Taps
 from natslab.sources.trace import Traces
 from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
-from natslab.text import available
 
 if TYPE_CHECKING:
     from natslab.metrics import Metrics
@@ -54,7 +65,6 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_starting = threading.Lock()
 _LONG = 30  # characters of a notebook's name that a picture has room for
 
 
@@ -64,21 +74,41 @@ def _called(name: str) -> str:
     return notebook[:_LONG] if notebook and name == "lab" else name
 
 
-def _chosen() -> None:
-    """Who asks for a lab that is up already means the next lines for it, not for an attached NATS."""
-    if labs.remote() is not None:
-        labs.choose(None)
-
-
 class Lab:
-    """Real nats-servers with a tape of what they do.
+    """Local nats-server processes, with a tape that records what they do and views that draw it.
 
-    Use `Lab.up`, as a context manager or until `down`; when the kernel ends in any way the
-    servers and their folders go with it.
+    `Lab.up` starts the lab that the magics use; `Lab.start` starts an independent one. Stop either with
+    `down` or a `with` block. If the process ends in any way, the servers and their temporary folders go too.
+
+    Attributes
+    ----------
+    name: the lab's name in views.
+    running: True from the start until `down` is called.
+    tape: the event log.
+    jobs: the running background commands, such as subscriptions, by job number.
+    session: the `Session` that commands on this lab run in.
+
+    Examples
+    --------
+    >>> with Lab.start(3) as lab:
+    ...     lab.run("stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
+    ...     lab.server(lab.leader("ORDERS")).kill()
     """
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, name: str, watch: bool) -> None:
+    def __init__(
+        self,
+        fleet: Fleet,
+        hub: ClientRegistry,
+        tape: Tape,
+        name: str,
+        watch: bool,
+    ) -> None:
         self.name = name
+        self.session = current_session()
+        self.running = False
+        self._owns_session = False
+        self._newly_started = False  # and not entered or reused since, so the next `with` block stops it
+        self._stop_on_exit: list[bool] = []  # one entry for each open `with` block
         self.fleet = fleet
         self.hub = hub
         self.tape = tape
@@ -121,33 +151,110 @@ class Lab:
         watch: bool = True,
         wires: bool = True,
         clustered: bool = False,
-        **options: Any,
+        max_payload: int = MB,
+        mappings: Mappings | None = None,
+        http: bool = False,
+        auth: AuthMode | None = None,
+        tls: bool = False,
+        mutual: bool = False,
+        tls_first: bool = False,
+        websocket: bool = False,
+        origins: Sequence[str] = (),
+        mqtt: bool = False,
+        version: str | None = None,
+        **topology: Never,
     ) -> Lab:
-        """Start a lab in this kernel, or give back the one that is up with the same description.
+        """Start the lab of this kernel or program, make it the target of commands, and return it.
+
+        If it is running already, and no options or the same options are given, return it unchanged. A `with`
+        block stops the lab only if this call started it.
 
         Parameters
         ----------
-        servers: how many; more than one are a cluster. Without it the lab that is up, or one server.
-        name: what the pictures call it.
-        store: a folder that keeps streams after the lab; a temporary one when left out.
-        port: of the first server; the system picks one when left out.
-        watch: whether sources record what happens; without them there are no pictures.
-        wires: whether what joins the servers can be cut, held, delayed and heard.
-        clustered: one server too is a cluster, so that others can be added.
-        options: what topologies have in common besides: max_payload, mappings, http, version="2.14", and
-            auth="jwt" for operator mode, in which accounts and users are JWTs made for this lab.
+        servers: how many servers, 1 to 9; more than one form a cluster. By default one.
+        name: the lab's name in views.
+        store: a folder that keeps JetStream data after the lab stops; by default a temporary one.
+        port: the first server's client port on 127.0.0.1; by default a free one.
+        watch: record events on the tape. Without it, views stay empty and messages carry no trace headers.
+        wires: connect servers through a proxy, so that links can be cut, held, delayed and observed.
+        clustered: make even a single server a cluster, so that `add` can extend it.
+        max_payload: the largest message, in bytes.
+        mappings: subject mappings of the default account: source subject -> subject or weighted targets.
+        http: open the unauthenticated HTTP monitoring port.
+        auth: "users" (bcrypt hashes), "nkeys", "jwt" (operator mode) or "callout"; by default passwords.
+        tls: require TLS from clients, with a CA and certificates created for this lab.
+        mutual: also require client certificates.
+        tls_first: do the TLS handshake before the server sends INFO.
+        websocket: listen for WebSocket clients.
+        origins: listen for WebSocket clients, from pages of these origins only.
+        mqtt: listen for MQTT clients.
+        version: the nats-server version, such as "2.14", downloaded once; by default the installed one.
+        topology: only for programs of release 0.1, which could set any other field of `Topology`.
 
-        Raises LabError when another lab is up, ServerError when a server does not start.
+        Raises LabError if a different lab is running or the options conflict, and ServerError if a server
+        does not start.
+
+        Examples
+        --------
+        >>> with Lab.up(3, tls=True) as lab:
+        ...     lab.run("pub orders.new hello")
         """
-        described = (name, store, port, watch, wires, clustered) != ("lab", None, None, True, True, False)
-        if servers is None and not (described or options) and labs.lab is not None:
-            _chosen()
-            return labs.lab
-        servers = 1 if servers is None else servers
-        options |= {"store": store, "port": port}
-        alone = servers == 1 and not clustered
-        topology = single(**options) if alone else cluster(servers, wires=wires, **options)
-        return cls._up(topology, name, watch)
+        options = LabOptions(
+            store=store, port=port, max_payload=max_payload, mappings=mappings, http=http, auth=auth, tls=tls,
+            mutual=mutual, tls_first=tls_first, websocket=websocket, origins=origins, mqtt=mqtt,
+            version=version,
+        )  # fmt: skip
+        count = 1 if servers is None else servers
+        if count == 1 and not clustered:
+            wanted = single(**options, **topology)
+        else:
+            wanted = cluster(count, wires=wires, **options, **topology)
+        any_lab = servers is None and (name, watch, wires) == ("lab", True, True) and wanted == single()
+        return cls._up(wanted, name, watch, reuse_any=any_lab)
+
+    @classmethod
+    def start(
+        cls,
+        servers: int = 1,
+        *,
+        name: str = "lab",
+        store: str | Path | None = None,
+        port: int | None = None,
+        watch: bool = True,
+        wires: bool = True,
+        clustered: bool = False,
+        max_payload: int = MB,
+        mappings: Mappings | None = None,
+        http: bool = False,
+        auth: AuthMode | None = None,
+        tls: bool = False,
+        mutual: bool = False,
+        tls_first: bool = False,
+        websocket: bool = False,
+        origins: Sequence[str] = (),
+        mqtt: bool = False,
+        version: str | None = None,
+    ) -> Lab:
+        """Start an independent lab, with its own session, tape, views and jobs, and return it.
+
+        Any number may run beside each other and beside the lab of `Lab.up`. The magics and
+        `natslab.current()` do not see it; use `run` for commands. The options are those of `Lab.up`.
+
+        Raises LabError if the options conflict, and ServerError if a server does not start.
+
+        Examples
+        --------
+        >>> with Lab.start() as east, Lab.start() as west:
+        ...     east.run("pub orders.new hello")  # nothing arrives in west
+        """
+        with Session().activate():
+            lab = cls.up(
+                servers, name=name, store=store, port=port, watch=watch, wires=wires, clustered=clustered,
+                max_payload=max_payload, mappings=mappings, http=http, auth=auth, tls=tls, mutual=mutual,
+                tls_first=tls_first, websocket=websocket, origins=origins, mqtt=mqtt, version=version,
+            )  # fmt: skip
+        lab._owns_session = True
+        return lab
 
     @classmethod
     def supercluster(
@@ -157,11 +264,14 @@ class Lab:
         name: str = "lab",
         watch: bool = True,
         wires: bool = True,
-        **options: Any,
+        **options: Unpack[LabOptions],
     ) -> Lab:
-        """The same with clusters joined by gateways: `Lab.supercluster({"EAST": 3, "WEST": 3})`.
+        """Start clusters connected by gateways and return the lab, like `Lab.up`.
 
-        `options` are those of `up`, store and port among them.
+        `sizes` maps each cluster's name to its server count. The other options and the errors are those of
+        `Lab.up`.
+
+        >>> lab = Lab.supercluster({"EAST": 3, "WEST": 3})  # EAST-n1, EAST-n2, ...
         """
         return cls._up(supercluster(sizes, wires=wires, **options), name, watch)
 
@@ -175,26 +285,33 @@ class Lab:
         name: str = "lab",
         watch: bool = True,
         wires: bool = True,
-        **options: Any,
+        **options: Unpack[LabOptions],
     ) -> Lab:
-        """The same with a hub and leafnodes; each is a JetStream domain of its name.
+        """Start a hub with the leafnodes named in `edges` and return the lab, like `Lab.up`.
 
-        With more than one of `servers` the hub is a cluster of that name: n1, n2, ... `options` are those
-        of `up`, store and port among them.
+        The hub and each leafnode are a JetStream domain of their name. With `servers` above 1, the hub is a
+        cluster of n1, n2, ... The other options and the errors are those of `Lab.up`.
+
+        >>> lab = Lab.leafnodes("hub", ["store1", "store2"])
         """
         return cls._up(leafnodes(hub, edges, servers=servers, wires=wires, **options), name, watch)
 
     @classmethod
-    def _up(cls, topology: Topology, name: str, watch: bool) -> Lab:
-        with _starting:  # a cell and the workbench may ask at once
-            if (there := labs.lab) is not None:
-                if there.fleet.topology == topology and there.name == name:
-                    _chosen()
-                    return there
+    def _up(cls, topology: Topology, name: str, watch: bool, *, reuse_any: bool = False) -> Lab:
+        """Return the current session's lab if it matches, or start one; either way it becomes the target."""
+        session = current_session()
+        with session.start_lock:
+            if (lab := session.lab) is None:
+                progress = frontend.Progress()
+                lab = progress.run(cls._start(topology, name, watch, progress.update))
+                lab.running = lab._newly_started = True
+                session.set_lab(lab)
+            elif reuse_any or (lab.fleet.topology == topology and lab.name == name):
+                lab._newly_started = False
+                if session.remote is not None:
+                    session.select(None)
+            else:
                 raise LabError("Another lab is up in this kernel.", "Stop it first: %natslab down")
-            waiting = front.Waiting()
-            lab = waiting.run(cls._start(topology, name, watch, waiting.waits))
-            labs.use(lab)
             return lab
 
     @classmethod
@@ -259,17 +376,24 @@ class Lab:
         """Stop every server and remove what the lab kept; its tape and views stay readable."""
         for view in self.views:
             view._lab_ends()
-        if labs.lab is self:
-            labs.use(None)
+        self.running = False
+        if self.session.lab is self:
+            self.session.set_lab(None)
+        if self._owns_session:
+            self.session.close()
         run(self._close())
 
     def __enter__(self) -> Lab:
+        self._stop_on_exit.append(self._newly_started)
+        self._newly_started = False
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        self.down()
+        # ExitStack.push calls this without __enter__.
+        if not self._stop_on_exit or self._stop_on_exit.pop():
+            self.down()
 
     def __repr__(self) -> str:
         servers = ", ".join(f"{s.name} {s.state}" for s in self.fleet.servers.values())
@@ -350,8 +474,8 @@ class Lab:
 
         Raises LabError when there is no place for it, ServerError when it does not start.
         """
-        waiting = front.Waiting()
-        return LabServer(self, waiting.run(self.fleet.add(name, cluster, waiting.waits)))
+        progress = frontend.Progress()
+        return LabServer(self, progress.run(self.fleet.add(name, cluster, progress.update)))
 
     def remove(self, name: str, *, force: bool = False) -> list[str]:
         """Take a server away for good; returns the streams that have fewer replicas than they should then.
@@ -504,6 +628,30 @@ class Lab:
             await self.fleet.callout.serve()
         await self.hub.reconnected(timeout)
 
+    def run(self, command: str, body: str | None = None) -> Any:
+        """Run one command on this lab, wait for it, and return its result. Nothing is printed.
+
+        `command` is what follows `%nats`; begin it with `natslab` or `js` for the commands of those magics.
+        `body` is the cell body of the `%%` form. `{=expr}` is not evaluated, so use an f-string. A command
+        that keeps running, such as `sub`, returns its job. Several threads may call this at once.
+
+        Raises CommandError for a malformed command, LabError if the lab has stopped, and any other
+        NatslabError of the command.
+
+        Examples
+        --------
+        >>> orders = lab.run("sub 'orders.>'")
+        >>> lab.run("pub orders.new hello")
+        >>> orders.wait(count=1).messages[0].data
+        b'hello'
+        """
+        if not self.running:
+            raise LabError(
+                f"The lab {self.name!r} has stopped.", "Start another with Lab.start() or Lab.up()."
+            )
+        with self.session.pinned(None):
+            return natslab._run_command(command, body)
+
     def do(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop and wait for it; an interrupt cancels it."""
         return run(coro)
@@ -536,7 +684,7 @@ class Lab:
 
         Of streams and consumers: until their counters are those of the tape.
         """
-        if loop().inside() or labs.lab is not self:
+        if loop().inside() or not self.running:
             return
         self.hub.push()  # clients of the caller's loop cannot write while it waits here
         run(self._settle(timeout))
@@ -565,7 +713,7 @@ class Lab:
 
     def look(self) -> None:
         """Ask every server now what it would report by itself once a second."""
-        if self._watch and labs.lab is self:
+        if self._watch and self.running:
             run(self._look())
 
     async def _look(self) -> None:
@@ -583,14 +731,19 @@ class Lab:
         key = (name, *of)
         if key not in self._views:
             settle = self._surveyed if name == "overview" else self._settled_look
-            if name == "overview" and labs.lab is self:
+            if name == "overview" and self.running:
                 loop().submit(self._surveying())
-            if name == "servers" and labs.lab is self:
+            if name == "servers" and self.running:
                 loop().post(self._monitor.load.follow)
-            if name == "trust" and labs.lab is self:
+            if name == "trust" and self.running:
                 loop().post(self._logins.follow)
             self._views[key] = View(
-                self.tape, name, of, settle=settle, act=labs.acting_on(None), watched=self._monitor.watch
+                self.tape,
+                name,
+                of,
+                settle=settle,
+                act=self.session.button_handler(None),
+                watched=self._monitor.watch,
             )
         return self._views[key]
 
@@ -614,7 +767,7 @@ class Lab:
             return self._survey
 
     def _surveyed(self) -> None:
-        if labs.lab is self and not loop().inside():
+        if self.running and not loop().inside():
             self.settle()
             with contextlib.suppress(LabError):  # no server answers, as the picture says
                 run(self.survey.poll())
@@ -624,7 +777,7 @@ class Lab:
         """Violations with their rules, the permission matrix, and what a client needs."""
         from natslab.sources.permissions.source import Authorization
 
-        return Authorization(self.fleet, self.hub, self.tape, front.looked_at)
+        return Authorization(self.fleet, self.hub, self.tape, frontend.is_interactive)
 
     @property
     def monitor(self) -> Monitor:

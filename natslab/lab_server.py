@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any
 
-from natslab import front
+from natslab import frontend
 from natslab.servers.cluster import upgrading
 from natslab.servers.process.server import LogLine, Server
 
@@ -70,8 +70,8 @@ class LabServer:
 
         Raises LabError, unless `force`, when streams would be lost or go offline, or another server is away.
         """
-        waiting = front.Waiting()
-        done = waiting.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, waiting.waits))
+        progress = frontend.Progress()
+        done = progress.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, progress.update))
         self._lab.do(self._lab.reconnected())
         return done
 

@@ -21,6 +21,9 @@ from natslab.errors import Cancelled, LabError
 
 T = TypeVar("T")
 
+#: The only context variables that a submitted coroutine takes over from its caller.
+INHERITED_VARIABLES: list[contextvars.ContextVar[Any]] = []
+
 
 class Loop:
     """An asyncio loop in a daemon thread, started on first use."""
@@ -38,7 +41,7 @@ class Loop:
         return threading.current_thread() is self._thread
 
     def submit(self, coro: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
-        """Start `coro` on the loop in an empty context, so that nothing it prints lands in a cell.
+        """Start `coro` on the loop in a new context, so that nothing it prints lands in a cell.
 
         Raises LabError in a fork of this process, where no thread runs the loop.
         """
@@ -48,7 +51,10 @@ class Loop:
                 "The lab belongs to the process that this one was forked from.",
                 "Connect from here as any client does: nats.connect(**lab.login), with lab.login from there.",
             )
-        return contextvars.Context().run(asyncio.run_coroutine_threadsafe, coro, self.asyncio)
+        context = contextvars.Context()
+        for variable in INHERITED_VARIABLES:
+            context.run(variable.set, variable.get())
+        return context.run(asyncio.run_coroutine_threadsafe, coro, self.asyncio)
 
     def run(
         self,

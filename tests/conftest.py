@@ -11,16 +11,18 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-import natslab.notebook  # noqa: F401  before any test imports nbformat, which is slow without it
 from natslab import Lab  # as people do: it says what a click does
 from natslab.authoring.kernels import pytest_configure  # noqa: F401  kernels use Unix sockets
-from natslab.commands.cli.flags import ENVIRONMENT
+from natslab.cli import lazy_imports
+from natslab.commands.common.flags import ENVIRONMENT
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from tests.kit.labs import left_as_found
 from tests.kit.streams import Bench
 from tests.kit.waiting import TIMEOUT, wait_until
+
+lazy_imports.skip_iri_validation()  # before any test imports nbformat
 
 pytest_plugins = [
     "tests.plugins.coverage_contexts",

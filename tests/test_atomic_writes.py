@@ -1,4 +1,4 @@
-"""All source writes files through `natslab.files`, which makes the writes atomic."""
+"""All source writes files through `natslab._util.files`, which makes the writes atomic."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.test_layers import FILES
 
 #: The modules that may write directly.
 EXEMPT = {
-    "natslab.files",
+    "natslab._util.files",
     "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
     "natslab.tape.journal",  # files without a name, which end with the process
 }

@@ -17,10 +17,10 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
+from natslab.authoring.execute import page
 from natslab.errors import CommandError
 from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
-from natslab.notebook import page
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.ports import free_port
 from tests.kit.wording import mentions

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab import cli, terminal
+from natslab import cli
+from natslab.cli import nats_command
 from natslab.commands import parse, reference
 from natslab.commands.run import Command, Script
 from natslab.views import _contract as views
@@ -122,7 +123,7 @@ def test_the_program_runs(tmp_path: Path) -> None:
 
 def test_what_a_terminal_reads_of_its_environment_is_listed() -> None:
     listed = text_of(ROOT / "docs" / "python-and-terminal.md").partition("## Environment")[2]
-    assert [name for name in terminal.ENVIRONMENT.values() if f"`{name}`" not in listed] == []
+    assert [name for name in nats_command.ENVIRONMENT.values() if f"`{name}`" not in listed] == []
 
 
 def test_the_verb_that_contributing_adds() -> None:

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 import yaml
 
-from natslab import files
-from natslab.files import MAX_DEPTH, LimitError, load_json, load_yaml
+from natslab._util import files
+from natslab._util.files import MAX_DEPTH, LimitError, load_json, load_yaml
 from tests.kit.disk import full_disk, snapshot
 
 

@@ -12,57 +12,39 @@ import pytest
 
 ROOT = Path(__file__).parents[1] / "natslab"
 ORDER = [
-    "escaping",
-    "text",
-    "secrecy",
-    "errors",
-    "notices",
-    "files",
+    "_util errors",
     "learning",
-    "listeners",
     "loop",
-    "subjects",
     "bench",
     "drawing",
+    "auth",
+    "clients",
     "servers",
     "tape",
     "sources",
     "views",
-    "front",
+    "frontend",
     "playback",
     "metrics",
-    "attached lab lab_server labs",
-    "clinic",
+    "attached lab lab_server session",
+    "exercises",
     "classroom",
     "commands",
     "magics",
 ]
 LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
-# The terminal command and the package's front door use everything.
-TOP = {
-    "authoring",
-    "cli",
-    "completion",
-    "drill",
-    "notebook",
-    "notebook_tests",
-    "pytest_plugin",
-    "shells",
-    "terminal",
-    "former_paths",
-    "postponed",
-    "practice",
-    "__init__",
-    "__main__",
-}
+# Entry points, which may use everything.
+TOP = {"__init__", "__main__", "_compat", "authoring", "cli", "testing"}
 # What a layer may not use although it lies lower.
 FORBIDDEN = {
     "drawing": {"loop"},
+    "auth": {"drawing"},
+    "clients": {"drawing"},
     "servers": {"drawing"},
-    "tape": {"servers", "drawing"},
+    "tape": {"auth", "clients", "servers", "drawing"},
     "sources": {"drawing"},
-    "views": {"servers", "sources"},
-    "playback": {"servers", "sources"},
+    "views": {"auth", "clients", "servers", "sources"},
+    "playback": {"auth", "clients", "servers", "sources"},
 }
 
 FILES = {
@@ -106,12 +88,12 @@ def test_imports_go_down(path: Path) -> None:
     own = relative.parts[0]
     if own in TOP:
         return
-    assert own in LAYER, f"{own} has no place in the house"
+    assert own in LAYER, f"{own} is missing from ORDER"
     for module in imports(path):
         other = module.split(".")[1] if "." in module else "__init__"
-        if other in TOP or LAYER[other] == LAYER[own]:
+        if other == "__init__" or LAYER.get(other) == LAYER[own]:
             continue
-        assert LAYER[other] < LAYER[own], f"{relative} imports {module}"
+        assert other not in TOP and LAYER[other] < LAYER[own], f"{relative} imports {module}"
         assert other not in FORBIDDEN.get(own, set()), f"{relative} imports {module}"
 
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pexpect
 import pytest
 
-from natslab.commands.cli import shell_words
-from natslab.escaping import shell_word
+from natslab._util.escaping import shell_word
+from natslab.commands.common import shell_words
 from tests.kit.streams import Bench
 from tests.plugins.missing_programs import require
 

@@ -257,8 +257,9 @@ def test_a_dry_run_tells_whether_something_would_change(nats: Nats) -> None:
 def test_a_line_loads_only_what_it_needs(nats: Nats) -> None:
     """All of natslab takes longer to load than a person wants to wait for one message."""
     heavy = {
-        "IPython", "anywidget", "email", "yaml", "nbformat", "nats.js.api", "natslab.lab", "natslab.notebook",
-        "natslab.playback", "natslab.views", "natslab.sources.monitor", "natslab.commands.stream",
+        "IPython", "anywidget", "email", "yaml", "nbformat", "nats.js.api", "natslab.lab",
+        "natslab.authoring.execute", "natslab.playback", "natslab.views", "natslab.sources.monitor",
+        "natslab.commands.stream",
     }  # fmt: skip
     code = (
         "import atexit, sys; from natslab.cli import main\n"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab.text import available, duration, lasting
+from natslab._util.text import available, duration, lasting
 from tests.kit.wording import mentions
 
 

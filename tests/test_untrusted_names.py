@@ -10,10 +10,10 @@ import unicodedata
 
 import pytest
 
-from natslab import terminal
+from natslab._util.escaping import csv_cell, nagios_label
+from natslab.cli import nats_command
 from natslab.commands import parse
 from natslab.errors import NatslabError
-from natslab.escaping import csv_cell, nagios_label
 from natslab.loop import run
 from tests.kit.foreign import Foreign, go
 
@@ -97,7 +97,9 @@ def assert_is_text(output, line, *, payload=False):
 
 def in_terminal(foreign, capfdbinary, line, user="app"):
     try:
-        terminal.do(["--server", foreign.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))])
+        nats_command.do(
+            ["--server", foreign.url(user), *shlex.split(line.replace("{S}", shlex.quote(TYPED)))]
+        )
     except NatslabError as error:
         return str(error).encode()
     return b"".join(capfdbinary.readouterr())

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from natslab import notebook as books
+from natslab.authoring import execute as books
 from natslab.authoring import nbval_marks
 from natslab.authoring.outputs import execute
 from natslab.learning import editions, marks

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import writing_together
+from natslab._util.text import count_of
 from natslab.authoring import rules
 from natslab.errors import CommandError
-from natslab.files import writing_together
 from natslab.learning import course, editions, lessons, marks
-from natslab.text import count_of
 
 
 def hand_out(

@@ -6,9 +6,9 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import rewriting
 from natslab.authoring import kernels, nbval_marks, rules
 from natslab.errors import CommandError
-from natslab.files import rewriting
 from natslab.learning import editions, marks
 from natslab.playback import card, view
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from natslab import notebook as books
+from natslab.authoring import execute as books
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import click
 
+from natslab._util.escaping import escape_line
 from natslab.errors import CommandError
-from natslab.escaping import escape_line
 
 
 @click.command()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import contextlib
 import re
 
+from natslab._util.files import load_json
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import Message, RawClient, Trouble
-from natslab.files import load_json
 
 #: What a stream says of a message that it has newly stored.
 _SAID = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'

@@ -10,7 +10,6 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
-from natslab import labs
 from natslab.classroom import broker, protocol, ticket
 from natslab.classroom.member import UNREACHABLE, Member, until
 from natslab.classroom.protocol import (
@@ -30,6 +29,7 @@ from natslab.errors import LabError, NatslabError, ServerError
 from natslab.learning.bets import Bet
 from natslab.loop import loop
 from natslab.servers.process.ports import free_port
+from natslab.session import current_session
 
 _JOIN = 10.0  # seconds
 _REFUSED, _NOBODY = "Authorization Violation", "Error trying to connect"  # in the leafnode's log
@@ -42,6 +42,7 @@ class Learner(Member):
         super().__init__(path, own)
         self.pushed = ""  # the line of the last fault that was done here
         self._act = act
+        self._session = current_session()
         self._kernel = secrets.token_hex(8)
         self._votes: dict[tuple[str, str], Vote] = {}
         self._outcome: Outcome | None = None
@@ -74,7 +75,10 @@ class Learner(Member):
 
     async def _admitted(self) -> None:
         await self.connect()
-        logged = self._broker.logged
+
+        def logged(text: str) -> bool:
+            return text in self._broker.read_log()
+
         await until(lambda: self.connected or logged(_REFUSED) or logged(_NOBODY), _JOIN)
         if self.connected:
             return
@@ -100,11 +104,11 @@ class Learner(Member):
             self._outcome = await asyncio.to_thread(self._inject, fault)
 
     def _inject(self, fault: Fault) -> Outcome:
-        if labs.lab is None:
+        if self._session.lab is None:
             return Outcome(fault.id, "")
         try:
             line = fault.line()
-            with labs.pinned(None):  # the lab, also while the learner's own lines go to an attached NATS
+            with self._session.pinned(None):  # the lab, even if the learner's commands go to an attached NATS
                 self._act(line)
         except NatslabError as e:
             return Outcome(fault.id, e.what)

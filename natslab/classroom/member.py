@@ -15,12 +15,13 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab import secrecy
+from natslab._util import redaction
+from natslab._util.listeners import Listeners
 from natslab.classroom import protocol, ticket
-from natslab.classroom.broker import USER, Broker
+from natslab.classroom.broker import USER
 from natslab.classroom.ticket import Ticket
-from natslab.listeners import Listeners
 from natslab.loop import loop
+from natslab.servers.process.standalone import StandaloneServer
 
 TICK = 0.25  # seconds between two pictures, and two updates of a card
 UNREACHABLE = (OSError, nats.errors.Error)
@@ -34,8 +35,8 @@ class Member(ABC):
         self.over = False
         self.ticks: Listeners[[]] = Listeners()
         self.client = Client()
-        self._broker = Broker()
-        secrecy.keep(own.code)
+        self._broker = StandaloneServer()
+        redaction.keep(own.code)
 
     @abstractmethod
     async def connect(self) -> None:
@@ -70,11 +71,11 @@ class Member(ABC):
                 if heartbeat and not self.client.is_connected:
                     await self.connect()
                 await self._tick(heartbeat)
-            self.ticks.tell()
+            self.ticks.notify()
             await asyncio.sleep(TICK)
         await self._disconnect()
         self.over = True
-        self.ticks.tell()
+        self.ticks.notify()
 
     def valid(self) -> bool:
         """Whether the file still has this ticket; a name that was corrected there is taken over."""

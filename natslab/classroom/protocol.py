@@ -7,9 +7,9 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
+from natslab._util.text import listed
 from natslab.drawing.scene import Scene
 from natslab.errors import CommandError
-from natslab.text import listed
 
 FROM_TEACHER = "class.teacher"
 FROM_LEARNERS = "class.learners"

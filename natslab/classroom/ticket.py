@@ -12,8 +12,9 @@ from pathlib import Path
 
 import msgspec
 
+from natslab._util.files import rewriting
+from natslab._util.xdg import xdg_home
 from natslab.errors import LabError
-from natslab.files import rewriting
 
 LIFETIME = 12 * 3600  # seconds
 
@@ -32,7 +33,7 @@ class Ticket(msgspec.Struct, frozen=True):
 
 def place() -> Path:
     """Where the ticket of the working folder is kept."""
-    home = Path(os.environ.get("XDG_DATA_HOME") or Path.home() / ".local" / "share").absolute()
+    home = xdg_home("DATA").absolute()
     return home / "natslab" / "classes" / f"{hashlib.sha256(os.getcwdb()).hexdigest()[:16]}.json"
 
 

@@ -1,20 +1,17 @@
-"""Finds the file that declares a verb, so that a line loads only what it needs.
+"""Load only the module that declares a command, so that a terminal command starts quickly.
 
-Nothing is listed anywhere: `@STREAM.verb("info", ...)` in any file of this folder is found by its text.
+`index.json` lists, for each command group, which module declares which names. `make docs` regenerates it.
 """
 
 from __future__ import annotations
 
-import glob
 import importlib
-import os
-import re
+import json
 import threading
-from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from natslab.commands.cli.registry import JETSTREAM, JS, NATS, NATSLAB, Group, Verb
+from natslab.commands.common.registry import JETSTREAM, JS, NATS, NATSLAB, Group, Verb
 
 #: What help begins with; a verb that is not here comes after these.
 _FIRST = {
@@ -28,7 +25,7 @@ _FIRST = {
     JS: tuple(JETSTREAM),
 }  # fmt: skip
 
-_FOLDER = Path(__file__).parent
+INDEX_FILE = Path(__file__).with_name("index.json")
 _loading = threading.RLock()
 _filled: set[Group] = set()
 
@@ -57,28 +54,37 @@ def seek(group: Group, name: str) -> None:
             _filled.add(group)
 
 
-def declaring(group: Group, name: str = "") -> Iterator[str]:
-    """The modules that say `@GROUP.verb(... "name"` or `VARIABLE = GROUP.group(... "name"`, or any name.
-
-    A group inside another may also be called `OTHER_GROUP`, where there is one of its name elsewhere.
-    """
-    quoted, variable = f'"{name}"' if name else '"', (group.name or "").upper()
-    if group.within:
-        variable = f"(?:{group.within.upper()}_)?{variable}"
-    declared = re.compile(
-        rf'^(?:\w+ = |@){variable}\.(?:verb|group)\((?:\s*"[\w-]+",)*\s*{re.escape(quoted)}', re.MULTILINE
-    )
-    for path in sorted(glob.glob("*/*.py", root_dir=_FOLDER)):
-        source = _text(path)
-        if quoted in source and declared.search(source):
-            folder, _, file = path.rpartition(os.sep)
-            # A package under its own name: under that of its file it would be made a second time.
-            yield f"natslab.commands.{folder}.{file.removesuffix('.py')}".removesuffix(".__init__")
+def declaring(group: Group, name: str = "") -> list[str]:
+    """Return the modules that declare this command or alias of `group`; without a name, all of them."""
+    modules = _index().get(group.path, {})
+    return [
+        f"{__package__}.{module}" for module, names in modules.items() if not name or name in names.split()
+    ]
 
 
 @cache
-def _text(path: str) -> str:
-    return Path(_FOLDER, path).read_text(encoding="utf-8")
+def _index() -> dict[str, dict[str, str]]:
+    index: dict[str, dict[str, str]] = json.loads(INDEX_FILE.read_bytes())
+    return index
+
+
+def build_index() -> str:
+    """Import every command module, and return the text that `index.json` should have."""
+    import pkgutil
+
+    for module in pkgutil.walk_packages([str(INDEX_FILE.parent)], f"{__package__}."):
+        importlib.import_module(module.name)
+    index: dict[str, dict[str, str]] = {}
+    groups = [NATS, NATSLAB]
+    for group in groups:  # grows while it is read
+        modules = index[group.path] = {}
+        for name, command in sorted(group.commands.items()):
+            if isinstance(command, Group):
+                groups.append(command)
+            path = command.file if isinstance(command, Group) else command.run.__module__
+            key = path.removeprefix(f"{__package__}.")
+            modules[key] = " ".join([*modules.get(key, "").split(), name, *command.aliases])
+    return json.dumps(index, indent=1, sort_keys=True) + "\n"
 
 
 def _order(group: Group) -> None:

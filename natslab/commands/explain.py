@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import Verb
-from natslab.commands.cli.results import Result
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import Verb
+from natslab.commands.common.results import Result
 
 
 class Explanation(Result):

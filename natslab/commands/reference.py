@@ -7,8 +7,9 @@ from pathlib import Path
 
 import click
 
-from natslab.commands.catalogue import load
-from natslab.commands.cli.registry import (
+from natslab._util.files import write_atomic
+from natslab.commands.catalogue import INDEX_FILE, build_index, load
+from natslab.commands.common.registry import (
     LEFT_OUT,
     NATS,
     NATSLAB,
@@ -16,7 +17,6 @@ from natslab.commands.cli.registry import (
     Verb,
     flags_of,
 )
-from natslab.files import write_atomic
 
 HEAD = """\
 # Commands
@@ -117,4 +117,5 @@ def _flags(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
 
 
 if __name__ == "__main__":
+    write_atomic(INDEX_FILE, build_index())
     write_atomic(Path("docs/commands.md"), page())

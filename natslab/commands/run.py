@@ -8,17 +8,19 @@ import inspect
 from collections.abc import Coroutine, Mapping
 from typing import TYPE_CHECKING, Any
 
-from natslab import front, labs, notices
+from natslab import frontend
+from natslab._util import notices
+from natslab._util.redaction import hidden
 from natslab.commands.catalogue import seek
-from natslab.commands.cli import client_errors, registry, shell_words, violations
-from natslab.commands.cli.context import Context, masked
-from natslab.commands.cli.guard import guard
-from natslab.commands.cli.registry import NATSLAB, ROOTS, Parsed, read
-from natslab.commands.cli.results import Help, Result
-from natslab.commands.cli.unreachable import because, doubt
+from natslab.commands.common import client_errors, registry, shell_words, violations
+from natslab.commands.common.context import Context, masked
+from natslab.commands.common.guard import guard
+from natslab.commands.common.registry import NATSLAB, ROOTS, Parsed, read
+from natslab.commands.common.results import Help, Result
+from natslab.commands.common.unreachable import because, doubt
 from natslab.commands.explain import explain
 from natslab.errors import Cancelled, ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
-from natslab.secrecy import hidden
+from natslab.session import current_session
 
 if TYPE_CHECKING:
     from natslab.servers.process.server import Change
@@ -52,7 +54,8 @@ class Command:
 
         Raises NatslabError when it cannot be done, Cancelled when the person interrupts.
         """
-        with labs.pinned(labs.remote()) if self._parsed.root is not NATSLAB else contextlib.nullcontext():
+        session = current_session()
+        with session.pinned(session.remote) if self._parsed.root is not NATSLAB else contextlib.nullcontext():
             return self._run()
 
     def _run(self) -> Any:
@@ -79,9 +82,9 @@ class Command:
             if inspect.iscoroutine(result):
                 if parsed.root is not NATSLAB:
                     result = violations.explained(context, result)
-                waiting = front.Waiting()
-                context.waits = waiting.waits
-                result = waiting.run(labs.on(labs.remote(), _watched(context, result)))
+                progress = frontend.Progress()
+                context.waits = progress.update
+                result = progress.run(context.session.bind(context.session.remote, _watched(context, result)))
         except Cancelled:
             raise
         except BaseException as e:
@@ -116,7 +119,7 @@ class Command:
         try:
             # `term` ends a server, or only a message.
             fault = verb.records == "fault" and not self.values.get("consumer")
-            labs.target().mark("fault" if fault else "run", self.line, ok)
+            current_session().target().mark("fault" if fault else "run", self.line, ok)
         except LabError:
             return
 
@@ -144,7 +147,7 @@ async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
     stop = None
     if not context.elsewhere:
         try:
-            stop = labs.current().fleet.listen(heard)
+            stop = context.lab.fleet.listen(heard)
         except LabError:
             stop = None
     try:
@@ -255,7 +258,9 @@ def parse(
                 "The cell body is empty.", f"Write it under the line, or send nothing: %{parsed.path} … ''"
             )
         if body and python and parsed.path != "natslab proves":  # whose body is a cell in its own right
-            parsed.notes += shell_words.in_body(body, shell_words.names() if names is None else names)
+            parsed.notes += shell_words.in_body(
+                body, current_session().variables() if names is None else names
+            )
     except NatslabError:
         raise
     except RecursionError:

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from natslab._util.text import count_of
 from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import shorten, text_width, wrapped
-from natslab.text import count_of
 
 BUTTONS = 142  # room for the stage's buttons in a narrow header
 WIDE_BUTTONS = 260  # and in a wide one

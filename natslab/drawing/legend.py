@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from natslab._util.text import amount
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import label, path
 from natslab.drawing.scene import Group, Mark, Scene
 from natslab.drawing.text import runs_width
-from natslab.text import amount
 
 FOOT, LINE = 44, 24  # height of the legend, and of each further line of it
 

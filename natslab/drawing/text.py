@@ -8,7 +8,7 @@ import unicodedata
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 
-from natslab.text import count_of
+from natslab._util.text import count_of
 
 Run = tuple[str, str]  # some text, and its classes
 SENTENCE, NOTE = 85, 105  # characters of a headline, and of the note under it, that surely fit

@@ -6,8 +6,8 @@ import re
 from dataclasses import dataclass, field
 from typing import Literal
 
+from natslab._util.text import listed
 from natslab.errors import CommandError
-from natslab.text import listed
 
 Kind = Literal["one", "several", "order", "number"]
 

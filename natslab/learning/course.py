@@ -9,8 +9,8 @@ from pathlib import Path
 
 import msgspec
 
+from natslab._util.files import MB, Batch, read_json, write_atomic
 from natslab.errors import CommandError
-from natslab.files import MB, Batch, read_json, write_atomic
 
 FILE = "natslab-course.json"  # not hidden: the panel finds a folder by it, and Jupyter serves no dot files
 ADDED = ".natslab-authors"  # the authors' editions of the lessons that a teacher added

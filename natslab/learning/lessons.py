@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
+from natslab._util.text import available
 from natslab.errors import CommandError
-from natslab.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
 from natslab.learning import course, notebook_file
 from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
 from natslab.learning.sections import with_minutes
-from natslab.text import available
 
 MANIFEST = ".natslab-lessons.json"
 KEPT = "mine"  # what the name of a lesson begins with that was started over

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from natslab.files import decoded, load_json, read_bytes
+from natslab._util.files import decoded, load_json, read_bytes
 
 
 def read(path: Path) -> dict[str, Any]:

@@ -16,8 +16,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from natslab.errors import CommandError
-from natslab.files import (
+from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MB,
     LimitError,
@@ -27,6 +26,7 @@ from natslab.files import (
     load_json,
     read_bytes,
 )
+from natslab.errors import CommandError
 from natslab.learning import course
 
 FILE = "natslab-progress.jsonl"

@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
+from natslab._util.text import natural
 from natslab.errors import CommandError
 from natslab.learning import editions, notebook_file, progress
-from natslab.text import natural
 
 _BREAK = 20 * 60  # seconds between two answers from which on somebody was away
 

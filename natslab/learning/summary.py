@@ -8,8 +8,8 @@ from pathlib import Path
 
 import mistune
 
+from natslab._util.files import rewriting
 from natslab.errors import CommandError
-from natslab.files import rewriting
 from natslab.learning import marks, notebook_file
 
 _SECTION = re.compile(r"^## At the terminal\n.*?(?=^##? |\Z)", re.DOTALL | re.MULTILINE)

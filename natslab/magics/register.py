@@ -8,7 +8,6 @@ from __future__ import annotations
 import ast
 import contextlib
 import re
-import sys
 import threading
 from collections import ChainMap
 from collections.abc import Callable, Mapping
@@ -261,19 +260,22 @@ class Loaded:
         """Tell commands and lab about this notebook; they are imported now."""
         # The package before what is in it, in every thread: two that begin at different ends deadlock.
         import natslab.commands  # noqa: F401
-        from natslab import front
-        from natslab.commands.cli import shell_words
+        from natslab import frontend
         from natslab.magics.waiting import Waiting
+        from natslab.session import DEFAULT_SESSION
 
         if _loaded is self:
-            shell_words.set_names(
-                lambda: self.ip.user_ns, lambda: list(self.ip.history_manager.input_hist_raw)
-            )
+            DEFAULT_SESSION.namespace = lambda: self.ip.user_ns
+            DEFAULT_SESSION.cells = lambda: list(self.ip.history_manager.input_hist_raw)
             door = self._door
             doing = door.act if door is not None else act
             dock = door.dock if door is not None else None
             tell = Waiting(self.ip)
-            front.use(front.Front(act=doing, dock=dock, tell=tell, person=tell.person))
+            frontend.use(
+                frontend.Frontend(
+                    run_command=doing, dock=dock, show_progress=tell, is_interactive=tell.person
+                )
+            )
 
     def before(self, kind: str, name: str) -> Any:
         """The magic ("line" or "cell") of that name before ours; None when there was none."""
@@ -301,17 +303,18 @@ class Loaded:
             self._interrupts()
         if self._tick is not None:
             self._tick.stop()
-        if "natslab.commands.cli.shell_words" in sys.modules:
-            sys.modules["natslab.commands.cli.shell_words"].set_names(None)
-        if "natslab.front" in sys.modules:
-            sys.modules["natslab.front"].use(None)
+        from natslab import frontend
+        from natslab.session import DEFAULT_SESSION
+
+        DEFAULT_SESSION.namespace, DEFAULT_SESSION.cells = None, list
+        frontend.use(None)
         if self._door is not None:
             self._door.close()
 
 
 def _without_secrets(text: str, printer: Any, cycle: bool) -> None:
     """A cell's value is saved with the notebook: `lab.url` and `lab.login` must not take a password there."""
-    from natslab.secrecy import without_kept
+    from natslab._util.redaction import without_kept
 
     printer.text(without_kept(repr(text)))
 
@@ -340,7 +343,7 @@ def unload(ip: Any) -> None:
 
 def act(line: str) -> Any:
     """Run the line behind a button and return its result. Names of the notebook mean nothing in it."""
+    from natslab._util.text import BRACE
     from natslab.commands import parse
-    from natslab.text import BRACE
 
     return parse(line.replace(BRACE, "{="), python=False).run()

@@ -6,7 +6,7 @@ import itertools
 import sys
 from typing import Any
 
-from natslab.escaping import escape_line
+from natslab._util.escaping import escape_line
 
 _numbers = itertools.count(1)
 

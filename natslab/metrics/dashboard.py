@@ -7,11 +7,11 @@ from collections import deque
 from itertools import pairwise
 from typing import NamedTuple
 
+from natslab._util.text import amount, lasting, size
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Scene
 from natslab.sources.metrics.rules import Rule
 from natslab.sources.metrics.samples import Scrape
-from natslab.text import amount, lasting, size
 
 KEPT = 480  # scrapes
 WIDE, HIGH = 260, 80

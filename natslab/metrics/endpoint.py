@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler
 from socketserver import ThreadingTCPServer
 from urllib.parse import parse_qs
 
-from natslab import secrecy
+from natslab._util import redaction
 from natslab.errors import CommandError
 
 Pages = Mapping[str, tuple[str, Callable[[], str]]]  # path -> media type, and what writes it
@@ -27,7 +27,7 @@ class Endpoint(ThreadingTCPServer):
         except (OSError, OverflowError):
             raise CommandError(f"Port {port} cannot be used.", "Name another, or leave out --port.") from None
         self.pages, self.port = pages, self.server_address[1]
-        self.token = secrecy.keep(secrets.token_hex(16))
+        self.token = redaction.keep(secrets.token_hex(16))
         threading.Thread(target=self.serve_forever, args=(0.1,), name="natslab metrics", daemon=True).start()
 
     def close(self) -> None:

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import yaml
 
+from natslab._util.files import writing_together
 from natslab.errors import CommandError
-from natslab.files import writing_together
 
 _OURS = "Written by natslab, which overwrites this file while this line is in it."
 

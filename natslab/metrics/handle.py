@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import difflib
 import math
 import threading
 from collections.abc import Awaitable, Callable, Collection
@@ -11,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from natslab._util.text import available, did_you_mean, listed
 from natslab.drawing.svg import to_svg
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.loop import run
@@ -25,7 +25,6 @@ from natslab.sources.metrics.samples import Sample, Scrape, exposition
 from natslab.sources.metrics.source import Scraper
 from natslab.sources.survey.observer import Observer
 from natslab.tape.tape import Tape
-from natslab.text import available, listed
 
 LAB_SPEED = 60  # a minute of a rule is a second
 FASTEST, FASTEST_ATTACHED = 240, 15  # an attached NATS is asked once a second at most
@@ -191,6 +190,5 @@ class Metrics:
 
 def _known(kind: str, name: str, names: Collection[str]) -> None:
     if name not in names:
-        near = difflib.get_close_matches(name, names, 1)
-        hint = f"Did you mean {near[0]}?" if near else available(names, 12)
+        hint = did_you_mean(name, names) or available(names, 12)
         raise CommandError(f"There is no {kind} called {name!r}.", hint)

@@ -9,13 +9,13 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.text import listed
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import Circle, Flight, Group, Mark, Scene, Text
 from natslab.drawing.text import wrapped
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.tape.tape import Tape
-from natslab.text import listed
 from natslab.views import _contract as views
 from natslab.views._contract import Table, blank
 from natslab.views._film import WIDE, Film, Frame

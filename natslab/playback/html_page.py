@@ -20,10 +20,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from natslab import front
+from natslab import frontend
+from natslab._util.files import rewriting, write_atomic
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import LabError
-from natslab.files import rewriting, write_atomic
 from natslab.playback.player import Player
 from natslab.playback.scene_diff import Deltas
 from natslab.playback.timeline import Track
@@ -223,7 +223,7 @@ class Sheet:
     def carried(self) -> dict[str, Any]:
         """Everything that the places need, by the id under which they look for it."""
         out: dict[str, Any] = {}
-        for name, player in front.each(
+        for name, player in frontend.with_progress(
             self._reels.values(), lambda one: " ".join(["for the pictures of", one[1].name, *one[1].of])
         ):
             tape, moments = player.tape, self._moments[name]

@@ -8,8 +8,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING
 
+from natslab._util.files import describe_lines
 from natslab.errors import CommandError, LabError
-from natslab.files import describe_lines
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
 from natslab.views._contract import names

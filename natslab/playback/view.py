@@ -6,15 +6,15 @@ import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.escaping import escape_controls
+from natslab._util.text import listed
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg
-from natslab.escaping import escape_controls
 from natslab.playback import html_page
 from natslab.playback.filmstrip import strip
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import Frames
 from natslab.tape.tape import Tape
-from natslab.text import listed
 from natslab.views import _contract as views
 from natslab.views._contract import Table
 

@@ -13,10 +13,14 @@ from typing import Any, Literal
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.files import load_json
+from natslab._util.times import (
+    GO_UNITS,
+    parse_duration,
+)
+from natslab.clients.records import Delivered
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
-from natslab.files import load_json
-from natslab.servers.clients.records import Delivered
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.servers.process.server import Change
@@ -29,7 +33,6 @@ from natslab.sources.monitor import Monitor
 from natslab.sources.stream_files import VERSIONS
 from natslab.tape.event import Ack, Deliver, Snap
 from natslab.tape.tape import Tape
-from natslab.text import seconds
 
 DELAY = 0.01  # seconds that acks are collected before they are told, as traces are
 YOUNG = 0.005  # seconds in which the server's own word on an ack (sampled) may still come
@@ -678,4 +681,4 @@ def _delay(text: str) -> float:
         with contextlib.suppress(ValueError, TypeError, AttributeError):
             return max(0.0, float(load_json(text).get("delay", 0)) / 1e9)
         return 0.0
-    return seconds(text)
+    return parse_duration(text, GO_UNITS) or 0.0

@@ -10,8 +10,8 @@ from typing import Any
 
 from nats.aio.msg import Msg
 
-from natslab.files import load_json
-from natslab.servers.clients.registry import ClientRegistry
+from natslab._util.files import load_json
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.acks import Acks

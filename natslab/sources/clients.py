@@ -9,9 +9,9 @@ import time
 from collections.abc import Callable, Iterable
 from typing import TypedDict
 
-from natslab.servers.clients import records
-from natslab.servers.clients.readings import Reading
-from natslab.servers.clients.registry import ClientRegistry
+from natslab.clients import records
+from natslab.clients.readings import Reading
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.servers.config.tenancy import may_trace

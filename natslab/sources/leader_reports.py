@@ -12,13 +12,15 @@ NAME@DOMAIN.
 
 from __future__ import annotations
 
-import contextlib
 import functools
 import math
 import time
 from collections.abc import Callable, Mapping
-from datetime import datetime
 from typing import Any, NamedTuple, TypeAlias
+
+from natslab._util.times import (
+    unix_time,
+)
 
 DOUBT = 1.0  # seconds in which most replicas must be gone before the thing is, while others still have it
 KEPT = 1_000  # things that are gone and of which it is remembered
@@ -146,7 +148,7 @@ class Merger:
             return None
         server = next(iter(claims))
         if len(claims) > 1:
-            server = max(claims, key=lambda name: (_seconds(rows[key][name].get("created")), claims[name]))
+            server = max(claims, key=lambda name: (_unix_time(rows[key][name].get("created")), claims[name]))
         since, said = claims[server], rows[key][server]
         made = str(said.get("created", ""))
         one = self._known.get(key)
@@ -157,7 +159,7 @@ class Merger:
             one = self._known[key] = _One(made)
             one.has.add(server)
         elif one.made != made:
-            if _seconds(made) < _seconds(one.made):
+            if _unix_time(made) < _unix_time(one.made):
                 return None
             one = self._known[key] = _One(made)
             one.has.add(server)
@@ -251,7 +253,7 @@ def _since(server: str, said: dict[str, Any], stream: dict[str, Any], clustered:
     if "raft_group" not in cluster:
         # It has the only replica; or it has just started and does not know yet who else has one.
         return math.inf if _replicas(said, stream) == 1 else None
-    return _seconds(cluster.get("leader_since")) or None
+    return _unix_time(cluster.get("leader_since")) or None
 
 
 def _replicas(said: dict[str, Any], stream: dict[str, Any]) -> int:
@@ -268,8 +270,4 @@ def _replicas(said: dict[str, Any], stream: dict[str, Any]) -> int:
     return int(whole.get("num_replicas") or 1)
 
 
-@functools.lru_cache(maxsize=10_000)
-def _seconds(stamp: object) -> float:
-    with contextlib.suppress(ValueError, TypeError):
-        return datetime.fromisoformat(str(stamp)).timestamp()
-    return 0.0
+_unix_time = functools.lru_cache(maxsize=10_000)(unix_time)  # every poll repeats the same timestamps

@@ -7,8 +7,8 @@ import contextlib
 from collections.abc import Callable
 from dataclasses import asdict
 
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import WireType
 from natslab.servers.process.server import Change

@@ -8,12 +8,8 @@ import dataclasses
 from collections import Counter, deque
 from typing import TYPE_CHECKING, Any
 
-from natslab.errors import NatslabError
-from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config import overlay
-from natslab.servers.config.server import LAB, LEARNER, SYS
-from natslab.servers.logins import configured, refusal
-from natslab.servers.logins.attempt import (
+from natslab.auth.logins import configured, refusal
+from natslab.auth.logins.attempt import (
     CLOSED,
     NOT_PUSHED,
     TIMEOUT,
@@ -22,14 +18,18 @@ from natslab.servers.logins.attempt import (
     Reason,
     Verdict,
 )
-from natslab.servers.logins.decision import UNANSWERED, UNREACHED
+from natslab.auth.logins.decision import UNANSWERED, UNREACHED
+from natslab.errors import NatslabError
+from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.config import overlay
+from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.servers.process.server import Server
 from natslab.sources.monitor import Monitor
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 if TYPE_CHECKING:
-    from natslab.servers.logins.chain import Chain
+    from natslab.auth.logins.chain import Chain
 
 PACE = 0.5  # seconds between two looks at whom a server trusts, while a view is open
 REMEMBERED = 200  # JWTs that clients showed
@@ -91,7 +91,7 @@ class Logins:
 
     def _verdict(self, attempt: Attempt, server: Server) -> Verdict:
         if server.config.trust:
-            from natslab.servers.logins import chain  # slow to import
+            from natslab.auth.logins import chain  # slow to import
 
             return chain.judge(attempt, self._chain(server))
         verdict = configured.judge(attempt, server.settings)
@@ -109,7 +109,7 @@ class Logins:
         return self._fleet.names.name(identity)
 
     def _chain(self, server: Server) -> Chain:
-        from natslab.servers.logins.chain import Chain
+        from natslab.auth.logins.chain import Chain
 
         assert server.config.trust
         assert self._fleet.operator
@@ -118,7 +118,7 @@ class Logins:
     def _attempted(self, place: str, attempt: Attempt, said: Data) -> None:
         said["id"] = said["user"] or attempt.sent.get("nkey") or f"{place}/{attempt.method}"
         if attempt.method == "JWT":
-            from natslab.servers.logins import chain
+            from natslab.auth.logins import chain
 
             if user := chain.presented(attempt):
                 said["id"] = user["sub"]
@@ -196,7 +196,7 @@ class Logins:
         return {"users": users}
 
     def _signed(self, server: Server) -> Data:
-        from natslab.servers.logins.chain import account_key, role
+        from natslab.auth.logins.chain import account_key, role
 
         chain = self._chain(server)
         stored = {user.subject: user.claims for one in chain.signed.values() for user in one.users()}
@@ -228,7 +228,7 @@ def _maps(server: Server, connection_type: str = "STANDARD") -> bool:
 def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
     if attempt.answer.lower() != "authorization violation":
         return Verdict(reason=refusal.limit(attempt))
-    from natslab.servers.logins import mapped  # slow to import
+    from natslab.auth.logins import mapped  # slow to import
 
     return mapped.judge(attempt, server.settings)
 

@@ -14,15 +14,17 @@ import re
 import time
 import zlib
 from collections.abc import Callable
-from datetime import datetime
 from typing import Any, NamedTuple
 
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.listeners import Listeners
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
-from natslab.listeners import Listeners
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.sources.accounts import sharing
@@ -269,7 +271,7 @@ class Monitor:
             for name, one in asked.items():
                 if not one.done():
                     one.add_done_callback(functools.partial(self._belated, name))
-        self.polled.tell()
+        self.polled.notify()
         return any(answer is not None for answer in answers.values())
 
     def _ask_all(self, name: str) -> asyncio.Task[Answer | None]:
@@ -382,7 +384,7 @@ class Monitor:
         mappings: dict[str, Any] = detail.get("mappings") or {}
         data = {"account_name": LEARNER, "mappings": mappings}
         if self._told.get((server, "accountz")) != data:
-            self.rerouting.tell()
+            self.rerouting.notify()
         self._snap(server, "accountz", data)
         self._mappings[server] = {
             source: [str(target.get("subject", "")) for target in targets]
@@ -401,7 +403,7 @@ class Monitor:
         if shared != self._shared and all(
             name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
         ):
-            self.rerouting.tell()
+            self.rerouting.notify()
             self._shared = shared if len(shared) > 1 else {}
             self._tape.append(
                 Snap(t=self._tape.now(), source="monitor", place=server, what="accounts", data=self._shared)
@@ -601,12 +603,8 @@ class Monitor:
 
     def _since(self, start: object) -> float:
         """The server's stamp of a connection's beginning or end in tape seconds; now if it has none."""
-        with contextlib.suppress(ValueError):
-            return min(
-                max(0.0, datetime.fromisoformat(str(start)).timestamp() - self._tape.started),
-                self._tape.now(),
-            )
-        return self._tape.now()
+        at, now = unix_time(start), self._tape.now()
+        return min(max(0.0, at - self._tape.started), now) if at else now
 
 
 def _sid(sid: object) -> int:

@@ -6,10 +6,12 @@ import time
 from collections.abc import Iterator
 from typing import Any, Literal, TypeAlias
 
+from natslab._util.times import (
+    parse_duration,
+)
 from natslab.servers.cluster.fleet import Fleet
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
-from natslab.text import seconds
 
 EVERY, SELDOM = 1.0, 5.0  # seconds between two that differ in counts alone: with and without a view open
 SUBJECTS = 100  # of a leafnode that are told
@@ -83,7 +85,7 @@ class Between:
 
     def _link(self, type: str, to: str, connections: list[dict[str, Any]]) -> dict[str, Any]:
         counts = {key: sum(int(one.get(key, 0)) for one in connections) for key in _COUNTS}
-        rtt = min((seconds(str(one.get("rtt", ""))) for one in connections), default=0.0)
+        rtt = min((parse_duration(str(one.get("rtt"))) or 0.0 for one in connections), default=0.0)
         known = to if to in self._fleet.servers else ""
         return {"to": known, "type": type, **counts, "rtt": round(rtt, 6)}
 

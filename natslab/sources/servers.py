@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from natslab.servers.clients.registry import ClientRegistry
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.server import Change
 from natslab.tape.event import Server

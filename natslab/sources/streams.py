@@ -9,11 +9,14 @@ import re
 import time
 from collections import deque
 from collections.abc import Callable
-from datetime import datetime
 from typing import Any
 
-from natslab.servers.clients.records import Delivered
-from natslab.servers.clients.registry import ClientRegistry
+from natslab._util.times import (
+    parse_ttl,
+    unix_time,
+)
+from natslab.clients.records import Delivered
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.ack_subject import Attempt
@@ -23,7 +26,6 @@ from natslab.sources.stream_files import ERASED, MESSAGE, TOMB, VERSIONS, Blocks
 from natslab.sources.stream_ledger import Gone, Known, Purge, StreamLedger
 from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.tape.tape import Tape
-from natslab.text import time_to_live
 
 PACE = 0.1  # seconds between two looks at the files
 STEP = 1 << 20  # bytes read before others have their turn; 10 ms
@@ -302,9 +304,7 @@ class Streams:
                 one.blocks.after(one.book.last)
 
     def _since(self, stamp: str) -> float:
-        with contextlib.suppress(ValueError):
-            return datetime.fromisoformat(stamp).timestamp() - self._tape.started
-        return 0.0
+        return at - self._tape.started if (at := unix_time(stamp)) else 0.0
 
     def _reconcile(self, name: str, one: _Stream, state: dict[str, Any]) -> None:
         book, last = one.book, int(state["last_seq"])
@@ -575,7 +575,7 @@ def _deserts(event: Event) -> str:
 
 
 def _known(subject: str, at: float, length: int, headers: dict[str, str]) -> Known:
-    ttl = max(0.0, time_to_live(headers.get("Nats-TTL", "")))
+    ttl = max(0.0, parse_ttl(headers.get("Nats-TTL", "")))
     return Known(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
 
 

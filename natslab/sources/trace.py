@@ -13,8 +13,8 @@ import time
 import msgspec
 from nats.aio.msg import Msg
 
-from natslab.servers.clients.headers import TRACE_PREFIX
-from natslab.servers.clients.registry import ClientRegistry
+from natslab.clients.headers import TRACE_PREFIX
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.trace_report import Journey, Names, Report

@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Literal, TypeAlias
 
-from natslab.listeners import Listeners
+from natslab._util.listeners import Listeners
 
 if TYPE_CHECKING:
     from natslab.tape.tape import Tape
@@ -160,4 +160,4 @@ class Cursor:
         return at
 
     def _changed(self) -> None:
-        self._listeners.tell()
+        self._listeners.notify()

@@ -8,9 +8,9 @@ from typing import Any, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from natslab.escaping import config_string
-from natslab.subjects import matches
-from natslab.text import quoted
+from natslab._util.escaping import config_string
+from natslab._util.subjects import matches
+from natslab._util.text import quoted
 
 Operation = Literal["publish", "subscribe"]
 Outcome = Literal["allowed", "answer", "refused"]  # answer: only by allow_responses

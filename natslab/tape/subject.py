@@ -1,5 +1,5 @@
 """Subject matching, for who reads a tape."""
 
-from natslab.subjects import example, matches, overlaps, tokens
+from natslab._util.subjects import example, matches, overlaps, tokens
 
 __all__ = ["example", "matches", "overlaps", "tokens"]

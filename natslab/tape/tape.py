@@ -16,8 +16,7 @@ from typing import TypeVar
 
 import msgspec
 
-from natslab.errors import LabError
-from natslab.files import (
+from natslab._util.files import (
     MAX_DAMAGED_LINES,
     MAX_DEPTH,
     MB,
@@ -27,7 +26,8 @@ from natslab.files import (
     read_bytes,
     rewriting,
 )
-from natslab.listeners import Listeners
+from natslab._util.listeners import Listeners
+from natslab.errors import LabError
 from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
 from natslab.tape.journal import Journal, mended
@@ -116,7 +116,7 @@ class Tape:
         with self._lock:
             event.n = self.head + 1
             self._take(event)
-        self._listeners.tell()
+        self._listeners.notify()
         return event
 
     def _take(self, event: Event) -> None:

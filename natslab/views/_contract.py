@@ -27,7 +27,6 @@ and scrolls sideways.
 
 from __future__ import annotations
 
-import difflib
 import html
 import importlib
 import pkgutil
@@ -38,11 +37,11 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.text import command, did_you_mean, quoted
 from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import plain, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
-from natslab.text import command, quoted
 
 REPORTED = "seen in the servers' reports"  # the sources of a view of an attached NATS
 _TENANTS = 2_000  # clients whose account is remembered
@@ -219,8 +218,7 @@ def names() -> list[str]:
 def load(name: str) -> Any:
     """The view module called `name`; raises CommandError with the nearest name."""
     if name not in names():
-        near = difflib.get_close_matches(name, names(), 1)
-        hint = f"Did you mean {near[0]}?" if near else f"There are {', '.join(names())}."
+        hint = did_you_mean(name, names()) or f"There are {', '.join(names())}."
         raise CommandError(f"There is no view called {name!r}.", hint)
     module: types.ModuleType = importlib.import_module(f"natslab.views.{name}")
     return module

@@ -6,9 +6,9 @@ import re
 import pytest
 
 import natslab
-from natslab import labs
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.loop import run
+from natslab.session import current_session
 from tests.attached import troubles
 from tests.kit.foreign import PASSWORD, go, until
 from tests.kit.ports import closed_port
@@ -52,7 +52,7 @@ def test_a_second_attach_closes_the_first(shop):
     first = shop.attach()
     shop.attach(name="second")
     assert all(observer.client.is_closed for observer in first.survey.observers)
-    assert labs.attached.name == "second"
+    assert current_session().attached.name == "second"
 
 
 def test_the_system_login_does_not_inherit_the_first_ones_password(shop):

@@ -11,10 +11,10 @@ import nats.micro
 import pytest
 
 import natslab.commands.run  # noqa: F401  (fills the tree of commands)
-from natslab.commands.cli.registry import NATS
+from natslab.clients.workload import ignore
+from natslab.commands.common.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.servers.clients.workload import ignore
 from natslab.sources.survey.observer import INBOX, Observer
 from natslab.views._contract import names as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until

@@ -16,9 +16,9 @@ import trustme
 
 import natslab
 from natslab import ClientError, Lab
-from natslab.commands.cli import login_files, stored_context
-from natslab.servers.authority import claims
-from natslab.servers.logins.refusal import LoginRefused
+from natslab.auth import claims
+from natslab.auth.logins.refusal import LoginRefused
+from natslab.commands.common import login_files, stored_context
 from natslab.servers.process.ports import free_port
 from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import PASSWORD, Foreign, go, until

@@ -7,9 +7,9 @@ import socket
 import nats.micro
 import pytest
 
-from natslab import labs
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
+from natslab.session import current_session
 from natslab.sources.survey import clients, traces
 from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load
@@ -194,4 +194,4 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
 )
 def test_traces_that_cannot_be_had(shop, user, subject, kind, snapshot):
     assert refused(f"natslab attach {shop.url(user)} --traces '{subject}'", kind) == snapshot
-    assert labs.attached is None and "Violation" not in shop.log()
+    assert current_session().attached is None and "Violation" not in shop.log()

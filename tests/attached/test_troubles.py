@@ -9,8 +9,8 @@ import pytest
 from nats.js.api import Placement
 
 from natslab import Lab
+from natslab.clients.workload import Workload
 from natslab.loop import run
-from natslab.servers.clients.workload import Workload
 from natslab.sources.diagnosis import limits, replication, servers
 from natslab.sources.survey import connections
 from natslab.views import overview

@@ -7,7 +7,7 @@ import socket
 
 import nats.micro
 
-from natslab.servers.clients.workload import ignore
+from natslab.clients.workload import ignore
 from tests.kit.foreign import PASSWORD
 
 

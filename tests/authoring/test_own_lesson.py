@@ -7,7 +7,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab import notebook as books
+from natslab.authoring import execute as books
 from natslab.authoring import outputs
 from natslab.learning import progress
 from tests.authoring.conftest import Typed

@@ -19,8 +19,8 @@ import nats.js.errors
 from nats.aio.client import Client
 
 import natslab
+from natslab.clients.registry import ClientRegistry
 from natslab.loop import loop
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import cluster
 from natslab.servers.process.supervisor import supervisor

@@ -9,7 +9,7 @@ import time
 import nats
 import pytest
 
-from natslab import Lab, labs
+from natslab import Lab
 from natslab.classroom import protocol, ticket
 from natslab.classroom.member import Member
 from natslab.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
@@ -23,6 +23,7 @@ from natslab.errors import LabError, NatslabError
 from natslab.learning import bets
 from natslab.loop import loop, run
 from natslab.servers.process.ports import free_port
+from natslab.session import current_session
 from tests.classroom.conftest import BET
 from tests.kit.foreign import Foreign, go, quiet, until
 from tests.kit.wording import mentions, stable
@@ -99,7 +100,7 @@ def test_a_learner_takes_only_faults_and_only_in_the_lab(teacher, join, tmp_path
         attached = shop.attach("app")
         assert go("natslab class push kill e1").facts["missed"].keys() == {"A"}
         with Lab.up() as lab:
-            labs.choose(attached)
+            current_session().select(attached)
             for fault in (Fault("1", "down", []), Fault("2", "kill", ["{='n1'}"])):
                 assert not run(teacher.push(fault))["A"][0].done
             assert lab.servers["n1"].state == "up"

@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 
-from natslab.sources.diagnosis.reports import unix
+from natslab._util.times import unix_time
 
 
 def diagnose(lab):
@@ -69,7 +69,7 @@ def _pipelines(server, jsz, clients):
                 yield "full_stream"
             elif 0 <= account["reserved_storage"] - account["storage"] < 200:
                 yield "disk_quota"
-            elif unix(writer["last_activity"]) - unix(state["last_ts"]) > 0.5:
+            elif unix_time(writer["last_activity"]) - unix_time(state["last_ts"]) > 0.5:
                 yield "repeated_message_id"
             elif not delivered["consumer_seq"]:
                 if not consumer["num_pending"]:

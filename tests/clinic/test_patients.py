@@ -4,12 +4,13 @@ from random import Random
 
 import pytest
 
-from natslab import Lab, labs
-from natslab.clinic import patient as patients
-from natslab.clinic.diseases import DISEASES, Plan, disease_of
-from natslab.clinic.patient import Patient
+from natslab import Lab
 from natslab.errors import NatslabError
+from natslab.exercises.clinic import patient as patients
+from natslab.exercises.clinic.diseases import DISEASES, Plan, disease_of
+from natslab.exercises.clinic.patient import Patient
 from natslab.loop import run
+from natslab.session import current_session
 from natslab.sources.diagnosis import servers
 from natslab.tape.event import Mark
 from tests.clinic.reference import diagnose
@@ -23,8 +24,8 @@ def ward(monkeypatch):
     monkeypatch.setattr(servers, "RESTART", 0.0)
     monkeypatch.setattr(patients, "_WINDOW", 0.6)
     yield
-    if labs.lab:
-        labs.lab.down()
+    if current_session().lab:
+        current_session().lab.down()
 
 
 def symptoms(wait="0s"):
@@ -99,7 +100,7 @@ def test_bad_lines_change_nothing():
     with Lab.up() as own:
         with pytest.raises(NatslabError, match="yours is up"):
             go("natslab clinic admit")
-        assert labs.lab is own
+        assert current_session().lab is own
     patient = Patient(SEEDS["subject_typo"])
     name, before = patient.case.cure[0].split()[3], repr(go("natslab clinic programs"))
     for line in ("admit x", "deploy nobody", f"deploy {name} --queue q", f"deploy {name} --subject 'a b'"):

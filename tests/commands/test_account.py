@@ -8,9 +8,9 @@ from pathlib import Path
 
 import trustme
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.refusals import all_refused, refused
 from tests.kit.standalone import Standalone
 from tests.kit.streams import Bench, go

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from natslab.clients.jserrors import explain
 from natslab.commands import parse
-from natslab.servers.clients.jserrors import explain
 from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 

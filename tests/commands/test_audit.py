@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from natslab.commands.audit.checks import CHECKS
-from natslab.commands.cli import capture
+from natslab.commands.common import capture
 from natslab.errors import CommandError, NatslabError
 from natslab.lab import Lab
 from natslab.servers.process.ports import free_port

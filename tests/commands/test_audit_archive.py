@@ -4,7 +4,7 @@ import zipfile
 
 import pytest
 
-from natslab.commands.cli.capture import Capture, Writer
+from natslab.commands.common.capture import Capture, Writer
 from natslab.errors import CommandError
 from tests.kit.refusals import assert_message, raises
 

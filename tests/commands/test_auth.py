@@ -10,12 +10,12 @@ from pathlib import Path
 import bcrypt
 import pytest
 
+from natslab.auth import claims, keys, store
+from natslab.auth.logins.refusal import LoginRefused
+from natslab.auth.store import Operator
 from natslab.commands import parse
 from natslab.commands.auth.common import operator_of
 from natslab.errors import ClientError, CommandError
-from natslab.servers.authority import claims, keys, store
-from natslab.servers.authority.store import Operator
-from natslab.servers.logins.refusal import LoginRefused
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import until

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from natslab.auth import claims, keys, store
+from natslab.auth.store import Operator
 from natslab.errors import CommandError
-from natslab.servers.authority import claims, keys, store
-from natslab.servers.authority.store import Operator
 from tests.kit.nsc import create_store, files, holder, resign, seed_file
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jsapi import Api
 from natslab.commands.stream.backup import DATA, META
 from natslab.errors import CommandError, ServerError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api
 from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 

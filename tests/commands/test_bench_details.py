@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from natslab import front
+from natslab import frontend
 from natslab.bench import answers
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import Message, RawClient, Silence, Trouble
@@ -137,7 +137,7 @@ def test_each_run_says_what_it_waits_for(go, snapshot):
 def progress(monkeypatch):
     """The texts with which commands report their progress."""
     texts = []
-    monkeypatch.setattr(front.Waiting, "waits", lambda _, text: texts.append(text))
+    monkeypatch.setattr(frontend.Progress, "update", lambda _, text: texts.append(text))
     return texts
 
 

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from natslab.bench.answers import ACK
+from natslab.clients.direct_get import moment
 from natslab.loop import run
-from natslab.servers.clients.direct_get import moment
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line

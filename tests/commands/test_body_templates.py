@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from natslab.commands.cli.body_templates import Template
+from natslab.commands.common.body_templates import Template
 from natslab.errors import CommandError
 
 

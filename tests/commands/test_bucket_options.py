@@ -8,10 +8,10 @@ import sys
 
 import pytest
 
-from natslab import front
+from natslab import frontend
+from natslab.clients import keyvalue
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
-from natslab.servers.clients import keyvalue
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
@@ -106,7 +106,7 @@ class TestObjectStore:
     @pytest.fixture
     def terminal(self, monkeypatch):
         """Commands run as in a terminal whose standard input holds "piped"."""
-        monkeypatch.setattr(front, "_front", front.Front(prints=True))
+        monkeypatch.setattr(frontend, "_active", frontend.Frontend(streams_output=True))
         monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(b"piped")))
 
     def add_link(self, go, link):

@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 from natslab import ClientError, Grant, Lab
+from natslab.auth.logins.refusal import LoginRefused
 from natslab.errors import NatslabError
-from natslab.servers.logins.refusal import LoginRefused
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions

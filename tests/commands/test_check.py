@@ -8,7 +8,7 @@ import pytest
 
 import natslab
 from natslab.commands import parse
-from natslab.commands.cli import shell_words
+from natslab.commands.common import shell_words
 from tests.kit.wording import mentions
 
 

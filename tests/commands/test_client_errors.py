@@ -6,7 +6,7 @@ import ssl
 import nats.errors
 import pytest
 
-from natslab.commands.cli.client_errors import said, sentence
+from natslab.commands.common.client_errors import said, sentence
 from natslab.errors import ClientError, CommandError, NoResponders, Timeout
 from tests.kit.refusals import assert_message
 

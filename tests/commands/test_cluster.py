@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.cli.leadership import Led
+from natslab.clients.jsapi import JetStreamError
+from natslab.commands.common.leadership import Led
 from natslab.errors import (
     ClientError,
     CommandError,
@@ -24,7 +25,6 @@ from natslab.errors import (
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.magics.editor.complete import complete
-from natslab.servers.clients.jsapi import JetStreamError
 from natslab.tape.event import Store
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import Bench, refusal

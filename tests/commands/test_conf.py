@@ -10,13 +10,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab import labs
-from natslab.commands.cli import stored_context
+from natslab.commands.common import stored_context
 from natslab.commands.run import parse
 from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.config import syntax
+from natslab.session import current_lab
 from tests.kit.foreign import until
 from tests.kit.refusals import refused
 from tests.kit.wording import mentions
@@ -200,7 +200,7 @@ def account_of(server, user, password):
 
 def test_users_may_have_the_names_of_the_labs_own():
     parse("natslab up --servers 2").run()
-    with labs.current() as lab:
+    with current_lab() as lab:
         listener = parse("nats sub orders").run()
         before = lab.server("n1").conf()
         conf("""

@@ -12,8 +12,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.commands.cli import config_schema as schema
-from natslab.commands.cli.config_schema import (
+from natslab._util.text import duration
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common import config_schema as schema
+from natslab.commands.common.config_schema import (
     CONSUMER,
     KV,
     OBJECT,
@@ -25,11 +27,9 @@ from natslab.commands.cli.config_schema import (
     read_file,
     size,
 )
-from natslab.commands.cli.flags import seconds
+from natslab.commands.common.flags import seconds
 from natslab.errors import CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.text import duration
 from tests.kit.refusals import assert_message, cases, raises
 
 

@@ -10,17 +10,17 @@ import nats.errors
 import nkeys
 import pytest
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Text
+from natslab.clients import external
+from natslab.clients.address import parse_addresses
+from natslab.clients.direct_get import Reader
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import sync
 from natslab.commands.jobs.pull import Pull, answer
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, LabError, Timeout
-from natslab.servers.clients import external
-from natslab.servers.clients.address import parse_addresses
-from natslab.servers.clients.direct_get import Reader
-from natslab.servers.clients.jsapi import Api, JetStreamError
+from natslab.session import current_session
 from tests.kit.foreign import Foreign
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, raises
@@ -193,7 +193,7 @@ def test_commands_on_an_attached_system_that_is_gone(go, tmp_path, wait_for, sna
         wait_for(lambda: not attached.survey.observers[-1].client.is_connected)
         with raises(ClientError, snapshot, "%natslab status"):
             go("stream ls")
-    with labs.pinned(attached), raises(LabError, snapshot, "%natslab attach"):
+    with current_session().pinned(attached), raises(LabError, snapshot, "%natslab attach"):
         go("stream ls")
 
 

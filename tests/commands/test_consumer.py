@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.commands.consumer.config_flags import collide
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 from tests.kit.wording import mentions, stable

@@ -6,9 +6,9 @@ from collections.abc import Callable
 
 import pytest
 
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.jobs import pull
 from natslab.errors import ClientError, CommandError, NatslabError, ServerError, Timeout
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.event import Deliver
 from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench, Later

@@ -2,8 +2,8 @@
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError, ServerError
-from natslab.servers.clients.jsapi import JetStreamError
 from natslab.tape.event import Deliver
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import refusal

@@ -6,8 +6,8 @@ from collections.abc import Callable
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import CommandError, Timeout
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 from tests.kit.wording import mentions

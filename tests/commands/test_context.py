@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab import front, terminal
+from natslab import frontend
+from natslab.cli import nats_command
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 from tests.kit.refusals import all_refused, refused
@@ -72,9 +73,9 @@ def test_selected_for_terminals_and_not_for_cells(
     go("pub a b")
     go("ctx select lab")
     monkeypatch.setattr("sys.stdin", None)
-    assert terminal.do(["pub", "a", "b"]) == 0
+    assert nats_command.do(["pub", "a", "b"]) == 0
     assert mentions(capsys.readouterr().out, "1 byte", "a")
-    assert not front.prints()
+    assert not frontend.streams_output()
     assert go("ctx -").name == "away"
     assert "unselect" not in repr(go("ctx unselect"))
 

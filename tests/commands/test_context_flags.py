@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.cli import login_files, stored_context
+from natslab.auth import keys, profile, store
+from natslab.commands.common import login_files, stored_context
 from natslab.errors import ClientError, CommandError
-from natslab.servers.authority import keys, profile, store
 from tests.kit.nsc import create_store, holder, seed_file
 from tests.kit.ports import closed_port
 from tests.kit.streams import go

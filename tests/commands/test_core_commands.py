@@ -21,6 +21,7 @@ from natslab.errors import (
     ServerError,
 )
 from natslab.lab import Lab
+from natslab.session import current_session
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
@@ -238,7 +239,7 @@ class TestFaults:
         go("trace a")
 
     def test_no_lab(self, lab: Lab, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
-        monkeypatch.setattr("natslab.labs.lab", None)
+        monkeypatch.setattr(current_session(), "lab", None)
         for line in (
             "pub a b",
             "sub a",

@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from natslab import front
+from natslab import frontend
 from natslab.commands.jobs import external_program, job
 from natslab.errors import ClientError, CommandError, NoResponders, Timeout
 from natslab.tape.event import End, Pub
@@ -25,7 +25,7 @@ def external(lab):
 def terminal(monkeypatch):
     """Commands run as in a terminal. Returns the notes that are printed beside the messages."""
     notes = []
-    monkeypatch.setattr(front, "_front", front.Front(prints=True, note=notes.append))
+    monkeypatch.setattr(frontend, "_active", frontend.Frontend(streams_output=True, show_note=notes.append))
     return notes
 
 

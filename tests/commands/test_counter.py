@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.js_publish import PubAck
+from natslab.clients.jsapi import Api
 from natslab.errors import ClientError, CommandError, NoResponders
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.js_publish import PubAck
-from natslab.servers.clients.jsapi import Api
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 

@@ -15,16 +15,17 @@ import trustme
 from cryptography.hazmat.primitives import serialization
 
 import natslab
-from natslab import labs, terminal
+from natslab.auth import keys
+from natslab.auth.store import Operator
+from natslab.cli import nats_command
+from natslab.clients.address import parse_addresses, without_credentials
+from natslab.clients.connection import Plain
 from natslab.commands.run import parse
 from natslab.errors import ClientError
 from natslab.loop import run
-from natslab.servers.authority import keys
-from natslab.servers.authority.store import Operator
-from natslab.servers.clients.address import parse_addresses, without_credentials
-from natslab.servers.clients.connection import Plain
 from natslab.servers.config.trust import Trust
 from natslab.servers.process.ports import free_port
+from natslab.session import current_session
 from tests.commands.test_socks import proxy  # noqa: F401
 from tests.kit.foreign import quiet, until
 from tests.kit.ports import closed_port
@@ -146,7 +147,9 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     flags, user = flags.replace("ADDRESS", server.address), user.replace("NKEY", keys.public(SEED))
     assert user_seen(f"--context shop {flags}") == user
     monkeypatch.setenv("NATS_CONTEXT", "nats/context/shop.json")
-    assert terminal.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.replace("'", "").split()]) == 0
+    assert (
+        nats_command.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.replace("'", "").split()]) == 0
+    )
     assert json.loads(capsys.readouterr().out)["data"]["user"] == user
 
 
@@ -162,10 +165,10 @@ def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, d
     for name, value in {**variables, "SECRET": PASSWORD}.items():
         monkeypatch.setenv(name, value)
     expected = {"user": "ann"} if "ann" in flags else {"nkey": keys.public(SEED)}
-    assert terminal.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
+    assert nats_command.do(["request", "$SYS.REQ.USER.INFO", "", "--raw", *flags.split()]) == 0
     assert json.loads(capsys.readouterr().out)["data"]["user"] in expected.values()
     go(f"natslab attach {flags}")
-    assert labs.attached.survey.observers[0].client.identity == expected
+    assert current_session().attached.survey.observers[0].client.identity == expected
 
 
 def test_a_user_replaces_the_one_in_the_url_of_the_lab(lab):
@@ -278,9 +281,10 @@ def test_a_damaged_context_costs_only_itself(server):
     Path("nats/context/deep.json").write_text("[" * 100_000)
     listed = go("context ls")
     assert [row[0] for row in listed.rows] == ["shop"] and mentions(listed.notes[0], "deep.json")
-    assert terminal.do(["auth", "operator", "ls"]) == 0
+    assert nats_command.do(["auth", "operator", "ls"]) == 0
     assert (
-        terminal.do(["--context", "deep", "--no-context", "rtt", "1", "-s", f"bob:pw@{server.address}"]) == 0
+        nats_command.do(["--context", "deep", "--no-context", "rtt", "1", "-s", f"bob:pw@{server.address}"])
+        == 0
     )
     go("context rm deep -f")
     assert not Path("nats/context/deep.json").exists()

@@ -7,11 +7,11 @@ import itertools
 
 import pytest
 
-from natslab.commands.cli.info import StreamInfo
-from natslab.commands.cli.leader_balance import balanced
-from natslab.commands.cli.leadership import Lead, let_another_lead, look_at
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.info import StreamInfo
+from natslab.commands.common.leader_balance import balanced
+from natslab.commands.common.leadership import Lead, let_another_lead, look_at
 from natslab.errors import Timeout
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from tests.kit.refusals import assert_message, raises
 
 PEERS = ("n1", "n2", "n3")

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.cli import shell_words
 from natslab.commands.learning import evidence
 from natslab.commands.learning.bet import AnswerCard
 from natslab.lab import Lab
+from natslab.session import current_session
 from tests.kit.streams import Bench
 
 
@@ -25,9 +25,9 @@ def names(lab: Lab, go: Bench) -> Iterator[dict[str, Any]]:
     go("pub {S} x -J")
     lab.settle()
     found = {"lab": lab, "routing": lab.view("routing"), "late": late, "stream": lab.view("stream"), "n": 3}
-    shell_words.set_names(lambda: found)
+    current_session().namespace = lambda: found
     yield found
-    shell_words.set_names(None)
+    current_session().namespace = None
 
 
 def mark(line: str) -> str | None:

@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from natslab.commands.cli.expression import condition
+from natslab.commands.common.expression import condition
 from natslab.errors import CommandError
 from tests.kit.refusals import cases, raises
 from tests.kit.streams import Bench

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from natslab.commands import parse
 from natslab.commands.catalogue import load
-from natslab.commands.cli import registry
+from natslab.commands.common import registry
 from natslab.commands.run import Command
 from natslab.errors import NatslabError
 from natslab.lab import Lab

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
+from natslab.clients.address import parse_addresses, without_credentials
 from natslab.commands import parse
-from natslab.commands.cli import flags
+from natslab.commands.common import flags
 from natslab.errors import ClientError, CommandError
-from natslab.servers.clients.address import parse_addresses, without_credentials
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable

@@ -10,14 +10,14 @@ from collections.abc import Callable
 import click
 import pytest
 
+from natslab.clients import direct_get
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.keyvalue import KeyValue
 from natslab.commands import parse
 from natslab.commands.catalogue import load
-from natslab.commands.cli import registry
+from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.clients import direct_get
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.keyvalue import KeyValue
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from natslab import labs
 from natslab.commands import parse
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
 from natslab.lab import Lab, current
+from natslab.session import current_session
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Later, go
@@ -32,7 +32,7 @@ def test_up_and_down(snapshot) -> None:
         assert current() is first
     finally:
         stopped = repr(go("natslab down"))
-    assert labs.lab is None
+    assert current_session().lab is None
     assert [*texts, stopped, repr(go("natslab down"))] == snapshot
 
 
@@ -61,7 +61,7 @@ def test_wrong_input(snapshot) -> None:
     }
     try:
         assert list(all_refused(NatslabError, table, "natslab {}").values()) == snapshot
-        assert labs.lab is None
+        assert current_session().lab is None
     finally:
         go("natslab down")
 
@@ -167,13 +167,13 @@ def test_views(lab: Lab) -> None:
 
 
 def test_save_and_open(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(labs, "opened", None)
+    monkeypatch.setattr(lab.session, "recording", None)
     go("pub orders.new hello")
     assert Path(go(f"natslab save {tmp_path / 'run1'}").facts["path"]).is_file()
     recording = go(f"natslab open {tmp_path / 'run1'}")
     assert "orders.new" in recording.view("routing").text()
     assert go("natslab view routing") is lab.view("routing")
-    monkeypatch.setattr(labs, "lab", None)
+    monkeypatch.setattr(lab.session, "lab", None)
     assert go("natslab view routing") is recording.view("routing"), "there is no lab that it could mean"
     assert (
         "orders.new" in Path(go(f"natslab export {tmp_path / 'page.html'} routing").facts["path"]).read_text()

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from natslab.commands.cli.quorum import APART
+from natslab.commands.common.quorum import APART
 from natslab.errors import CommandError, NoResponders
 from natslab.lab import Lab
 from tests.kit.refusals import refused

@@ -14,10 +14,10 @@ from pathlib import Path
 import nats
 import pytest
 
+from natslab.auth import claims, keys, store, validation
 from natslab.commands.auth.mappings import check_targets
 from natslab.errors import ClientError, NatslabError
 from natslab.loop import run
-from natslab.servers.authority import claims, keys, store, validation
 from natslab.servers.config.trust import Trust
 from tests.kit.nsc import create_store, files, holder, resign, seed_file
 from tests.kit.refusals import refused

@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import JetStreamError
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

@@ -10,8 +10,9 @@ from pathlib import Path
 import nats
 import pytest
 
-from natslab import Lab, labs
+from natslab import Lab
 from natslab.errors import CommandError, LabError, NatslabError
+from natslab.session import current_lab, current_session
 from natslab.tape.event import Raft
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
@@ -115,12 +116,12 @@ def test_what_cannot_be_is_refused() -> None:
         go("stream add S --subjects s --defaults")
         with pytest.raises(LabError):
             Lab.up(auth="jwt")
-        assert labs.current().fleet.operator is None
+        assert current_lab().fleet.operator is None
     assert "passwords" in refused("%natslab up --auth jwt --store kept", LabError, "kept")
     refused("%natslab leaf hub edge1 --auth jwt", NatslabError, "leafnodes")
     with pytest.raises(LabError, match="jtw"):
         Lab.up(auth="jtw")
-    assert labs.lab is None
+    assert current_session().lab is None
 
 
 def test_raft_is_read_on_the_wires(wait_for) -> None:

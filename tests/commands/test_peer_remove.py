@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.foreign import until
 from tests.kit.refusals import by_role, refused
 from tests.kit.streams import go

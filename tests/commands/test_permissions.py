@@ -8,9 +8,9 @@ from pathlib import Path
 import nats
 import pytest
 
+from natslab.auth.grant import Grant
 from natslab.errors import NatslabError
 from natslab.lab import Lab
-from natslab.servers.authority.grant import Grant
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.refusals import all_refused
 from tests.kit.streams import Bench

@@ -11,10 +11,10 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import ClientError, CommandError, NoResponders
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal

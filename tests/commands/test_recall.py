@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.cli import shell_words
+from natslab.commands.common import shell_words
 from natslab.commands.learning import own_run
 from natslab.commands.learning.recall import RecallCard
 from natslab.errors import CommandError

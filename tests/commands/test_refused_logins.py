@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 
 from natslab import Lab
-from natslab.servers.authority import claims, keys, store
-from natslab.servers.logins.refusal import LoginRefused
+from natslab.auth import claims, keys, store
+from natslab.auth.logins.refusal import LoginRefused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 

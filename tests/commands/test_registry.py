@@ -12,9 +12,9 @@ import click
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.catalogue import declaring, load
-from natslab.commands.cli import registry
-from natslab.commands.cli.flags import seconds
+from natslab.commands.catalogue import INDEX_FILE, build_index, load
+from natslab.commands.common import registry
+from natslab.commands.common.flags import seconds
 from natslab.commands.run import Command
 from natslab.errors import CommandError, NatslabError
 from tests.kit.refusals import assert_message, cases, raises
@@ -333,15 +333,8 @@ def test_a_new_process_finds_verbs_of_a_package(line: str) -> None:
     subprocess.run([sys.executable, "-c", program, line], check=True)
 
 
-def test_each_verb_is_found_by_the_text_of_its_file() -> None:
-    """Otherwise a line in a terminal loads all files, which takes longer than the line."""
-    for tree in (registry.NATS, registry.NATSLAB):
-        for path, verb in tree.walk():
-            group: Any = tree
-            for word in path[:-1]:
-                group = group.find(word)
-            for name in (path[-1], *verb.aliases):
-                assert verb.run.__module__ in declaring(group, name), " ".join((*path, name))
+def test_the_command_index_is_up_to_date() -> None:
+    assert INDEX_FILE.read_text() == build_index(), "Run: make docs"
 
 
 @cases(

@@ -5,9 +5,9 @@ from __future__ import annotations
 import copy
 import json
 
-from natslab.commands.cli.info import Facts, StreamInfo
-from natslab.commands.cli.report import Report, ordered
-from natslab.commands.cli.results import Hop, Message, Rows, Text, Traced, one_line, plain
+from natslab.commands.common.info import Facts, StreamInfo
+from natslab.commands.common.report import Report, ordered
+from natslab.commands.common.results import Hop, Message, Rows, Text, Traced, one_line, plain
 from tests.kit.refusals import assert_message, raises
 
 EVIL = "<script>alert('x')</script>\x1b[2J\x00\u202e"

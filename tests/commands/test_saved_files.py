@@ -10,8 +10,8 @@ from pathlib import Path
 import nkeys
 import pytest
 
-from natslab.commands.cli import login_files
-from natslab.commands.cli.config_schema import CONSUMER, STREAM, read_config, read_file
+from natslab.commands.common import login_files
+from natslab.commands.common.config_schema import CONSUMER, STREAM, read_config, read_file
 from natslab.errors import ClientError
 from natslab.lab import Lab
 from natslab.tape.event import Mark

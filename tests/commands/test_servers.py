@@ -11,10 +11,11 @@ from pathlib import Path
 import pytest
 
 import natslab
-from natslab import front
+from natslab import frontend
 from natslab.errors import NatslabError, Timeout
 from natslab.lab import Lab
 from natslab.magics.editor.complete import complete
+from natslab.session import current_session
 from natslab.tape import event
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go
@@ -250,7 +251,7 @@ def test_a_server_more_and_less(lab: Lab, snapshot) -> None:
 
 def test_the_other_shapes(snapshot) -> None:
     """After the lab of the module: only one is up at a time."""
-    if natslab.labs.lab is not None:
+    if current_session().lab is not None:
         go("natslab down")
     texts = {}
     for line, names in {
@@ -273,7 +274,7 @@ def test_the_other_shapes(snapshot) -> None:
 
 
 def test_shapes_that_make_no_sense(snapshot) -> None:
-    if natslab.labs.lab is not None:
+    if current_session().lab is not None:
         go("natslab down")
     table = {
         "super": "",
@@ -289,21 +290,21 @@ def test_shapes_that_make_no_sense(snapshot) -> None:
         "leaf a/b c": "a/b",
     }
     assert all_refused(NatslabError, table, "natslab {}") == snapshot
-    assert natslab.labs.lab is None
+    assert current_session().lab is None
 
 
 def test_a_slow_start_reports_what_it_waits_for(monkeypatch: pytest.MonkeyPatch) -> None:
     """The report comes on the caller's thread and is cleared afterwards."""
-    if natslab.labs.lab is not None:
+    if current_session().lab is not None:
         go("natslab down")
     told: list[tuple[str, int]] = []
-    front.use(front.Front(tell=lambda said: told.append((said, threading.get_ident()))))
-    monkeypatch.setattr(front, "MOMENT", 0.0)
+    frontend.use(frontend.Frontend(show_progress=lambda said: told.append((said, threading.get_ident()))))
+    monkeypatch.setattr(frontend, "PROGRESS_DELAY", 0.0)
     try:
         result = go("natslab super EAST=1 WEST=1")  # elects no leader within a second
         assert [server["name"] for server in result.facts["servers"]] == ["EAST-n1", "WEST-n1"]
         assert told[0][0] and told[-1][0] == ""
         assert {thread for _, thread in told} == {threading.get_ident()}
     finally:
-        front.use(None)
+        frontend.use(None)
         go("natslab down")

@@ -11,9 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from natslab.commands.cli import shell_words
+from natslab._util.text import command
+from natslab.commands.common import shell_words
 from natslab.errors import CommandError
-from natslab.text import command
+from natslab.session import current_session
 from tests.kit.refusals import cases, raises
 
 DOCUMENTED = Path(__file__).parents[1] / "data" / "documented-commands.txt"
@@ -154,9 +155,9 @@ def test_script() -> None:
 class TestFill:
     @pytest.fixture(autouse=True)
     def no_notebook(self) -> Iterator[None]:
-        shell_words.set_names(None)
+        current_session().namespace = None
         yield
-        shell_words.set_names(None)
+        current_session().namespace = None
 
     @pytest.mark.parametrize(
         ("word", "want"),
@@ -181,7 +182,7 @@ class TestFill:
     def test_outside_of_a_notebook(self, snapshot) -> None:
         with raises(CommandError, snapshot):
             shell_words.fill("{=x}")
-        shell_words.set_names(lambda: {"x": 3})
+        current_session().namespace = lambda: {"x": 3}
         assert shell_words.fill("{=x}") == "3"
 
     @cases(

@@ -10,10 +10,10 @@ from typing import Any
 
 import pytest
 
-from natslab.commands.cli.info import Change, StreamInfo, changes
+from natslab.clients.jsapi import JetStreamError
+from natslab.commands.common.info import Change, StreamInfo, changes
 from natslab.errors import CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.commands.stored_messages import publish
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal
@@ -371,7 +371,7 @@ class TestEdit:
 
 
 def test_no_limit_is_no_limit_in_any_spelling() -> None:
-    from natslab.commands.cli.config_schema import STREAM
+    from natslab.commands.common.config_schema import STREAM
 
     assert changes({"max_msgs": -1, "max_age": 0, "metadata": {"_nats.ver": "1"}}, {}, STREAM) == {}
     assert changes({"max_msgs": 5}, {}, STREAM) == {"max_msgs": (5, -1)}

@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jserrors import MEANINGS, meaning
 from natslab.commands import parse
 from natslab.commands.catalogue import load
-from natslab.commands.cli import registry
+from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError, ServerError
 from natslab.lab import Lab
-from natslab.servers.clients.jserrors import MEANINGS, meaning
 from tests.commands.stored_messages import publish
 from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench, refusal

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.commands.programs import UPPER
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import refusal

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.cli.report import bar
+from natslab.commands.common.report import bar
 from natslab.commands.stream.read import Stored
 from natslab.commands.stream.report import COLUMNS, runs
 from tests.commands.stored_messages import publish

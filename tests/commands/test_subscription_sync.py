@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from natslab.commands.cli import subscription_sync
+from natslab.commands.common import subscription_sync
 from tests.kit.streams import go
 
 pytestmark = pytest.mark.lab(servers=3, fresh=True)

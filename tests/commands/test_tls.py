@@ -10,8 +10,9 @@ from pathlib import Path
 import pytest
 from cryptography import x509
 
-from natslab import Lab, labs
+from natslab import Lab
 from natslab.errors import ClientError, LabError, ServerError
+from natslab.session import current_lab
 from natslab.tape.event import Raft, Snap
 from tests.kit.agreeing import agree
 from tests.kit.foreign import until
@@ -29,7 +30,7 @@ def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 def up(line: str) -> Lab:
     go(f"%natslab {line}")
-    return labs.current()
+    return current_lab()
 
 
 def refused(lab: Lab, **options: object) -> ClientError:

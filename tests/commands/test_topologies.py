@@ -11,6 +11,7 @@ import pytest
 import natslab
 from natslab.errors import CommandError, LabError, NatslabError
 from natslab.servers.process.ports import free_port
+from natslab.session import current_session
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 
@@ -58,4 +59,4 @@ def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Pa
 def test_what_makes_no_sense(shape: str) -> None:
     refused(f"natslab {shape} --port 99999", CommandError, 99999)
     refused(f"natslab {shape} --max-payload 1G", CommandError, "--max-payload")
-    assert natslab.labs.lab is None
+    assert current_session().lab is None

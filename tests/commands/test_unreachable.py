@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from natslab.commands.cli.leader_balance import spread
-from natslab.commands.cli.leadership import Lead
-from natslab.commands.cli.quorum import sentence
+from natslab.commands.common.leader_balance import spread
+from natslab.commands.common.leadership import Lead
+from natslab.commands.common.quorum import sentence
 from natslab.servers.cluster.reachability import Wire, reached
 from tests.kit.wording import mentions
 

@@ -14,11 +14,11 @@ import pytest
 
 import natslab
 from natslab import Lab, NatslabError
+from natslab._util.text import release
 from natslab.errors import LabError
 from natslab.servers.cluster.configuring import configure
 from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
 from natslab.servers.process import binary, releases
-from natslab.text import release
 from tests.kit.foreign import go, until
 from tests.kit.refusals import refused
 from tests.kit.wording import stable

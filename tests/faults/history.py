@@ -11,10 +11,10 @@ import nats
 import nats.errors
 from nats.js.api import AckPolicy, ConsumerConfig
 
+from natslab.clients.client import Client
+from natslab.clients.jsapi import JetStreamError
 from natslab.errors import NatslabError, NoResponders, Timeout
 from natslab.lab import Lab
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.jsapi import JetStreamError
 from natslab.tape.event import End, Event, Pub, Store
 
 PATIENCE = 1.0  # seconds that a publisher waits for an answer

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab.clients.jsapi import Api
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.jsapi import Api
 
 
 async def call(lab: Lab, subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:

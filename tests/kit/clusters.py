@@ -10,10 +10,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import NatslabError, NoResponders, Timeout
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.event import Ack, Deliver, Event, Snap, Store
 from tests.kit.agreeing import agree
 from tests.kit.streams import Bench

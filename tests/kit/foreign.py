@@ -11,10 +11,10 @@ from pathlib import Path
 import nats
 
 import natslab
+from natslab.auth.read_only import READ_ONLY
+from natslab.clients.workload import Workload
 from natslab.commands import parse
-from natslab.commands.lab.attach import READ_ONLY
 from natslab.loop import run
-from natslab.servers.clients.workload import Workload
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from tests.kit.waiting import wait_until

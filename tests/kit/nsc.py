@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from natslab.servers.authority import claims, store
-from natslab.servers.authority.store import Operator
+from natslab.auth import claims, store
+from natslab.auth.store import Operator
 from tests.kit.streams import go
 
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jsapi import Api
 from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api
 
 _numbers = itertools.count(1)
 

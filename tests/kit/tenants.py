@@ -1,6 +1,7 @@
 """A lab with two tenants: ann in SHOP, bob in BILLING."""
 
-from natslab import Lab, labs
+from natslab import Lab
+from natslab.session import current_lab
 from tests.kit.streams import go
 
 
@@ -9,7 +10,7 @@ def tenants(up: str) -> Lab:
     for account, user in (("SHOP", "ann"), ("BILLING", "bob")):
         go(f"%natslab account add {account}")
         go(f"%natslab user add {user} --account {account}")
-    return labs.current()
+    return current_lab()
 
 
 def share() -> None:

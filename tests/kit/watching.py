@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.registry import ClientRegistry
+from natslab.clients.client import Client
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, single
 from natslab.sources.acks import Acks

@@ -6,6 +6,7 @@ from natslab.commands import parse
 from natslab.commands.learning import bet, task
 from natslab.errors import CommandError
 from natslab.learning import editions, lessons, progress
+from natslab.session import current_session
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
@@ -20,7 +21,7 @@ def lesson_folder(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / LESSON))
     monkeypatch.setattr(bet, "_asked", {})
-    monkeypatch.setattr(task, "_checked", {})
+    current_session().state(task.TaskCards).clear()
     return tmp_path
 
 

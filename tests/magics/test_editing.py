@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from natslab.commands.cli import shell_words
+from natslab.commands.common import shell_words
 from natslab.magics.editor import lines
 from tests.kit.wording import mentions
 

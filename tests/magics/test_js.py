@@ -10,11 +10,11 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.capture import capture_output
 
-from natslab.commands.cli.info import StreamInfo
+from natslab.clients.jsapi import JetStreamError
+from natslab.commands.common.info import StreamInfo
 from natslab.errors import CommandError
 from natslab.magics import register
 from natslab.magics.editor.complete import complete
-from natslab.servers.clients.jsapi import JetStreamError
 from tests.kit.shell import ipython
 
 

@@ -18,7 +18,7 @@ from unittest.mock import MagicMock
 import pytest
 
 import natslab
-from natslab import front
+from natslab import frontend
 from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
@@ -337,7 +337,7 @@ def test_a_view_is_asked_for_beside_the_notebook_that_ran_the_line(hub: PanelSes
 def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2", watch=False)
     here.wait("state")
-    front.use(front.Front(act=hub.act))
+    frontend.use(frontend.Frontend(run_command=hub.act))
     try:
         with natslab.Lab.up() as lab:
             began = here.wait("state", lambda m: m["lab"])["lab"]["started"]
@@ -359,12 +359,12 @@ def test_a_click_in_a_view_is_told_to_every_panel_as_its_line(hub: PanelSession)
                 assert told["said"].startswith("n1 is dead")
             # What could not be done says so there as well, and to the stage.
             with pytest.raises(NatslabError):
-                front.act("natslab cut n1 n9")
+                frontend.run_command("natslab cut n1 n9")
             assert "n9" in here.wait("acted", lambda m: m["act"] > told["act"])["error"]
             assert lab.server("n1").state == "down"
         assert here.ask("run", line="natslab --help")["lab"] == 0
     finally:
-        front.use(None)
+        frontend.use(None)
 
 
 def marks_of(one: Any) -> Iterator[dict[str, Any]]:
@@ -486,17 +486,17 @@ def test_the_line_docks_where_there_is_a_workbench_and_shows_the_view_elsewhere(
         asked.append((getattr(view, "name", ""), side))
         return True
 
-    front.use(front.Front(person=lambda: False))
+    frontend.use(frontend.Frontend(is_interactive=lambda: False))
     assert repr(parse("natslab view routing --dock right").run()) == "[routing] the live view"
     assert capsys.readouterr().out == "", "a program that compares outputs is told nothing besides"
-    front.use(front.Front(dock=dock))
+    frontend.use(frontend.Frontend(dock=dock))
     try:
         assert (
             repr(parse("natslab view routing --dock bottom").run())
             == "[routing] the live view, beside the notebook"
         )
     finally:
-        front.use(None)
+        frontend.use(None)
     assert asked == [("routing", "bottom")]
     assert capsys.readouterr().out == ""
 

@@ -15,10 +15,10 @@ from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.capture import capture_output
 
 import natslab
-from natslab.commands.cli import shell_words
 from natslab.errors import CommandError, NoResponders
 from natslab.lab import current
 from natslab.magics import register
+from natslab.session import current_session
 from tests.kit.shell import WITHOUT_HISTORY, ipython
 
 ROOT = Path(__file__).parents[2]
@@ -264,7 +264,7 @@ def test_loading_imports_neither_client_nor_commands() -> None:
 def test_names_reach_parse(shell: Shell) -> None:
     shell.run("import natslab.commands\nn = 5\nc = natslab.commands.parse('rtt {=n}')")
     assert shell.ip.user_ns["c"].values["iterations"] == 5
-    assert shell_words.names() is shell.ip.user_ns
+    assert current_session().variables() is shell.ip.user_ns
 
 
 def test_the_lab_of_the_shell(shell: Shell) -> None:

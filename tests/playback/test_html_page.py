@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from natslab import front
+from natslab import frontend
 from natslab.drawing.header import headline
 from natslab.errors import CommandError, LabError
 from natslab.playback import html_page as pages
@@ -147,12 +147,12 @@ def test_foreign_text_does_not_become_a_script(tmp_path: Path) -> None:
 
 def test_a_long_export_says_where_it_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     said: list[str] = []
-    monkeypatch.setattr(front, "MOMENT", 0.0)
-    front.use(front.Front(tell=said.append))
+    monkeypatch.setattr(frontend, "PROGRESS_DELAY", 0.0)
+    frontend.use(frontend.Frontend(show_progress=said.append))
     try:
         Recording(Tape()).export(tmp_path / "page.html", ["queue", ("acks", "ORDERS")])
     finally:
-        front.use(None)
+        frontend.use(None)
     assert mentions(snapshotted(said), 1, 2, "ORDERS")
 
 

@@ -15,10 +15,10 @@ import time
 import psutil
 import pytest
 
-from natslab import front, labs
-from natslab.commands.cli import shell_words
+from natslab import frontend
 from natslab.commands.jobs import job
 from natslab.commands.learning import attendance
+from natslab.session import current_session
 
 GRACE = 10.0  # seconds for a process or thread that is already ending
 #: natslab's event loop, its supervisor and the thread pools of asyncio last as long as the process.
@@ -44,14 +44,14 @@ def running():
 
 def global_state():
     """The process-wide state that changes how a later command behaves."""
-    member = attendance._member
+    member = current_session().state(attendance.Attendance).member
     return {
-        "the current lab": labs.lab,
-        "the attached NATS": labs.attached,
-        "the opened recording": labs.opened,
-        "the frontend": front._front,
-        "the notebook's namespace": shell_words._names,
-        "jobs without a lab": set(job._alone),
+        "the current lab": current_session().lab,
+        "the attached NATS": current_session().attached,
+        "the opened recording": current_session().recording,
+        "the frontend": frontend._active,
+        "the notebook's namespace": current_session().namespace,
+        "jobs without a lab": set(current_session().state(job._Jobs).without_target),
         "the class membership": None if member is None or member.over else member,
         "the SIGINT handler": _custom_handler(signal.SIGINT),
         "the SIGTERM handler": _custom_handler(signal.SIGTERM),
@@ -101,9 +101,7 @@ def nothing_leaked(request):
     deadline = time.monotonic() + GRACE
     while (left := {k: v for k, v in running().items() if k not in before}) and time.monotonic() < deadline:
         time.sleep(0.02)
-    for owner in (labs.attached, labs.lab):
-        if owner is not None:
-            owner.__exit__(None, None, None)
+    current_session().close()
     for process in left:
         if isinstance(process, psutil.Process):
             with contextlib.suppress(psutil.Error):

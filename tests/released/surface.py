@@ -19,13 +19,13 @@ import msgspec
 import natslab
 from natslab import commands
 from natslab.cli import main
+from natslab.clients.client import Client
 from natslab.commands.catalogue import load
-from natslab.commands.cli.registry import JS, NATS, NATSLAB, Group, Verb
-from natslab.commands.cli.results import Result
+from natslab.commands.common.registry import JS, NATS, NATSLAB, Group, Verb
+from natslab.commands.common.results import Result
 from natslab.errors import NatslabError
 from natslab.lab import LabServer
 from natslab.playback import recording, view
-from natslab.servers.clients.client import Client
 from natslab.tape import cursor, event, tape
 from natslab.views import _contract as views
 

@@ -6,10 +6,10 @@ from typing import Any, TypeVar
 
 from nats.aio.msg import Msg
 
+from natslab.clients import records
+from natslab.clients.client import Client
+from natslab.clients.registry import ClientRegistry
 from natslab.loop import run
-from natslab.servers.clients import records
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 

@@ -5,7 +5,7 @@
 
 import pytest
 
-from natslab.servers.authority import claims, keys, validation
+from natslab.auth import claims, keys, validation
 from tests.kit.wording import stable
 
 EXPORTER_SEED = keys.fresh("account")

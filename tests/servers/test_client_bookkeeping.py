@@ -5,15 +5,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from natslab.servers.clients import meter, registry, usage
-from natslab.servers.clients.batch import CHUNK, frames
-from natslab.servers.clients.direct_get import moment
-from natslab.servers.clients.headers import header_size, without_trace
-from natslab.servers.clients.jserrors import explain
-from natslab.servers.clients.meter import Meter, Stores
-from natslab.servers.clients.publish_errors import explain as explain_publish
-from natslab.servers.clients.registry import ClientRegistry
-from natslab.servers.clients.usage import Usage
+from natslab.clients import meter, registry, usage
+from natslab.clients.batch import CHUNK, frames
+from natslab.clients.direct_get import moment
+from natslab.clients.headers import header_size, without_trace
+from natslab.clients.jserrors import explain
+from natslab.clients.meter import Meter, Stores
+from natslab.clients.publish_errors import explain as explain_publish
+from natslab.clients.registry import ClientRegistry
+from natslab.clients.usage import Usage
 from tests.kit.refusals import assert_message, cases
 from tests.kit.wording import mentions
 

@@ -13,11 +13,11 @@ import nats.errors
 import pytest
 from nats.aio.msg import Msg
 
+from natslab.clients import records
+from natslab.clients.client import Client
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import ClientError
 from natslab.loop import run
-from natslab.servers.clients import records
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from tests.kit.refusals import raises
@@ -285,7 +285,7 @@ def test_fast_publisher_flushes_at_the_pending_size():
 
 
 def test_usage_is_kept_for_the_newest_names_only(monkeypatch):
-    monkeypatch.setattr("natslab.servers.clients.registry.RECORDED", 2)
+    monkeypatch.setattr("natslab.clients.registry.RECORDED", 2)
 
     async def scenario(lab):
         for name in "abc":

@@ -9,12 +9,12 @@ import nats.errors
 import pytest
 from nats.aio.msg import Msg
 
+from natslab.clients import client as clients
+from natslab.clients import records
+from natslab.clients.client import Client, TooLarge
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.loop import run
-from natslab.servers.clients import client as clients
-from natslab.servers.clients import records
-from natslab.servers.clients.client import Client, TooLarge
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import User
 from natslab.servers.config.topology import single

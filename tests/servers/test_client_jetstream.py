@@ -6,7 +6,7 @@ import json
 import pytest
 from nats.js.errors import APIError, NoStreamResponseError
 
-from natslab.servers.clients import records
+from natslab.clients import records
 from tests.kit.waiting import until
 from tests.servers.client_lab import in_lab
 
@@ -118,7 +118,7 @@ def test_only_a_wildcard_listener_overhears_the_deliveries_of_a_consumer():
 
 
 def test_api_replies_stay_unreported_after_many_requests(monkeypatch):
-    monkeypatch.setattr("natslab.servers.clients.client.QUIET", 10)
+    monkeypatch.setattr("natslab.clients.client.QUIET", 10)
 
     async def scenario(lab):
         js = await connect_with_stream(lab)

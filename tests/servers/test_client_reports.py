@@ -10,12 +10,12 @@ import nats.errors
 import pytest
 from nats.aio.msg import Msg
 
+from natslab.clients import records
+from natslab.clients.client import untraced
+from natslab.clients.headers import read_lines
+from natslab.clients.meter import Stores
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NoResponders
-from natslab.servers.clients import records
-from natslab.servers.clients.client import untraced
-from natslab.servers.clients.headers import read_lines
-from natslab.servers.clients.meter import Stores
-from natslab.servers.clients.registry import ClientRegistry
 from tests.kit.refusals import raises
 from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab

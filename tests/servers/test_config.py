@@ -147,11 +147,12 @@ def test_passwords_are_new_each_time_and_not_in_a_repr(tmp_path: Path) -> None:
     assert not any(password in shown for password in vars(one).values())
 
 
-def test_mappings_are_replaced_whole(tmp_path: Path) -> None:
-    first = a_config(tmp_path).with_mappings({"a": (Target("b"),)})
-    second = first.with_mappings({"c": (Target("d"),)})
+def test_an_account_is_replaced_whole(tmp_path: Path) -> None:
+    config = a_config(tmp_path)
+    first = config.with_account(dataclasses.replace(config.account("A"), mappings={"a": (Target("b"),)}))
+    second = first.with_account(dataclasses.replace(first.account("A"), mappings={"c": (Target("d"),)}))
     assert '"a": "b"' in first.text()
     assert '"a": "b"' not in second.text()
     assert '"c": "d"' in second.text()
-    with pytest.raises(LabError, match="no account 'Z'"):
-        first.with_mappings({}, account="Z")
+    with pytest.raises(LabError, match="'Z'"):
+        first.account("Z")

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.jserrors import MEANINGS, explain, meaning, named_in
 from natslab.errors import ClientError, NoResponders, ServerError, Timeout
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.jserrors import MEANINGS, explain, meaning, named_in
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.wording import mentions
 

@@ -5,11 +5,11 @@ import time
 import pytest
 import trustme
 
-from natslab.servers.authority import claims, keys
-from natslab.servers.logins import chain, configured, mapped
-from natslab.servers.logins.attempt import CLOSED, TIMEOUT, Attempt
-from natslab.servers.logins.decision import Decision
-from natslab.servers.logins.refusal import review
+from natslab.auth import claims, keys
+from natslab.auth.logins import chain, configured, mapped
+from natslab.auth.logins.attempt import CLOSED, TIMEOUT, Attempt
+from natslab.auth.logins.decision import Decision
+from natslab.auth.logins.refusal import review
 from tests.kit.wording import mentions
 
 VIOLATION = "Authorization Violation"

@@ -1,5 +1,6 @@
 import asyncio
 import contextlib
+import dataclasses
 import os
 import signal
 import socket
@@ -16,7 +17,7 @@ from nats.aio.client import Client
 from natslab.errors import LabError, ServerError
 from natslab.loop import loop, run
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import Target
+from natslab.servers.config.server import LEARNER, Target
 from natslab.servers.config.topology import single
 from natslab.servers.process import disk
 from natslab.servers.process.ports import free_port
@@ -53,6 +54,11 @@ def states(fleet: Fleet) -> list[tuple[str, str]]:
     heard: list[tuple[str, str]] = []
     fleet.listen(lambda change: heard.append((change.state, change.why)))
     return heard
+
+
+def with_mappings(config, mappings):
+    """Return the configuration with these subject mappings in the default account."""
+    return config.with_account(dataclasses.replace(config.account(LEARNER), mappings=mappings))
 
 
 def test_start(fleet: Fleet) -> None:
@@ -214,17 +220,17 @@ def test_reload_is_live(fleet: Fleet) -> None:
 
     watcher = run(watch())
     assert routed(fleet, "old") == "old"
-    run(server.reload(server.config.with_mappings({"old": (Target("new"),)})))
+    run(server.reload(with_mappings(server.config, {"old": (Target("new"),)})))
     assert routed(fleet, "old") == "new"
     assert server.pid == pid
     assert '"old": "new"' in server.conf()
     weighted = {"old": (Target("a", 100), Target("b", 0))}
-    run(server.reload(server.config.with_mappings(weighted)))
+    run(server.reload(with_mappings(server.config, weighted)))
     assert routed(fleet, "old") == "a"
     # it is still so after a restart
     run(server.restart())
     assert routed(fleet, "old") == "a"
-    run(server.reload(server.config.with_mappings({})))
+    run(server.reload(with_mappings(server.config, {})))
     assert routed(fleet, "old") == "old"
     assert not watcher.is_closed
 
@@ -300,7 +306,7 @@ def test_log(fleet: Fleet, wait_for: WaitFor) -> None:
     assert server.log(level="WRN") == warned
     now = time.time()
     assert server.log(since=now) == []
-    run(server.reload(server.config.with_mappings({})))
+    run(server.reload(with_mappings(server.config, {})))
     assert any("Reloaded" in line.text for line in server.log(since=now))
     with pytest.raises(ServerError, match="loud"):
         server.log(level="loud")
@@ -358,7 +364,7 @@ def test_full_disk(fleet: Fleet) -> None:
         full_disk(len(before) // 2),
         pytest.raises(ServerError, match=r"nats-server\.conf cannot be written"),
     ):
-        run(server.reload(server.config.with_mappings({"a": (Target("b"),)})))
+        run(server.reload(with_mappings(server.config, {"a": (Target("b"),)})))
     assert (file.read_text(), set(server.folder.iterdir())) == (before, names)
     assert routed(fleet, "a") == "a"
 
@@ -469,10 +475,10 @@ def test_listens_on_loopback_only(http: bool) -> None:
         assert (port is not None) is http
         if port is not None:
             socket.create_connection(("127.0.0.1", port)).close()
-            run(server.reload(server.config.with_mappings({"a": (Target("b"),)})))
+            run(server.reload(with_mappings(server.config, {"a": (Target("b"),)})))
             run(server.restart())
             assert server.http == port
-            run(server.reload(server.config.with_mappings({})))
+            run(server.reload(with_mappings(server.config, {})))
     finally:
         run(fleet.stop())
 

@@ -12,9 +12,9 @@ import nats.errors
 import nats.js.errors
 from nats.js import JetStreamContext
 
+from natslab.clients.client import Client
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
-from natslab.servers.clients.client import Client
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster
 from natslab.sources.monitor import Monitor

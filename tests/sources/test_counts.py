@@ -15,9 +15,9 @@ import msgspec
 import pytest
 
 import natslab
+from natslab.clients.client import Client
 from natslab.loop import loop
 from natslab.playback.stage_protocol import FRAME, FULL, Frames
-from natslab.servers.clients.client import Client
 from natslab.tape.event import Hop, Many, Pub, Recv, Sub
 from natslab.views import _contract
 from tests.kit.waiting import until

@@ -13,8 +13,8 @@ import pytest
 from nats.aio.msg import Msg
 from nats.js.api import ConsumerConfig
 
+from natslab.clients.client import TooLarge
 from natslab.loop import run
-from natslab.servers.clients.client import TooLarge
 from natslab.servers.config.topology import cluster
 from tests.kit.interest import until_interest
 from tests.kit.watching import Watched, watching

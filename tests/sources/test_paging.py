@@ -2,8 +2,8 @@
 
 import pytest
 
+from natslab.clients.workload import ignore
 from natslab.loop import run
-from natslab.servers.clients.workload import ignore
 from natslab.sources.survey import paging
 from tests.kit.deployment import Deployment
 from tests.kit.foreign import until

@@ -2,9 +2,9 @@
 
 import pytest
 
+from natslab.clients.usage import Usage
 from natslab.errors import LabError
 from natslab.loop import run
-from natslab.servers.clients.usage import Usage
 from natslab.sources.permissions import least
 from natslab.sources.permissions.users import User
 from natslab.sources.permissions.violations import changed, explain_logged

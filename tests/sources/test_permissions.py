@@ -9,9 +9,9 @@ from typing import Any
 import nats.errors
 import pytest
 
+from natslab.clients.client import Client
 from natslab.lab import Lab
 from natslab.loop import run
-from natslab.servers.clients.client import Client
 from natslab.servers.config import syntax
 from natslab.sources.permissions.trial import trials
 from natslab.sources.permissions.violations import refused

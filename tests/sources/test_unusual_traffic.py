@@ -91,7 +91,7 @@ def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
 
 
 def test_a_fast_publisher_to_a_memory_stream_is_counted_once(monkeypatch):
-    monkeypatch.setattr("natslab.servers.clients.meter.LIMIT", 10)
+    monkeypatch.setattr("natslab.clients.meter.LIMIT", 10)
 
     async def go():
         async with watching() as w:

@@ -2,9 +2,9 @@ import random
 
 import pytest
 
+from natslab.clients.subject import check_subject
 from natslab.errors import CommandError
 from natslab.loop import run
-from natslab.servers.clients.subject import check_subject
 from natslab.tape.subject import matches, overlaps, tokens
 from tests.kit.watching import watching
 

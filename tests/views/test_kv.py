@@ -16,12 +16,14 @@ from hypothesis import strategies as st
 from nats.js.api import KeyValueConfig
 from nats.js.errors import KeyWrongLastSequenceError
 
+from natslab._util.times import (
+    parse_ttl,
+)
 from natslab.drawing.scene import Group, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.drawing.text import text_of
 from natslab.lab import Lab
 from natslab.tape.event import Deliver, Drop, Event, Server, Snap, Store, Sub
-from natslab.text import time_to_live
 from natslab.views import kv
 from natslab.views.kv import Bucket, State
 from natslab.views.kv.fold import key_of
@@ -505,7 +507,7 @@ def test_state_stays_small() -> None:
 
 
 def test_values_and_durations_are_read_as_they_are_written() -> None:
-    assert [time_to_live(s) for s in ("90", "1m30s", "1.5s", "250ms", "Never", "")] == [90, 90, 1, 0, -1, 0]
+    assert [parse_ttl(s) for s in ("90", "1m30s", "1.5s", "250ms", "Never", "")] == [90, 90, 1, 0, -1, 0]
     assert text_of(b"\x00\x01\x02\xff", 4) == "4 bytes"
     assert text_of("é".encode() * 200, 400).endswith("…")
     assert text_of(b"a\nb", 3) == "a b"

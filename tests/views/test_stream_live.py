@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from natslab.clients.jsapi import Api
 from natslab.commands.run import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api
 from natslab.tape.event import Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream

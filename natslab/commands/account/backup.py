@@ -6,15 +6,15 @@ from pathlib import Path
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, FORCE, flag, many, need_force, switch
-from natslab.commands.cli.info import Listing
-from natslab.commands.cli.protocol_lines import INBOX, ask
+from natslab._util.text import command, count_of, listed, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, FORCE, flag, many, need_force, switch
+from natslab.commands.common.info import Listing
+from natslab.commands.common.protocol_lines import INBOX, ask
 from natslab.commands.core.account import ACCOUNT
 from natslab.commands.stream.backup import head_of, restored, written
 from natslab.commands.stream.manage import list_streams
 from natslab.errors import ClientError, CommandError, NatslabError
-from natslab.text import command, count_of, listed, size
 
 _COLUMNS = ["Stream", "Messages", "Bytes"]
 

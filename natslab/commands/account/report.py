@@ -7,15 +7,15 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NUMBER, flag, switch
-from natslab.commands.cli.protocol_lines import requested
-from natslab.commands.cli.report import Part, Report, full
-from natslab.commands.cli.unreachable import absent, states_of
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import NUMBER, flag, switch
+from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.report import Part, Report, full
+from natslab.commands.common.unreachable import absent, states_of
 from natslab.commands.core.account import ACCOUNT
 from natslab.commands.server.ask import Answer, Servers, ask_all
 from natslab.commands.server.report import SORTS, connection_report, connections_of
-from natslab.text import size
 
 REPORT = ACCOUNT.group(
     "report",

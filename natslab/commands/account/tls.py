@@ -6,10 +6,10 @@ import ssl
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, flag, switch
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.results import one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, flag, switch
+from natslab.commands.common.info import Facts
+from natslab.commands.common.results import one_line
 from natslab.commands.core.account import ACCOUNT
 from natslab.errors import ClientError
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import click
 
+from natslab._util.files import LimitError, read_json
 from natslab.commands.audit import AUDIT
 from natslab.commands.audit.checks import CHECKS, FAIL, WARN, Check, NoData
-from natslab.commands.cli.capture import Capture
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, JSON, NUMBER, flag, many, several, switch
-from natslab.commands.cli.results import Result, Rows, one_line
+from natslab.commands.common.capture import Capture
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, JSON, NUMBER, flag, many, several, switch
+from natslab.commands.common.results import Result, Rows, one_line
 from natslab.errors import CommandError
-from natslab.files import LimitError, read_json
 from natslab.servers.process.disk import write
 
 _OUTCOMES = ("PASS", "WARN", "FAIL", "SKIP")  # in the order of the command line's numbers

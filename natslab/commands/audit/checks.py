@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from natslab.commands.cli import capture
-from natslab.commands.cli.capture import Capture
+from natslab._util.text import size
+from natslab.clients.direct_get import moment
+from natslab.commands.common import capture
+from natslab.commands.common.capture import Capture
 from natslab.commands.server.check_jetstream import consumer, judge_consumer, judge_stream, stream
 from natslab.commands.server.check_result import Check as Health
-from natslab.servers.clients.direct_get import moment
-from natslab.text import size
 
 WARN, FAIL = "WARN", "FAIL"
 Found = Iterator[tuple[str, str]]  # how bad it is, and what

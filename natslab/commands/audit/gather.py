@@ -8,14 +8,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from natslab._util.text import count_of, quoted
 from natslab.commands.audit import AUDIT
-from natslab.commands.cli import capture
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag, switch
-from natslab.commands.cli.info import Facts
+from natslab.commands.common import capture
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag, switch
+from natslab.commands.common.info import Facts
 from natslab.commands.server.ask import ALL, Answer, Servers, polled
 from natslab.errors import ClientError
-from natslab.text import count_of, quoted
 
 _MOST = 100_000  # connections, subscriptions of one server
 #: What is asked for in more detail than usual.

@@ -8,7 +8,12 @@ from typing import Any
 
 import click
 
-from natslab import notices
+from natslab._util import notices
+from natslab._util.files import decoded
+from natslab._util.text import available, count_of, quoted
+from natslab.auth import store
+from natslab.auth.store import Account
+from natslab.auth.validation import JETSTREAM_LIMITS
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import (
     OF_ACCOUNT,
@@ -20,18 +25,13 @@ from natslab.commands.auth.common import (
     limit,
     operator_of,
 )
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, FILE, JSON, SIZE, Number, flag, switch, together
-from natslab.commands.cli.info import Names, Pairs
-from natslab.commands.cli.results import Rows
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, FILE, JSON, SIZE, Number, flag, switch, together
+from natslab.commands.common.info import Names, Pairs
+from natslab.commands.common.results import Rows
 from natslab.commands.core.messaging import answers
 from natslab.commands.server.ask import Answer
 from natslab.errors import CommandError, NatslabError
-from natslab.files import decoded
-from natslab.servers.authority import store
-from natslab.servers.authority.store import Account
-from natslab.servers.authority.validation import JETSTREAM_LIMITS
-from natslab.text import available, count_of, quoted
 
 ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users hear only each other.")
 

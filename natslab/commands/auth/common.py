@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import contextlib
 import json
-import os
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.flags import flag, many
-from natslab.commands.cli.info import Facts, Pairs
-from natslab.commands.cli.results import Rows, one_line, rows_text
+from natslab._util.files import MB, read_json
+from natslab._util.text import available, figure, quoted, size
+from natslab._util.xdg import xdg_home
+from natslab.auth import claims, store
+from natslab.auth.store import Account, Holder, Operator
+from natslab.commands.common.flags import flag, many
+from natslab.commands.common.info import Facts, Pairs
+from natslab.commands.common.results import Rows, one_line, rows_text
 from natslab.errors import CommandError
-from natslab.files import MB, read_json
-from natslab.servers.authority import claims, store
-from natslab.servers.authority.lab_operator import LabOperator
-from natslab.servers.authority.store import Account, Holder, Operator
-from natslab.text import available, figure, quoted, size
+from natslab.servers.cluster.operator import LabOperator
+from natslab.session import current_session
 
 OPERATOR = flag("--operator", help="of this operator")
 OF_ACCOUNT = click.argument("account", required=False)
@@ -30,7 +30,8 @@ NO_TAGS = many("--no-tags", help="take this tag away")
 
 def lab_operator() -> LabOperator | None:
     """That of this kernel's lab, when it is in operator mode."""
-    return labs.lab.fleet.operator if labs.lab and labs.remote() is None else None
+    session = current_session()
+    return session.lab.fleet.operator if session.lab and session.remote is None else None
 
 
 def home() -> Path:
@@ -41,8 +42,7 @@ def home() -> Path:
 def _config() -> Path:
     if own := lab_operator():
         return own.home / "config.json"
-    root = os.environ.get("XDG_CONFIG_HOME")
-    return (Path(root) if root else Path.home() / ".config") / "nats" / "cli" / "config.json"
+    return xdg_home("CONFIG") / "nats" / "cli" / "config.json"
 
 
 def select(name: str) -> None:

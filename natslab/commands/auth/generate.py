@@ -9,15 +9,15 @@ from pathlib import Path
 
 import click
 
+from natslab.auth import store
+from natslab.auth.store import Operator
 from natslab.commands.auth.common import home, operator_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, Number, flag, switch
-from natslab.commands.cli.registry import impossible
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, Number, flag, switch
+from natslab.commands.common.registry import impossible
+from natslab.commands.common.results import Text, one_line
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
-from natslab.servers.authority import store
-from natslab.servers.authority.store import Operator
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.trust import Trust
 

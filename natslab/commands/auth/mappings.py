@@ -9,16 +9,16 @@ from typing import Any
 import click
 import yaml
 
+from natslab._util.files import MB, LimitError, decoded, load_yaml, read_bytes
+from natslab._util.text import available, quoted
+from natslab.auth.store import Account
 from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, account_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, JSON, Number, flag
-from natslab.commands.cli.results import Rows, Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, JSON, Number, flag
+from natslab.commands.common.results import Rows, Text, one_line
 from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError
-from natslab.files import MB, LimitError, decoded, load_yaml, read_bytes
-from natslab.servers.authority.store import Account
-from natslab.text import available, quoted
 
 MAPPINGS = ACCOUNT.group("mappings", "m", "mapping", "map", help="Subjects that lead to others.")
 _SOURCE = click.argument("source", required=False)

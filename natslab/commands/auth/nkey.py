@@ -8,13 +8,13 @@ from pathlib import Path
 
 import click
 
+from natslab._util.files import decoded
+from natslab.auth import keys, store
 from natslab.commands.auth import AUTH
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag, switch
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag, switch
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.files import decoded
-from natslab.servers.authority import keys, store
 
 NKEY = AUTH.group("nkey", "nk", help="Keys, signatures and sealed files.")
 _KEY = click.argument("key", type=FILE)

@@ -11,18 +11,18 @@ from typing import Any
 
 import click
 
-from natslab import notices
+from natslab._util import notices
+from natslab._util.files import MB, LimitError, decoded, load_json, read_bytes
+from natslab._util.text import command
+from natslab.auth import keys, store
+from natslab.auth.store import Holder, Operator
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import NO_TAGS, TAGS, Listed, Shown, operator_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, FORCE, JSON, flag, many, need_force, switch
-from natslab.commands.cli.info import Names
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, FORCE, JSON, flag, many, need_force, switch
+from natslab.commands.common.info import Names
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.files import MB, LimitError, decoded, load_json, read_bytes
-from natslab.servers.authority import keys, store
-from natslab.servers.authority.store import Holder, Operator
-from natslab.text import command
 
 OPERATOR = AUTH.group("operator", "o", "op", help="Who signs accounts.")
 KEYS = OPERATOR.group("keys", "sk", "s", help="The operator's signing keys.")

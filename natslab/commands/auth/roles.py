@@ -6,17 +6,17 @@ from typing import Any
 
 import click
 
+from natslab._util.text import available, command, quoted
+from natslab.auth import claims
+from natslab.auth.store import Account
 from natslab.commands.auth import common
 from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, RULES, Listed, Shown, account_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, JSON, SIZE, Number, flag, many, need_force, switch, together
-from natslab.commands.cli.info import Pairs
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, JSON, SIZE, Number, flag, many, need_force, switch, together
+from natslab.commands.common.info import Pairs
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.servers.authority import claims
-from natslab.servers.authority.store import Account
-from natslab.text import available, command, quoted
 
 KEYS = ACCOUNT.group("keys", "sk", "s", help="Roles: signing keys that say what their users may do.")
 _CONNECTIONS = {

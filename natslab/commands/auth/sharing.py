@@ -6,24 +6,37 @@ from typing import Any
 
 import click
 
-from natslab import notices
+from natslab._util import notices
+from natslab._util.text import available, command
+from natslab.auth import keys
+from natslab.auth.store import Account
+from natslab.clients.subject import check_subject
 from natslab.commands.auth.account import ACCOUNT
 from natslab.commands.auth.common import OF_ACCOUNT, OPERATOR, Shown, account_of, forced_flags
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, FORCE, JSON, flag, need_force, switch
-from natslab.commands.cli.info import Pairs
-from natslab.commands.cli.results import Rows, Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, FORCE, JSON, flag, need_force, switch, together
+from natslab.commands.common.info import Pairs
+from natslab.commands.common.results import Rows, Text, one_line
 from natslab.errors import CommandError
-from natslab.servers.authority import keys
-from natslab.servers.authority.store import Account
-from natslab.servers.clients.subject import check_subject
-from natslab.text import available, command
 
 EXPORTS = ACCOUNT.group("exports", "e", "exp", "export", help="Subjects that the account offers to others.")
 IMPORTS = ACCOUNT.group("imports", "i", "imp", "import", help="Subjects that the account takes from others.")
 _SUBJECT = click.argument("subject")
 _ANY = click.argument("subject", required=False)
 _SERVICE = switch("--service", help="requests go that way and answers come back; without it messages flow")
+
+
+_EXPORT_DETAILS = together(
+    flag("--description", help="what it is"),
+    flag("--url", help="where there is more about it"),
+    flag("--token-position", type=COUNT, help="this word of the subject is the account that takes it"),
+    switch("--advertise", help="say that it is there"),
+)
+_IMPORT_DETAILS = together(
+    flag("--local", help="what it is called here"),
+    switch("--share", help="let the other account see who asks"),
+    switch("--traceable", help="traces go on there"),
+)
 
 
 def _local(one: dict[str, Any]) -> str:
@@ -58,10 +71,7 @@ def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
 @_SUBJECT
 @OF_ACCOUNT
 @OPERATOR
-@flag("--description", help="what it is")
-@flag("--url", help="where there is more about it")
-@flag("--token-position", type=COUNT, help="this word of the subject is the account that takes it")
-@switch("--advertise", help="say that it is there")
+@_EXPORT_DETAILS
 @_SERVICE
 def offer(
     context: Context,
@@ -104,10 +114,7 @@ def _offered(one: dict[str, Any], said: dict[str, Any]) -> dict[str, Any]:
 @_SUBJECT
 @OF_ACCOUNT
 @OPERATOR
-@flag("--description", help="what it is")
-@flag("--url", help="where there is more about it")
-@flag("--token-position", type=COUNT, help="this word of the subject is the account that takes it")
-@switch("--advertise", help="say that it is there")
+@_EXPORT_DETAILS
 def edit_export(
     context: Context, subject: str, account: str | None, operator: str | None, **said: Any
 ) -> Shown:
@@ -132,9 +139,7 @@ def edit_export(
 @_SUBJECT
 @OF_ACCOUNT
 @flag("--source", help="the account that offers it, by name or public key")
-@flag("--local", help="what it is called here")
-@switch("--share", help="let the other account see who asks")
-@switch("--traceable", help="traces go on there")
+@_IMPORT_DETAILS
 @_SERVICE
 @OPERATOR
 def take(
@@ -188,9 +193,7 @@ def take(
 )
 @_SUBJECT
 @OF_ACCOUNT
-@flag("--local", help="what it is called here")
-@switch("--share", help="let the other account see who asks")
-@switch("--traceable", help="traces go on there")
+@_IMPORT_DETAILS
 @OPERATOR
 def edit_import(
     context: Context,

@@ -8,11 +8,14 @@ from typing import Any
 
 import click
 
-from natslab import notices
+from natslab._util import notices
+from natslab._util.text import available, command, quoted
+from natslab.auth import store
+from natslab.auth.store import Account, User
 from natslab.commands.auth import AUTH, common
 from natslab.commands.auth.common import NO_TAGS, OF_ACCOUNT, OPERATOR, RULES, TAGS, Listed, Shown, account_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import (
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import (
     DURATION,
     FILE,
     FORCE,
@@ -24,12 +27,9 @@ from natslab.commands.cli.flags import (
     switch,
     together,
 )
-from natslab.commands.cli.info import Names
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.info import Names
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.servers.authority import store
-from natslab.servers.authority.store import Account, User
-from natslab.text import available, command, quoted
 
 USER = AUTH.group("user", "u", "usr", "users", help="Who logs in, and what they may do.")
 _NAME = click.argument("name", required=False)

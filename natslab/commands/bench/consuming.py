@@ -11,18 +11,18 @@ from typing import Any
 
 import click
 
+from natslab._util.text import quoted
 from natslab.bench.meter import Meter
+from natslab.clients.jsapi import Api
 from natslab.commands.bench.flags import BATCH, BESIDE, PURGE
 from natslab.commands.bench.groups import BENCH_JS, JS_GET
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
 from natslab.commands.bench.streams import Counted
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, many, several, switch, together
-from natslab.commands.cli.names import check_name
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, many, several, switch, together
+from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, NatslabError
-from natslab.servers.clients.jsapi import Api
-from natslab.text import quoted
 
 _OWN = "nats-bench"  # the consumer that a run makes for itself
 _IDLE = 10 * 10**9  # ns after which the server removes one that was left behind

@@ -7,15 +7,15 @@ from typing import Any
 
 import click
 
+from natslab._util.text import size
 from natslab.commands.bench.flags import BENCH, BESIDE, MEASURED, MESSAGES, MULTI, PACE, SLEEP
 from natslab.commands.bench.receiving import Receiving
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import counted, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import counted, one_line
 from natslab.commands.jobs.job import jobs
 from natslab.errors import ClientError, Timeout
-from natslab.text import size
 
 
 @BENCH.verb("pub", example="%nats bench pub foo --msgs 1000000 --size 16")
@@ -31,7 +31,11 @@ async def pub(context: Context, **flags: Any) -> Measured:
     It is over when the server has read the last message, and has counted all of them.
     """
     job = Job(context, "pub", flags)
-    heard = [one for one in jobs().values() if isinstance(one, Receiving) and one.hears(flags["subject"])]
+    heard = [
+        one
+        for one in jobs(context.session).values()
+        if isinstance(one, Receiving) and one.hears(flags["subject"])
+    ]
     meters, came = await job.measure()
 
     def did(count: int) -> str:

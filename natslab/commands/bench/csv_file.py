@@ -8,10 +8,10 @@ import math
 import secrets
 from pathlib import Path
 
+from natslab._util.files import write_atomic
 from natslab.bench.meter import DECADE, Meter
-from natslab.commands.cli import client_errors
+from natslab.commands.common import client_errors
 from natslab.errors import ClientError
-from natslab.files import write_atomic
 
 _COLUMNS = ["#RunID", "ClientID", "MsgCount", "MsgBytes", "MsgsPerSec", "BytesPerSec", "DurationSecs"]
 _WAITS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from natslab.commands.cli.flags import (
+from natslab.commands.common.flags import (
     DURATION,
     FILE,
     MESSAGE_SIZE,
@@ -15,7 +15,7 @@ from natslab.commands.cli.flags import (
     switch,
     together,
 )
-from natslab.commands.cli.registry import NATS
+from natslab.commands.common.registry import NATS
 from natslab.commands.core.message import HEADER
 
 BENCH = NATS.group(

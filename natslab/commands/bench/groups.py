@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab.commands.bench.flags import BENCH, MEASURED, SLEEP
-from natslab.commands.cli.flags import flag, together
+from natslab.commands.common.flags import flag, together
 
 _OF_STREAM = together(
     MEASURED, flag("--stream", default="benchstream", show_default=True, help="this stream"), SLEEP

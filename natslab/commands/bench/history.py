@@ -6,11 +6,11 @@ from collections import Counter
 
 import msgspec
 
+from natslab._util.text import duration
 from natslab.bench.meter import DECADE, Meter
-from natslab.commands.cli.context import Context
+from natslab.commands.common.context import Context
 from natslab.tape.event import Snap
 from natslab.tape.measurements import BINS, Benchmark
-from natslab.text import duration
 
 #: Flags that shape the load. Others, such as a header or an address, may hold a secret.
 _SHAPING = (

@@ -5,16 +5,16 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
+from natslab.clients.keyvalue import check_bucket
 from natslab.commands.bench.flags import BESIDE, PACE, PURGE, STORAGE
 from natslab.commands.bench.groups import BENCH_KV
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
 from natslab.commands.bench.streams import Counted, room
 from natslab.commands.buckets.config import HISTORY, kv_stream
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NUMBER, Number, flag
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import NUMBER, Number, flag
 from natslab.errors import NatslabError
-from natslab.servers.clients.keyvalue import check_bucket
 
 _OWN = "benchbucket"  # the bucket that a run makes when it is not there
 _RANDOM = flag(

@@ -8,20 +8,20 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from natslab._util.text import size as in_bytes
+from natslab._util.text import waited
 from natslab.bench.latency import measure
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import RawClient, Trouble
 from natslab.commands.bench import history
 from natslab.commands.bench.running import Place
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, FILE, Number, flag
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Result, counted
-from natslab.commands.cli.server_names import place
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, FILE, Number, flag
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Result, counted
+from natslab.commands.common.server_names import place
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.servers.process.disk import write
-from natslab.text import size as in_bytes
-from natslab.text import waited
 
 _PARTS = (10, 25, 50, 75, 90, 99, 99.9, 99.99, 100)
 _MOST = 1_000_000  # messages of one run

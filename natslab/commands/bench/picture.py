@@ -6,11 +6,11 @@ import math
 import re
 from typing import TYPE_CHECKING, Literal
 
+from natslab._util.text import amount, waited
 from natslab.bench.meter import DECADE, WINDOW, Meter
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Legend, Scene
 from natslab.drawing.text import fit, text_width, wrapped
-from natslab.text import amount, waited
 
 if TYPE_CHECKING:
     from natslab.commands.bench.results import Measured

@@ -8,10 +8,9 @@ from typing import Any
 from natslab.bench.processes import Refused, Run
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
-from natslab.commands.cli import client_errors
+from natslab.commands.common import client_errors
 from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
-from natslab.loop import loop
 
 
 class Receiving(Handle):
@@ -40,7 +39,7 @@ class Receiving(Handle):
             self._run.end()
             raise
         self.register()
-        loop().spawn(self._follow())
+        self._place.spawn(self._follow())
 
     def hears(self, subject: str) -> bool:
         """Whether a benchmark that publishes there is for this one."""

@@ -6,12 +6,12 @@ import os
 from collections.abc import Callable
 from typing import Any
 
+from natslab._util.text import size, waited
 from natslab.bench.meter import Meter, step
 from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import Job
-from natslab.commands.cli.results import Result
+from natslab.commands.common.results import Result
 from natslab.drawing.svg import to_svg
-from natslab.text import size, waited
 
 
 class Measured(Result):

@@ -9,17 +9,17 @@ import sys
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import LimitError, read_bytes
+from natslab._util.text import duration
+from natslab.auth.logins.attempt import REFUSED
 from natslab.bench.meter import Meter
 from natslab.bench.processes import Refused, Run
-from natslab.commands.cli import client_errors, login_files
-from natslab.commands.cli.context import Context
+from natslab.clients.address import Address, parse_addresses
+from natslab.clients.subject import check_subject
+from natslab.commands.common import client_errors, login_files
+from natslab.commands.common.context import Context
 from natslab.commands.core.message import header_of
 from natslab.errors import ClientError, CommandError
-from natslab.files import LimitError, read_bytes
-from natslab.servers.clients.address import Address, parse_addresses
-from natslab.servers.clients.subject import check_subject
-from natslab.servers.logins.attempt import REFUSED
-from natslab.text import duration
 
 _LONGEST = 3600.0  # seconds that a run may plan to take
 _PARTS = 20  # of the bar

@@ -11,9 +11,9 @@ from natslab.commands.bench.groups import BENCH_SERVICE
 from natslab.commands.bench.receiving import Receiving
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag
-from natslab.commands.cli.results import one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag
+from natslab.commands.common.results import one_line
 from natslab.commands.core.message import HEADER
 
 

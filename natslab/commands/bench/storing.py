@@ -7,17 +7,17 @@ from typing import Any
 
 import click
 
+from natslab._util.text import command
 from natslab.commands.bench.flags import BATCH, BESIDE, MESSAGES, PACE, PURGE, STORAGE
 from natslab.commands.bench.groups import JS_PUB
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import Job
 from natslab.commands.bench.streams import Counted, room
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NANOS, Number, switch, together
-from natslab.commands.cli.flags import flag as with_value
-from natslab.commands.cli.names import check_name
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import NANOS, Number, switch, together
+from natslab.commands.common.flags import flag as with_value
+from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, CommandError
-from natslab.text import command
 
 #: What a stream has to allow for a run: the field, and its flag.
 _NEEDS = {

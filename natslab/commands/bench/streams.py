@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.text import listed, size
 from natslab.bench.meter import Meter
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.bench.running import Job
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import counted, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import counted, one_line
 from natslab.errors import ClientError
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.subject import matches
-from natslab.text import listed, size
 
 _NO_STREAM = 10059
 

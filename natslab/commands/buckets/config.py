@@ -10,22 +10,22 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab.commands.cli.config_schema import KV, OBJECT, Known, agree, read_config
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, many
-from natslab.commands.cli.info import STREAM_INFO, Info, Pairs
-from natslab.commands.cli.info_pairs import cluster_pairs, limit, title_case
-from natslab.commands.cli.json_view import wrapped
-from natslab.commands.cli.protocol_lines import ask, value_of
-from natslab.commands.cli.replication import made_of
-from natslab.commands.cli.results import one_line
+from natslab._util.text import duration, size
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.keyvalue import check_bucket
+from natslab.clients.subject import check_subject
+from natslab.commands.common.config_schema import KV, OBJECT, Known, agree, read_config
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, many
+from natslab.commands.common.info import STREAM_INFO, Info, Pairs
+from natslab.commands.common.info_pairs import cluster_pairs, limit, title_case
+from natslab.commands.common.json_view import wrapped
+from natslab.commands.common.protocol_lines import ask, value_of
+from natslab.commands.common.replication import made_of
+from natslab.commands.common.results import one_line
 from natslab.commands.stream.config_flags import metadata_pairs, origins, place
 from natslab.commands.stream.loss import loss
 from natslab.errors import CommandError
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.keyvalue import check_bucket
-from natslab.servers.clients.subject import check_subject
-from natslab.text import duration, size
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -10,21 +10,21 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch
-from natslab.commands.cli.info import Info, Listing, Pairs
-from natslab.commands.cli.names import check_name
-from natslab.commands.cli.protocol_lines import INBOX, ask, frame, value_of
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab._util.files import load_json
+from natslab._util.text import available as there_are
+from natslab._util.text import command, quoted
+from natslab.clients.direct_get import Kept, Reader
+from natslab.clients.js_publish import store
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.info import Info, Listing, Pairs
+from natslab.commands.common.names import check_name
+from natslab.commands.common.protocol_lines import INBOX, ask, frame, value_of
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
-from natslab.files import load_json
-from natslab.servers.clients.direct_get import Kept, Reader
-from natslab.servers.clients.js_publish import store
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.subject import check_subject
-from natslab.text import available as there_are
-from natslab.text import command, quoted
 
 COUNTER = NATS.group("counter", "ctr", help="Counters: streams that add up what is published to a subject.")
 

@@ -10,7 +10,9 @@ from typing import Any
 
 import click
 
-from natslab import front
+from natslab import frontend
+from natslab._util.text import available, command, count_of, duration, figure, size
+from natslab.clients.keyvalue import DEL, PURGE, STREAM, KeyValue, check_bucket, check_key
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -28,18 +30,16 @@ from natslab.commands.buckets.config import (
 )
 from natslab.commands.buckets.kv_results import Entries, Keys, Value, Written, shown
 from natslab.commands.buckets.kv_watch import Watch
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.config_schema import KV as FIELDS
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, FORCE, NUMBER, flag, need_force, switch
-from natslab.commands.cli.info import STREAM_INFO, Change, Listing, Names, changes
-from natslab.commands.cli.protocol_lines import INBOX, ask, frame, value_of
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.replication import SOON, calm
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab.commands.common import shell_words
+from natslab.commands.common.config_schema import KV as FIELDS
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, FORCE, NUMBER, flag, need_force, switch
+from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, changes
+from natslab.commands.common.protocol_lines import INBOX, ask, frame, value_of
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.replication import SOON, calm
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.errors import ClientError, CommandError
-from natslab.servers.clients.keyvalue import DEL, PURGE, STREAM, KeyValue, check_bucket, check_key
-from natslab.text import available, command, count_of, duration, figure, size
 
 KV = NATS.group("kv", help="Key-value buckets: a stream whose subjects are keys.")
 
@@ -84,7 +84,9 @@ def payload(context: Context, value: str | None) -> bytes:
     """The value in the line or in the cell body. Raises CommandError for none, or for both."""
     if context.body is not None and value is not None:
         raise CommandError("There is a value in the line and one in the cell body.", "Use one of them.")
-    empty_pipe = front.prints() and sys.stdin is not None and not sys.stdin.isatty()  # an empty value
+    empty_pipe = (
+        frontend.streams_output() and sys.stdin is not None and not sys.stdin.isatty()
+    )  # an empty value
     if context.body is None and value is None and not empty_pipe:
         how = f"%%js {context.text.removeprefix('nats ')}"
         raise CommandError("There is no value.", f"Write it behind the key, or in the cell body of {how}")

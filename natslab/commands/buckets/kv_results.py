@@ -6,8 +6,8 @@ import datetime
 from collections.abc import Iterator
 from typing import Any
 
-from natslab.commands.cli.results import Result, Rows, Text, one_line, plain
-from natslab.servers.clients.keyvalue import PUT, Entry
+from natslab.clients.keyvalue import PUT, Entry
+from natslab.commands.common.results import Result, Rows, Text, one_line, plain
 
 _LONGEST = 10_000  # characters of a value that stands alone
 _CELL = 40  # of one in a table

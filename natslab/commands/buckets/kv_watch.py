@@ -6,15 +6,15 @@ import datetime
 from collections import deque
 from typing import Any
 
+from natslab.clients.direct_get import Kept
+from natslab.clients.jsapi import Api
+from natslab.clients.keyvalue import PUT, Entry, KeyValue
 from natslab.commands.buckets.kv_results import facts, shown
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Message
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Message
 from natslab.commands.jobs.job import KEPT, Handle
 from natslab.commands.jobs.pull import StreamMessage
 from natslab.commands.jobs.stream_readers import Ordered, Reader, Start
-from natslab.servers.clients.direct_get import Kept
-from natslab.servers.clients.jsapi import Api
-from natslab.servers.clients.keyvalue import PUT, Entry, KeyValue
 
 
 class Watch(Handle):

@@ -12,7 +12,11 @@ from typing import Any
 
 import click
 
-from natslab import front
+from natslab import frontend
+from natslab._util.files import rewriting
+from natslab._util.text import available, command, quoted, size
+from natslab.clients.keyvalue import check_bucket
+from natslab.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
 from natslab.commands.buckets.config import (
     WATCHING,
     BucketInfo,
@@ -30,21 +34,17 @@ from natslab.commands.buckets.config import (
 )
 from natslab.commands.buckets.object_results import ObjectFacts, Objects, Saved
 from natslab.commands.buckets.object_watch import ObjectWatch
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.config_schema import OBJECT as FIELDS
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, FILE, FORCE, SIZE, flag, need_force, switch
-from natslab.commands.cli.info import STREAM_INFO, Change, Listing, Names, changes
-from natslab.commands.cli.protocol_lines import INBOX, ask, frame
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.replication import SOON, calm
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab.commands.common import shell_words
+from natslab.commands.common.config_schema import OBJECT as FIELDS
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, FILE, FORCE, SIZE, flag, need_force, switch
+from natslab.commands.common.info import STREAM_INFO, Change, Listing, Names, changes
+from natslab.commands.common.protocol_lines import INBOX, ask, frame
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.replication import SOON, calm
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.core.message import HEADER, header_of
 from natslab.errors import ClientError, CommandError
-from natslab.files import rewriting
-from natslab.servers.clients.keyvalue import check_bucket
-from natslab.servers.clients.objectstore import STREAM, ObjectInfo, ObjectStore, check_name
-from natslab.text import available, command, quoted, size
 
 OBJECT = NATS.group("object", "obj", help="Object stores: files cut into messages of a stream.")
 
@@ -150,7 +150,7 @@ async def put(
     force: bool,
 ) -> ObjectFacts:
     """Store a file, cut into chunks; with --name and no file, the cell body or a terminal's input."""
-    from_stdin = file is None and context.body is None and front.prints() and sys.stdin is not None
+    from_stdin = file is None and context.body is None and frontend.streams_output() and sys.stdin is not None
     if from_stdin and name is None:
         raise CommandError("An object from standard input needs a name.", "Add --name NAME, or name a file.")
     if (file is None) == (context.body is None) and not from_stdin:

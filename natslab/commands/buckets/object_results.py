@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from pathlib import Path
 
-from natslab.commands.cli.info import Info, Pairs
-from natslab.commands.cli.results import Rows, Text, one_line
-from natslab.servers.clients.objectstore import ObjectInfo
-from natslab.text import size
+from natslab._util.text import size
+from natslab.clients.objectstore import ObjectInfo
+from natslab.commands.common.info import Info, Pairs
+from natslab.commands.common.results import Rows, Text, one_line
 
 
 def bytes_of(found: ObjectInfo) -> str:

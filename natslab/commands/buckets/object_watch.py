@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections import deque
 from typing import Any
 
+from natslab.clients.direct_get import Kept
+from natslab.clients.jsapi import Api
+from natslab.clients.objectstore import ObjectInfo, ObjectStore
 from natslab.commands.buckets.kv_watch import when
 from natslab.commands.buckets.object_results import bytes_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Message, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Message, one_line
 from natslab.commands.jobs.job import KEPT, Handle
 from natslab.commands.jobs.pull import StreamMessage
 from natslab.commands.jobs.stream_readers import Ordered, Reader, Start
 from natslab.errors import ClientError
-from natslab.servers.clients.direct_get import Kept
-from natslab.servers.clients.jsapi import Api
-from natslab.servers.clients.objectstore import ObjectInfo, ObjectStore
 
 
 class ObjectWatch(Handle):

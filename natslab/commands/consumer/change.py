@@ -6,17 +6,17 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.consumer_lookup import info, missing, pick
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, NUMBER, flag, need_force, seconds
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab._util.text import command
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.consumer_lookup import info, missing, pick
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, NUMBER, flag, need_force, seconds
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.consumer.config_flags import until as time_of
 from natslab.commands.consumer.manage import CONSUMER, named
 from natslab.commands.consumer.show import ConsumerState
 from natslab.errors import CommandError
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.text import command
 
 
 async def _call(

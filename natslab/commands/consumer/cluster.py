@@ -6,17 +6,17 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.consumer_lookup import info, pick
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch
-from natslab.commands.cli.leader_balance import Balanced, balanced
-from natslab.commands.cli.leadership import Led, clustered, let_another_lead, look_at, prefer
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.results import one_line
+from natslab._util.text import command
+from natslab.commands.common.consumer_lookup import info, pick
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.leader_balance import Balanced, balanced
+from natslab.commands.common.leadership import Led, clustered, let_another_lead, look_at, prefer
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.results import one_line
 from natslab.commands.consumer.manage import CONSUMER, named, of_stream
 from natslab.commands.consumer.show import filtering, matching
 from natslab.errors import CommandError
-from natslab.text import command
 
 CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
 

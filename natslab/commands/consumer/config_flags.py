@@ -9,8 +9,14 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab.commands.cli.config_schema import CONSUMER, shown
-from natslab.commands.cli.flags import (
+from natslab._util.text import duration
+from natslab._util.times import (
+    format_timestamp,
+    timestamp_in,
+)
+from natslab.clients.subject import check_subject
+from natslab.commands.common.config_schema import CONSUMER, shown
+from natslab.commands.common.flags import (
     DURATION,
     NUMBER,
     Duration,
@@ -21,11 +27,9 @@ from natslab.commands.cli.flags import (
     several,
     switch,
 )
-from natslab.commands.cli.info import changes
-from natslab.commands.cli.results import one_line
+from natslab.commands.common.info import changes
+from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
-from natslab.servers.clients.subject import check_subject
-from natslab.text import duration, stamp, zulu
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -200,7 +204,7 @@ def _start(config: dict[str, Any], said: Mapping[str, Any]) -> None:
     else:
         ago = seconds(text)
         try:
-            at = stamp(-ago) if ago is not None else until(text, "--deliver")
+            at = timestamp_in(-ago) if ago is not None else until(text, "--deliver")
         except CommandError:
             raise CommandError(
                 f"--deliver: {one_line(text, 60)!r} is no place in a stream.",
@@ -277,8 +281,8 @@ def until(text: str, what: str) -> str:
     ahead = seconds(text)
     try:
         if ahead is not None:
-            return stamp(ahead)
-        return zulu(datetime.datetime.fromisoformat(text))
+            return timestamp_in(ahead)
+        return format_timestamp(datetime.datetime.fromisoformat(text))
     except (ValueError, OverflowError):
         raise CommandError(
             f"{what}: {one_line(text, 60)!r} is neither a duration nor a time.",

@@ -10,17 +10,20 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.config_schema import CONSUMER as FIELDS
-from natslab.commands.cli.config_schema import agree, read_config, read_file, shown
-from natslab.commands.cli.consumer_lookup import info, maybe, missing, pick
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag, switch
-from natslab.commands.cli.info import CONSUMER_INFO, Change, ConsumerInfo, changes
-from natslab.commands.cli.names import among_all, check_name, pick_stream
-from natslab.commands.cli.protocol_lines import ask, value_of
-from natslab.commands.cli.registry import NATS, impossible
-from natslab.commands.cli.replication import NEW, calm
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab._util.files import write_atomic
+from natslab._util.text import command
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.config_schema import CONSUMER as FIELDS
+from natslab.commands.common.config_schema import agree, read_config, read_file, shown
+from natslab.commands.common.consumer_lookup import info, maybe, missing, pick
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag, switch
+from natslab.commands.common.info import CONSUMER_INFO, Change, ConsumerInfo, changes
+from natslab.commands.common.names import among_all, check_name, pick_stream
+from natslab.commands.common.protocol_lines import ask, value_of
+from natslab.commands.common.registry import NATS, impossible
+from natslab.commands.common.replication import NEW, calm
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.consumer.config_flags import (
     EDITABLE,
     FIXED,
@@ -32,9 +35,6 @@ from natslab.commands.consumer.config_flags import (
 )
 from natslab.commands.stream.config_flags import but_metadata
 from natslab.errors import CommandError, NatslabError
-from natslab.files import write_atomic
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.text import command
 
 CONSUMER = NATS.group(
     "consumer", "con", "obs", "c", help="Consumers: cursors on a stream that the server keeps.",

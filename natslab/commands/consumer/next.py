@@ -9,18 +9,18 @@ from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.consumer_lookup import info
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, NUMBER, flag, switch
-from natslab.commands.cli.names import check_name
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.results import Result, one_line, plain, rows_text, with_headers
+from natslab._util.text import command, quoted
+from natslab.clients.jsapi import Api
+from natslab.commands.common.consumer_lookup import info
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
+from natslab.commands.common.names import check_name
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.results import Result, one_line, plain, rows_text, with_headers
 from natslab.commands.consumer.manage import CONSUMER, named
 from natslab.commands.jobs.pull import SHORT, Ending, Pull, StreamMessage, answer
 from natslab.errors import ClientError, CommandError, NatslabError
-from natslab.servers.clients.jsapi import Api
-from natslab.text import command, quoted
+from natslab.session import current_lab
 
 _PIN = ("Nats-Pin-Id",)  # differs from run to run
 HOLDER = "hold"  # the lab's client that keeps what it fetches
@@ -276,7 +276,7 @@ def _room(about: dict[str, Any], count: int) -> int:
 
 
 def _keeper(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[bool]]:
-    held = labs.current().held if hold else None
+    held = current_lab().held if hold else None
 
     async def heard(message: StreamMessage) -> bool:
         result.messages.append(message)

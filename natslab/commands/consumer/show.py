@@ -8,13 +8,17 @@ from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.consumer_lookup import consumers, info, pick
-from natslab.commands.cli.consumer_lookup import names as names_of
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.expression import condition
-from natslab.commands.cli.flags import DURATION, JSON, NUMBER, flag, switch, together
-from natslab.commands.cli.info import (
+from natslab._util.text import duration, figure
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.jsapi import Api
+from natslab.commands.common.consumer_lookup import consumers, info, pick
+from natslab.commands.common.consumer_lookup import names as names_of
+from natslab.commands.common.context import Context
+from natslab.commands.common.expression import condition
+from natslab.commands.common.flags import DURATION, JSON, NUMBER, flag, switch, together
+from natslab.commands.common.info import (
     CONSUMER_INFO,
     ConsumerInfo,
     Listing,
@@ -23,14 +27,12 @@ from natslab.commands.cli.info import (
     Reported,
     consumer_state,
 )
-from natslab.commands.cli.names import pick_stream
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.registry import impossible
-from natslab.commands.cli.results import Result, one_line
+from natslab.commands.common.names import pick_stream
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.registry import impossible
+from natslab.commands.common.results import Result, one_line
 from natslab.commands.consumer.manage import CONSUMER, named, of_stream
 from natslab.errors import CommandError
-from natslab.servers.clients.jsapi import Api
-from natslab.text import duration, figure
 
 _INFO = (
     "A consumer lives in the server: where it is in the stream, what it handed out and what was "
@@ -264,12 +266,8 @@ def _matches(
     return all(tests)
 
 
-_FRACTION = re.compile(r"(\.\d{1,6})\d*")
-
-
 def _age(text: str, now: datetime.datetime) -> float:
-    at = datetime.datetime.fromisoformat(_FRACTION.sub(r"\1", text))
-    return (now - at).total_seconds()
+    return now.timestamp() - unix_time(text)
 
 
 @CONSUMER.verb("graph", example="%js consumer graph ORDERS billing", records="")
@@ -282,4 +280,4 @@ async def graph(context: Context, stream: str | None, consumer: str | None) -> A
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
         await info(api, stream, consumer)
-    return labs.current().view("acks", stream, consumer)
+    return context.lab.view("acks", stream, consumer)

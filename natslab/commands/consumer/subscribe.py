@@ -6,13 +6,14 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.consumer_lookup import info, maybe, missing, pick
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, STREAM_FLAGS, flag, seconds, switch
-from natslab.commands.cli.names import check_name
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.registry import impossible
-from natslab.commands.cli.results import one_line
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.consumer_lookup import info, maybe, missing, pick
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, STREAM_FLAGS, flag, seconds, switch
+from natslab.commands.common.names import check_name
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.registry import impossible
+from natslab.commands.common.results import one_line
 from natslab.commands.consumer.manage import CONSUMER, named, of_stream
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.stream_readers import (
@@ -27,7 +28,6 @@ from natslab.commands.jobs.stream_readers import (
 )
 from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import CommandError
-from natslab.servers.clients.jsapi import Api, JetStreamError
 
 #: Flags of `sub` that say where in a stream it begins, with the delivery policy each means.
 _STARTS = {

@@ -8,17 +8,17 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli import locations
-from natslab.commands.cli import stored_context as stored
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, JSON, flag, need_force, switch, together
-from natslab.commands.cli.info import Facts, Names
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Rows, Text, one_line
+from natslab._util.redaction import hidden
+from natslab._util.text import command
+from natslab.clients.address import without_credentials
+from natslab.commands.common import locations
+from natslab.commands.common import stored_context as stored
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, JSON, flag, need_force, switch, together
+from natslab.commands.common.info import Facts, Names
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Rows, Text, one_line
 from natslab.errors import CommandError, NatslabError
-from natslab.secrecy import hidden
-from natslab.servers.clients.address import without_credentials
-from natslab.text import command
 
 CONTEXT = NATS.group(
     "context",

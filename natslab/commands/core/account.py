@@ -6,14 +6,14 @@ from typing import Any
 
 import nats.errors
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.protocol_lines import requested
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import one_line
-from natslab.files import load_json
+from natslab._util.files import load_json
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.info import Facts
+from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import one_line
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
-from natslab.text import size
 
 ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
 

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import click
 
+from natslab._util.files import rewriting
+from natslab._util.text import available
 from natslab.commands import catalogue
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag, switch
-from natslab.commands.cli.info import Names
-from natslab.commands.cli.registry import NATS, Group
-from natslab.commands.cli.results import Help, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag, switch
+from natslab.commands.common.info import Names
+from natslab.commands.common.registry import NATS, Group
+from natslab.commands.common.results import Help, one_line
 from natslab.errors import CommandError
-from natslab.files import rewriting
-from natslab.text import available
 
 
 @NATS.verb("cheat", example="%nats cheat kv", records="")

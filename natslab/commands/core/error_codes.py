@@ -7,12 +7,12 @@ import re
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import switch
-from natslab.commands.cli.info import Info, Listing, Pairs
-from natslab.commands.cli.registry import NATS, NATSLAB
+from natslab.clients.jserrors import MEANINGS, meaning
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import switch
+from natslab.commands.common.info import Info, Listing, Pairs
+from natslab.commands.common.registry import NATS, NATSLAB
 from natslab.errors import CommandError
-from natslab.servers.clients.jserrors import MEANINGS, meaning
 
 ERRORS = NATS.group("errors", "err", "error", help="What JetStream's error codes mean.")
 

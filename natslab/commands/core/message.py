@@ -6,15 +6,15 @@ import json
 import re
 from collections.abc import Iterator, Sequence
 
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.body_templates import Template
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import many
-from natslab.commands.cli.protocol_lines import INBOX, frame
-from natslab.commands.cli.registry import EATEN, impossible, looks_eaten
-from natslab.commands.cli.results import one_line
+from natslab.clients.subject import check_subject
+from natslab.commands.common import shell_words
+from natslab.commands.common.body_templates import Template
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import many
+from natslab.commands.common.protocol_lines import INBOX, frame
+from natslab.commands.common.registry import EATEN, impossible, looks_eaten
+from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
-from natslab.servers.clients.subject import check_subject
 
 Headers = dict[str, str]
 

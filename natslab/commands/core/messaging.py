@@ -14,13 +14,16 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.body_templates import Template
-from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.flags import COUNT, DURATION, FILE, NUMBER, Number, flag, many, several, switch
-from natslab.commands.cli.protocol_lines import INBOX, value_of
-from natslab.commands.cli.registry import EATEN, NATS, impossible, looks_eaten
-from natslab.commands.cli.results import Message, Reply, RoundTrips, Traced, one_line
+from natslab._util.text import quoted
+from natslab.clients.client import Client as LabClient
+from natslab.clients.subject import check_subject
+from natslab.commands.common import shell_words
+from natslab.commands.common.body_templates import Template
+from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.flags import COUNT, DURATION, FILE, NUMBER, Number, flag, many, several, switch
+from natslab.commands.common.protocol_lines import INBOX, value_of
+from natslab.commands.common.registry import EATEN, NATS, impossible, looks_eaten
+from natslab.commands.common.results import Message, Reply, RoundTrips, Traced, one_line
 from natslab.commands.consumer import subscribe as streams
 from natslab.commands.core.message import HEADER, Headers, Outgoing, header_of, no_stdin, shown_message
 from natslab.commands.core.trace import follow
@@ -31,9 +34,6 @@ from natslab.commands.jobs.rate import Rate
 from natslab.commands.jobs.reply_handler import Handler
 from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import ClientError, CommandError, HandlerError, NoResponders, Timeout
-from natslab.servers.clients.client import Client as LabClient
-from natslab.servers.clients.subject import check_subject
-from natslab.text import quoted
 
 
 def _why(line: Context) -> str:

@@ -11,19 +11,19 @@ import click
 from nats.aio.client import Client
 from nats.nuid import NUID
 
-from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
-from natslab.commands.cli.protocol_lines import INBOX
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Ack, Published, one_line
+from natslab.clients.client import Client as LabClient
+from natslab.clients.js_publish import FEW, Heard, PubAck, in_turn, store, store_batch
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.protocol_lines import INBOX
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Ack, Published, one_line
 from natslab.commands.core.message import HEADER, Outgoing, header_of, no_stdin, shown_message
 from natslab.commands.core.schedule import Schedule
 from natslab.commands.core.trace import follow
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, CommandError, NatslabError
-from natslab.servers.clients.client import Client as LabClient
-from natslab.servers.clients.js_publish import FEW, Heard, PubAck, in_turn, store, store_batch
-from natslab.servers.clients.subject import check_subject
 from natslab.tape.subject import matches
 
 _BATCH = 100_000  # messages of a batch, which are kept until it is stored; most servers allow 1 000

@@ -5,10 +5,13 @@ from __future__ import annotations
 import datetime
 from typing import Any
 
-from natslab.commands.cli.flags import seconds
-from natslab.commands.cli.results import one_line
+from natslab._util.times import (
+    parse_timestamp,
+)
+from natslab.clients.subject import check_subject
+from natslab.commands.common.flags import seconds
+from natslab.commands.common.results import one_line
 from natslab.errors import CommandError
-from natslab.servers.clients.subject import check_subject
 
 _WHEN = ("schedule_at", "schedule_after", "schedule_every", "schedule_cron")
 
@@ -101,11 +104,8 @@ def _ttl(text: str) -> str:
 
 
 def _time(text: str) -> datetime.datetime | None:
-    try:
-        at = datetime.datetime.fromisoformat(text.strip())
-    except ValueError:
-        return None
-    return at.astimezone(datetime.UTC)
+    at = parse_timestamp(text.strip())
+    return at and at.astimezone(datetime.UTC)
 
 
 def _written(at: datetime.datetime) -> str:

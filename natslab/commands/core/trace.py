@@ -3,21 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-import datetime
 import json
 from typing import Any
 
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.results import Hop, Traced, one_line
+from natslab._util.files import load_json
+from natslab._util.text import natural, release
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.client import TRACE, TRACE_PREFIX
+from natslab.clients.client import Client as LabClient
+from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.results import Hop, Traced, one_line
 from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, Timeout
-from natslab.files import load_json
-from natslab.servers.clients.client import TRACE, TRACE_PREFIX
-from natslab.servers.clients.client import Client as LabClient
-from natslab.text import natural, release
 
 _KINDS = {0: "client", 1: "route", 2: "gateway", 3: "system", 4: "leafnode", 5: "jetstream", 6: "account"}
 _ONLY = "Nats-Trace-Only"
@@ -111,7 +113,9 @@ def hops(events: list[dict[str, Any]]) -> list[Hop]:
 
     A server tells whom it sent the message in any order; here they stand by name.
     """
-    begun = min((t for e in events for s in e.get("events", []) if (t := _time(s)) > 0), default=0.0)
+    begun = min(
+        (t for e in events for s in e.get("events", []) if (t := unix_time(s.get("ts"))) > 0), default=0.0
+    )
     names = {tuple(_path(event)): natural(event.get("server", {}).get("name", "")) for event in events}
 
     def place(event: dict[str, Any]) -> list[Any]:
@@ -127,7 +131,7 @@ def hops(events: list[dict[str, Any]]) -> list[Hop]:
             hop = _hop(step, server.get("name", ""))
             hop.depth = depth
             hop.cluster = server.get("cluster", "") if hop.step == "in" else ""
-            hop.at = max(0.0, _time(step) - begun)
+            hop.at = max(0.0, unix_time(step.get("ts")) - begun)
             steps.append(hop)
         out += sorted(steps, key=_order)
     return out
@@ -167,10 +171,3 @@ def _hop(step: dict[str, Any], server: str) -> Hop:
         case _:
             return Hop(server, "egress", kind, step.get("name", ""), step.get("cid", 0), step.get("sub", ""),
                        step.get("queue", ""), error=error)  # fmt: skip
-
-
-def _time(step: dict[str, Any]) -> float:
-    try:
-        return datetime.datetime.fromisoformat(str(step.get("ts", "")).replace("Z", "+00:00")).timestamp()
-    except ValueError:
-        return 0.0

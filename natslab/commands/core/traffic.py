@@ -7,14 +7,14 @@ from collections import Counter
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.report import bar
-from natslab.commands.cli.results import Message, Rows, one_line
+from natslab._util.text import size
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.report import bar
+from natslab.commands.common.results import Message, Rows, one_line
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.rate import Rate
-from natslab.servers.clients.subject import check_subject
-from natslab.text import size
 
 #: By how a subject begins; the first that fits.
 _KINDS = {

@@ -10,14 +10,14 @@ from typing import Any
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli import client_errors
-from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.results import Message, one_line
+from natslab._util.escaping import escape_json, json_text
+from natslab.clients.jsapi import Api
+from natslab.commands.common import client_errors
+from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.results import Message, one_line
 from natslab.commands.jobs.job import Handle, next_name, sync
 from natslab.commands.jobs.stream_readers import Ordered, Reader, Start, since
 from natslab.errors import CommandError
-from natslab.escaping import escape_json, json_text
-from natslab.servers.clients.jsapi import Api
 
 _SERVER = ("$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR")
 _WORDS = {
@@ -58,7 +58,7 @@ class Events(Handle):
             raise CommandError(
                 "No events were chosen.", "Choose some: --js-advisory, --js-metric, --srv-advisory or --all"
             )
-        self.name = line.name(next_name("events"))
+        self.name = line.name(next_name(line.session, "events"))
         try:
             if line.elsewhere or line.lab_user or line.lab_token:  # it hears what that login may hear
                 self._client = await line.open(self.name, **self._for_ever())

@@ -14,7 +14,7 @@ import signal
 import time
 from collections.abc import Mapping
 
-from natslab.commands.cli import shell_words as shell
+from natslab.commands.common import shell_words as shell
 from natslab.errors import CommandError
 
 TIME = 10.0  # seconds a program may take

@@ -18,17 +18,18 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab import front, labs
-from natslab.commands.cli import client_errors
-from natslab.commands.cli.context import Context, error_after
-from natslab.commands.cli.results import Message, Result, one_line, rows_text, with_headers
-from natslab.commands.cli.subscription_sync import spread
+from natslab import frontend
+from natslab._util.escaping import escape_line
+from natslab.clients.client import Client as LabClient
+from natslab.clients.jsapi import Api
+from natslab.commands.common import client_errors
+from natslab.commands.common.context import Context, error_after
+from natslab.commands.common.results import Message, Result, one_line, rows_text, with_headers
+from natslab.commands.common.subscription_sync import spread
 from natslab.commands.jobs.stream_readers import Reader
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
-from natslab.escaping import escape_line
 from natslab.loop import loop, run
-from natslab.servers.clients.client import Client as LabClient
-from natslab.servers.clients.jsapi import Api
+from natslab.session import Session
 
 KEPT = 100_000  # messages a handle keeps; its count goes on
 SHOWN = 20  # messages its text shows
@@ -37,39 +38,43 @@ _PAUSE = 0.005  # seconds between that and the next
 #: What may wait in memory until a slow pipe takes it; nats-py throws away what is more.
 _PATIENT: dict[str, Any] = {"pending_msgs_limit": 2_000_000, "pending_bytes_limit": 2**30}
 
-#: Handles of a kernel without a lab (their connections lead elsewhere).
-_alone: dict[int, Handle] = {}
-_numbers: weakref.WeakKeyDictionary[Any, itertools.count[int]] = weakref.WeakKeyDictionary()
-_alone_numbers = itertools.count(1)
-_names: weakref.WeakKeyDictionary[Any, dict[str, int]] = weakref.WeakKeyDictionary()
+
+class _Jobs:
+    """A session's jobs that belong to no lab, and the counters that number and name jobs."""
+
+    def __init__(self) -> None:
+        self.without_target: dict[int, Handle] = {}  # their connections go where --server says
+        #: By lab or attached NATS, or by this object for the jobs above.
+        self.last_id: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
+        self.name_counts: weakref.WeakKeyDictionary[object, dict[str, int]] = weakref.WeakKeyDictionary()
 
 
-def jobs() -> dict[int, Handle]:
-    """Every live verb of this kernel that runs now, by number."""
+def jobs(session: Session) -> dict[int, Handle]:
+    """Return the running jobs of the session's target, by job number."""
     try:
-        return labs.target().jobs
+        return session.target().jobs
     except LabError:
-        return _alone
+        return session.state(_Jobs).without_target
 
 
-def next_name(kind: str) -> str:
-    """sub1, sub2, ... ; counted anew in each lab."""
+def next_name(session: Session, kind: str) -> str:
+    """Return the next unused client name in the session's lab: sub1, sub2, ..."""
     try:
-        lab = labs.current()
+        lab = session.require_lab()
     except LabError:
         return f"{kind}1"
-    counted = _names.setdefault(lab, {})
+    counts = session.state(_Jobs).name_counts.setdefault(lab, {})
     while True:
-        counted[kind] = counted.get(kind, 0) + 1
-        name = f"{kind}{counted[kind]}"
+        counts[kind] = counts.get(kind, 0) + 1
+        name = f"{kind}{counts[kind]}"
         if name not in lab.hub.clients:
             return name
 
 
-def _where_to_look() -> str:
-    """A hint for who waits in vain."""
+def _timeout_hint(session: Session) -> str:
+    """Return the hint for a wait that ended before the messages arrived."""
     try:
-        links = labs.current().fleet.links.values()
+        links = session.require_lab().fleet.links.values()
     except LabError:
         return "Did the publisher use that subject?"
     for link in links:
@@ -111,7 +116,7 @@ class Handle(Result):
         self._room = asyncio.Event()  # to take in more
         self._room.set()
         self._waiting: asyncio.Task[None] | None = None  # for its end, while a terminal prints
-        self._printing = front.prints()
+        self._printing = frontend.streams_output()
         self._shown = 0  # how many of the messages a terminal has printed
         self._client: Client | None = None
         self._subscriptions: list[Any] = []
@@ -199,7 +204,7 @@ class Handle(Result):
                 of = f" of {wanted}" if wanted else ""
                 raise Timeout(
                     f"{self.what}: {self.count}{of} messages came within {timeout:g} s.",
-                    _where_to_look(),
+                    _timeout_hint(self._place.session),
                 ) from None
         if count and self.count < count:
             raise Timeout(
@@ -337,7 +342,7 @@ class Handle(Result):
                 self.broken = True
                 loop().spawn(self.finish(f"{refusal.what} {refusal.hint}".rstrip(".")))
 
-        self.name = self._place.name(default or next_name(self.kind))
+        self.name = self._place.name(default or next_name(self._place.session, self.kind))
         client = self._client = await self._place.open(self.name, closed_cb=closed, **self._for_ever())
         self.name = getattr(client, "label", self.name)
         return client
@@ -349,10 +354,10 @@ class Handle(Result):
 
         async def lost() -> None:
             if not self.why:
-                front.note("The connection was lost; what is published meanwhile is not heard.")
+                frontend.show_note("The connection was lost; what is published meanwhile is not heard.")
 
         async def back() -> None:
-            front.note("Connected again.")
+            frontend.show_note("Connected again.")
 
         return {
             "allow_reconnect": True,
@@ -374,12 +379,15 @@ class Handle(Result):
 
     def register(self) -> None:
         """Give it a number and list it among the jobs."""
-        self._registry = jobs()
+        session = self._place.session
+        table = session.state(_Jobs)
         try:
-            counter = _numbers.setdefault(labs.target(), itertools.count(1))
+            target = session.target()
         except LabError:
-            counter = _alone_numbers
-        self.id = next(counter)
+            target = None
+        self._registry = table.without_target if target is None else target.jobs
+        owner = table if target is None else target
+        self.id = table.last_id[owner] = table.last_id.get(owner, 0) + 1
         self._registry[self.id] = self
 
     def _server_limit(self, subjects: Sequence[str]) -> bool:

@@ -13,10 +13,10 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.results import Message
+from natslab.clients.direct_get import Kept
+from natslab.clients.jsapi import Api
+from natslab.commands.common.results import Message
 from natslab.errors import ClientError, Timeout
-from natslab.servers.clients.direct_get import Kept
-from natslab.servers.clients.jsapi import Api
 from natslab.sources.ack_subject import Attempt, parse
 
 SHORT = 0.2  # seconds of a request: a busy server needs some to hand out what is there; 0 = for ever

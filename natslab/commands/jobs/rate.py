@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import deque
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.report import bar
-from natslab.commands.cli.results import Rows, counted
+from natslab.commands.common.context import Context
+from natslab.commands.common.report import bar
+from natslab.commands.common.results import Rows, counted
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.watching import Watching
 from natslab.loop import loop

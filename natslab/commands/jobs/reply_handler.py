@@ -8,8 +8,8 @@ import json
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from natslab.commands.cli.results import Message
-from natslab.commands.cli.shell_words import as_bytes
+from natslab.commands.common.results import Message
+from natslab.commands.common.shell_words import as_bytes
 from natslab.errors import CommandError, HandlerError
 
 _HINT = "Write: def handle(msg): return 'an answer'"

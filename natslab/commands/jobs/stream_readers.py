@@ -15,16 +15,19 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.consumer_lookup import NO_CONSUMER, NO_STREAM, info, maybe, missing
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Message, one_line
+from natslab._util.text import command, quoted
+from natslab._util.times import (
+    timestamp_in,
+)
+from natslab.clients import direct_get
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.consumer_lookup import NO_CONSUMER, NO_STREAM, info, maybe, missing
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Message, one_line
 from natslab.commands.jobs.pull import Ending, Pull, StreamMessage, delivered, read, status_of
 from natslab.errors import ClientError, CommandError, NatslabError, Timeout
 from natslab.loop import loop
-from natslab.servers.clients import direct_get
-from natslab.servers.clients.jsapi import Api, JetStreamError
 from natslab.tape.subject import matches
-from natslab.text import command, quoted, stamp
 
 _AT_ONCE = 200  # messages a reader asks for
 _EXPIRES = 5.0  # seconds a request of a reader waits
@@ -67,7 +70,7 @@ class Start:
 
 def since(ago: float) -> dict[str, Any]:
     """The field that begins so many seconds ago."""
-    return {"opt_start_time": stamp(-ago)}
+    return {"opt_start_time": timestamp_in(-ago)}
 
 
 class Reader:

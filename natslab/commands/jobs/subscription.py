@@ -12,13 +12,13 @@ from typing import Any
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Message, one_line, plain, with_headers
+from natslab._util.files import write_atomic
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Message, one_line, plain, with_headers
 from natslab.commands.jobs import external_program
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.pull import StreamMessage
 from natslab.errors import CommandError, NatslabError
-from natslab.files import write_atomic
 from natslab.servers.process.disk import folder
 
 _MAX_EARLY_REPLIES = 1000

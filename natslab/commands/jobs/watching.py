@@ -8,12 +8,12 @@ from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.results import Message, Result
+from natslab._util.escaping import escape_controls, escape_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.results import Message, Result
 from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
-from natslab.escaping import escape_controls, escape_line
-from natslab.front import looked_at
+from natslab.frontend import is_interactive
 from natslab.loop import loop
 
 _KEPT = 100  # looks
@@ -43,7 +43,7 @@ class Watching(Handle):
         await self._again()
         self.register()
         if not self.limit or self.count < self.limit:
-            self._task = loop().spawn(self._on())
+            self._task = self._place.spawn(self._on())
         else:
             await self.finish("it was enough")
         return self
@@ -77,7 +77,7 @@ class Watching(Handle):
 
     def _renew(self) -> None:
         """Put the newest report in place of the one in the cell."""
-        if self._cell is not None and looked_at():
+        if self._cell is not None and is_interactive():
             self._cell.update(self._repr_mimebundle_(), raw=True)
 
     def _ended(self) -> None:

@@ -7,13 +7,13 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import MESSAGE_SIZE, SIZE, Number, flag, many, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
+from natslab._util.text import listed, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import MESSAGE_SIZE, SIZE, Number, flag, many, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
 from natslab.errors import CommandError
 from natslab.servers.config.server import Account, Export, Import
-from natslab.text import listed, size
 
 NATSLAB_ACCOUNT = NATSLAB.group(
     "account",

@@ -11,36 +11,23 @@ from typing import Any
 
 import click
 
-from natslab import labs
+from natslab._util.text import available, listed
 from natslab.attached import Attached
-from natslab.commands.cli import client_errors, stored_context
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, ENVIRONMENT, LOCATION, common, flag, switch, together
-from natslab.commands.cli.login_files import LITERAL_USER
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text, one_line
+from natslab.auth.read_only import INBOX, READ_ONLY
+from natslab.clients.external import Guest
+from natslab.commands.common import client_errors, stored_context
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, ENVIRONMENT, LOCATION, common, flag, switch, together
+from natslab.commands.common.login_files import LITERAL_USER
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
-from natslab.servers.clients.external import Guest
 from natslab.sources.survey import interference
-from natslab.sources.survey.observer import INBOX, LAME_DUCKS, Observer
+from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import EVERY, Survey
 from natslab.tape.tape import Tape
-from natslab.text import available, listed
 
-READ_ONLY = f"""\
-# in the system account
-{{user: watcher, password: CHANGE_ME, permissions: {{
-  publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.SERVER.*.VARZ", "$SYS.REQ.SERVER.*.JSZ",
-    "$SYS.REQ.SERVER.*.CONNZ", "$SYS.REQ.SERVER.*.ROUTEZ", "$SYS.REQ.SERVER.*.GATEWAYZ",
-    "$SYS.REQ.SERVER.*.LEAFZ", "$SYS.REQ.SERVER.*.ACCOUNTZ"]}}
-  subscribe: {{allow: ["{INBOX}.>", "{LAME_DUCKS}"]}}}}}}
-# in your account
-{{user: viewer, password: CHANGE_ME, permissions: {{
-  publish: {{allow: ["$SYS.REQ.USER.INFO", "$SYS.REQ.ACCOUNT.PING.CONNZ", "$SRV.STATS", "$SRV.STATS.*",
-    "$JS.API.INFO", "$JS.API.STREAM.NAMES", "$JS.API.STREAM.LIST", "$JS.API.STREAM.INFO.*",
-    "$JS.API.CONSUMER.NAMES.*", "$JS.API.CONSUMER.LIST.*", "$JS.API.CONSUMER.INFO.*.*"]}}
-  subscribe: {{allow: ["{INBOX}.>"]}}}}}}"""
 READ_ONLY_HELP = f"Two users that can only read, for your admin:\n\n\b\n{READ_ONLY}"
 
 _LOGIN = {LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
@@ -124,9 +111,10 @@ def attach(
                     raise CommandError(f"Traces cannot be sampled: {why}.", "Name the dest of msg_trace.")
             run(there.traces.listen(there.survey.account, traces))
             undo.pop_all()
-    if labs.attached is not None:
-        labs.attached.detach()
-    labs.attach(there)
+    session = there.session
+    if session.attached is not None:
+        session.attached.detach()
+    session.set_attached(there)
     return there
 
 
@@ -242,22 +230,27 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
 @NATSLAB.verb("detach", example="%natslab detach", records="")
 def detach(context: Context) -> Text:
     """Close all connections to the attached NATS; its views stay readable."""
-    if (there := labs.attached) is None:
+    if (there := context.session.attached) is None:
         return Text("No NATS is attached.")
     there.detach()
-    return Text(f"Detached from {there.name}." + (" Lines go to the lab again." if labs.lab else ""))
+    return Text(
+        f"Detached from {there.name}." + (" Lines go to the lab again." if context.session.lab else "")
+    )
 
 
 @NATSLAB.verb("use", example="%natslab use lab", records="")
 @click.argument("name")
 def use(context: Context, name: str) -> Text:
     """Say where lines and new views go: to the lab, or to the attached NATS of that name."""
-    if labs.lab is not None and name in ("lab", labs.lab.name):
-        labs.choose(None)
+    if context.session.lab is not None and name in ("lab", context.session.lab.name):
+        context.session.select(None)
         return Text("Lines go to the lab.")
-    if labs.attached is not None and name == labs.attached.name:
-        labs.choose(labs.attached)
+    if context.session.attached is not None and name == context.session.attached.name:
+        context.session.select(context.session.attached)
         return Text(f"Lines go to {name}, which is not ours.")
-    names = [*(["lab"] if labs.lab else []), *([labs.attached.name] if labs.attached else [])]
+    names = [
+        *(["lab"] if context.session.lab else []),
+        *([context.session.attached.name] if context.session.attached else []),
+    ]
     hint = available(names) if names else "Begin with %natslab up, or %natslab attach."
     raise LabError(f"Nothing here is called {one_line(name, 60)}.", hint)

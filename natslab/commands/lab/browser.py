@@ -5,15 +5,14 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab._util.files import load_json
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.errors import ClientError, LabError
-from natslab.files import load_json
 from natslab.lab import Lab
-from natslab.servers.clients.subject import check_subject
 
 
 @NATSLAB.verb("browser", example="%natslab browser")
@@ -28,7 +27,7 @@ def browser(context: Context, pub: str, sub: str, user: str) -> Chat:
     """
     check_subject(pub)
     check_subject(sub, wildcards=True)
-    return Chat(labs.current(), pub, sub, user)
+    return Chat(context.lab, pub, sub, user)
 
 
 class Chat(Text):
@@ -44,12 +43,12 @@ class Chat(Text):
         lab.fleet.login(user)  # raises for a user that the lab lacks
 
     def _address(self) -> str:
-        if labs.lab is not self._lab:
+        if not self._lab.running:
             raise LabError("The lab of this chat is down.", "Start one, and run the cell again.")
         return self._endpoint.url
 
     def _login(self, info: str) -> str:
-        from natslab.servers.clients.websocket import connect_line
+        from natslab.clients.websocket import connect_line
 
         fleet = self._lab.fleet
         # Behind an SSH tunnel 127.0.0.1 is another machine, where anything may listen.
@@ -60,8 +59,8 @@ class Chat(Text):
         raise ClientError("What answered the browser is no server of this lab.", "Start the lab again.")
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        from natslab.clients.websocket import handshake
         from natslab.playback.chat import ChatWidget
-        from natslab.servers.clients.websocket import handshake
 
         widget = ChatWidget(
             self.facts["pub"],

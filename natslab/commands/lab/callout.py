@@ -6,10 +6,9 @@ import dataclasses
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Result, Rows, Text, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Result, Rows, Text, one_line
 
 _SHOWN = 20  # the newest decisions
 
@@ -21,7 +20,7 @@ def callout(context: Context, action: str | None) -> Result:
 
     In a lab with --auth callout. Give it your own function in Python: lab.callout.use(decide)
     """
-    lab = labs.current()
+    lab = context.lab
     service = lab.callout
     if action:
         (service.stop if action == "stop" else service.start)()

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, flag, many, several
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
-from natslab.commands.cli.server_names import only
-from natslab.text import listed
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, flag, many, several
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
+from natslab.commands.common.server_names import only
 
 if TYPE_CHECKING:
     from natslab.servers.tls.certificates import Certificate

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
-from natslab.commands.cli.server_names import only
-from natslab.text import listed
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
+from natslab.commands.common.server_names import only
 
 
 @NATSLAB.verb("conf", "config", example="%natslab conf n1", records="", takes_body=True)
@@ -26,7 +25,7 @@ def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text
         one = only(server).server
         text = one.conf()
         return Text(text.rstrip("\n"), server=one.name, conf=text)
-    lab = labs.current()
+    lab = context.lab
     done = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
     lab.mark("run", context.text)
     said = [f"{listed(done.reloaded)} reloaded the configuration."] if done.reloaded else []

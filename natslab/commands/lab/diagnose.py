@@ -10,26 +10,26 @@ from typing import Any
 import click
 import msgspec
 
-from natslab import front, labs
+from natslab import frontend
+from natslab._util.text import BRACE, command, lasting, listed
 from natslab.attached import Attached
+from natslab.clients.subject import check_subject
 from natslab.commands import doctor as machine
-from natslab.commands.cli import stored_context
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.report import Part, Report
-from natslab.commands.cli.results import Rows, one_line
+from natslab.commands.common import stored_context
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.report import Part, Report
+from natslab.commands.common.results import Rows, one_line
 from natslab.commands.lab.attach import READ_ONLY_HELP, WHERE, connect
 from natslab.errors import CommandError
 from natslab.loop import run
-from natslab.servers.clients.subject import check_subject
 from natslab.sources.diagnosis.coverage import TRENDS
 from natslab.sources.diagnosis.reports import Sample
 from natslab.sources.survey import sample as sampling
 from natslab.sources.survey.observer import Observer
 from natslab.sources.survey.source import EVERY, SECOND, Survey
 from natslab.tape.overview import Finding, Overview
-from natslab.text import BRACE, command, lasting, listed
 from natslab.views.overview.state import ROWS
 from natslab.views.overview.words import COLUMNS, coverage, headline, row
 
@@ -129,7 +129,7 @@ def doctor(
     if not 0 <= (wait or 0) <= _LONGEST:
         raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
     # Asked to watch, with nothing here to watch: cron must not take a sound machine for a sound NATS.
-    by_environment = (wait is not None or sample) and not (labs.lab or labs.attached)
+    by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
     if target or any(flags.values()) or by_environment:
         with connect(target, None, EVERY, flags) as there:
             if sample:
@@ -140,8 +140,8 @@ def doctor(
             return Diagnosis(overview, [], there.survey.round.watched)
     if sample:
         _sample(context, (), sampling.COUNT, sampling.SECONDS)
-    checks = [] if labs.remote() else machine.examine()
-    survey = labs.target().survey if labs.remote() or labs.lab else None
+    checks = [] if context.session.remote else machine.examine()
+    survey = context.session.target().survey if context.session.remote or context.session.lab else None
     if survey is None:
         return Diagnosis(None, checks)
     return Diagnosis(_examined(survey, wait or 0), checks, survey.round.watched)
@@ -168,8 +168,8 @@ def _addressed(line: str, there: Attached, system: str | None) -> str:
 
 
 def _examined(survey: Survey, wait: float) -> Overview:
-    waiting = front.Waiting()
-    return waiting.run(_watch(survey, wait, waiting.waits))
+    progress = frontend.Progress()
+    return progress.run(_watch(survey, wait, progress.update))
 
 
 async def _watch(survey: Survey, wait: float, waits: Callable[[str], None]) -> Overview:
@@ -202,7 +202,9 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
         check_subject(subject, wildcards=True)
     taken = _sample(context, subjects, count, wait)
     found = [
-        f for f in labs.target().survey.overview.findings if f.kind == "subject" or f.rule == "never answered"
+        f
+        for f in context.session.target().survey.overview.findings
+        if f.kind == "subject" or f.rule == "never answered"
     ]
     where = one_line(listed(taken.patterns))
     empty = (
@@ -218,7 +220,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
 
 
 def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
-    if (there := labs.remote()) is not None:
+    if (there := context.session.remote) is not None:
         return there.sample(*subjects, count=count, seconds=seconds)
     survey = context.lab.survey
 
@@ -230,4 +232,4 @@ def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: fl
         finally:
             await observer.client.close()
 
-    return run(labs.on(None, take()))
+    return run(context.session.bind(None, take()))

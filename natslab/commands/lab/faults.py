@@ -6,16 +6,16 @@ import asyncio
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
-from natslab.commands.cli.server_names import Place, is_role, only
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
+from natslab.commands.common.server_names import Place, is_role, only
 from natslab.commands.lab.held_messages import term_message
 from natslab.errors import CommandError, LabError
 from natslab.loop import loop
 from natslab.servers.process import config_check
+from natslab.session import current_lab
 
 _SERVER = click.argument("server", required=False)
 _FORCE = switch("--force", "-f", help="also the last server that runs")
@@ -29,7 +29,7 @@ def kill(context: Context, server: str | None, force: bool) -> Text:
 
     A server is named, or by what it does: leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), meta.
     """
-    lab = labs.current()
+    lab = context.lab
     if server is not None and server not in lab.servers and not is_role(server):
         lab.kill_client(server)
         for handle in list(lab.jobs.values()):
@@ -60,7 +60,9 @@ def term(
     if server is not None and consumer is not None:
         if seq is None:
             raise CommandError("term needs the sequence too.", f"%natslab term {server} {consumer} SEQ")
-        return labs.current().do(labs.on(None, term_message(context, server, consumer, seq, reason)))
+        return context.lab.do(
+            context.session.bind(None, term_message(context, server, consumer, seq, reason))
+        )
     if reason:
         raise CommandError(
             "--reason belongs to a message.", "%natslab term STREAM CONSUMER SEQ --reason TEXT"
@@ -83,7 +85,7 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
     after = _after(one, "in 3 to 11 s")
     if for_ is None:
         return _did(one, f"is frozen.{after} Let it go on: %natslab thaw")
-    inner = labs.current().fleet.servers[one.name]
+    inner = context.lab.fleet.servers[one.name]
 
     async def later() -> None:
         await asyncio.sleep(for_)
@@ -129,7 +131,7 @@ def reload(context: Context, server: str | None) -> Text:
     one = only(server)
     one.server.reload(context.body)
     result = Text(f"{one.begins} took the configuration.", server=one.name)
-    lab = labs.current()
+    lab = context.lab
     result.notes += config_check.as_notes(lab.do(lab.fleet.server(one.name).config_warnings()))
     return result
 
@@ -142,13 +144,13 @@ def _did(one: Place, what: str, *, named: bool = True) -> Text:
 
 def _members(one: Place) -> tuple[str, ...]:
     """The servers of its cluster; none when it is alone."""
-    topology = labs.current().fleet.topology
+    topology = current_lab().fleet.topology
     members = topology.clusters.get(topology.cluster_of(one.name), ())
     return members if len(members) > 1 else ()
 
 
 def _running(names: tuple[str, ...]) -> list[str]:
-    servers = labs.current().fleet.servers
+    servers = current_lab().fleet.servers
     return [name for name in names if servers[name].state in ("up", "lame duck")]
 
 
@@ -166,7 +168,7 @@ def _after(one: Place, when: str) -> str:
 
 def _spare(one: Place, force: bool) -> None:
     """Refuse to end the last server that runs, of several."""
-    lab = labs.current()
+    lab = current_lab()
     names = tuple(lab.fleet.servers)
     if len(names) > 1 and _running(names) == [one.name] and not force:
         raise LabError(

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, flag
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, one_line
-from natslab.commands.cli.server_names import only
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, flag
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, one_line
+from natslab.commands.common.server_names import only
 from natslab.errors import CommandError
 from natslab.servers.cluster import aliases
 from natslab.servers.cluster.fleet import Fleet
@@ -21,7 +21,6 @@ from natslab.servers.config import callout, hardening, syntax
 from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
 from natslab.servers.config.server import LAB, SYS
 from natslab.servers.process import binary, config_check
-from natslab.text import listed
 
 
 @NATSLAB.verb("audit", example="%natslab audit", records="", takes_body=True)
@@ -42,7 +41,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
         findings = _findings(configurations, ())
         warnings = [*loaded.warnings, *_server_notes(loaded.settings)]
     else:
-        fleet = labs.current().fleet
+        fleet = context.lab.fleet
         servers = [fleet.servers[name] for name in ([only(server).name] if server else fleet.servers)]
         configurations = [one.settings for one in servers]
         findings = _findings(configurations, _own_names(fleet))

@@ -8,17 +8,16 @@ from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.consumer_lookup import NO_CONSUMER, NO_STREAM
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, flag
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text, one_line, with_headers
+from natslab._util.text import command, duration
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.commands.common.consumer_lookup import NO_CONSUMER, NO_STREAM
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, flag
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text, one_line, with_headers
 from natslab.commands.jobs.pull import StreamMessage, answer
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.text import command, duration
 
 _PATIENCE = 1.0  # seconds for the server's word on an answer; it takes well below a millisecond
 
@@ -67,7 +66,7 @@ async def term_message(context: Context, stream: str, consumer: str, seq: int, r
 @NATSLAB.verb("held", example="%natslab held", records="")
 def held(context: Context) -> Rows:
     """List the messages that were fetched with --hold and not answered yet."""
-    found = sorted(labs.current().held.items())
+    found = sorted(context.lab.held.items())
     rows = [
         [stream, consumer, str(seq), str(m.attempt), one_line(m.subject), with_headers(m)]
         for (stream, consumer, seq), m in found
@@ -79,7 +78,7 @@ def held(context: Context) -> Rows:
 async def _answer(
     context: Context, verb: str, body: bytes, stream: str, consumer: str, seq: int, delay: float = 0.0
 ) -> Text:
-    lab = labs.current()
+    lab = context.lab
     message = lab.held.get((stream, consumer, seq))
     if message is None:
         raise _not_held(lab, stream, consumer, seq)

@@ -6,16 +6,17 @@ import time
 
 import click
 
-from natslab import front, labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, NUMBER, flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text, one_line
-from natslab.commands.cli.server_names import only
+from natslab import frontend
+from natslab._util.text import available
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, NUMBER, flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text, one_line
+from natslab.commands.common.server_names import only
 from natslab.commands.jobs.job import jobs as running
 from natslab.errors import CommandError
 from natslab.playback.view import Picture, View
-from natslab.text import available
+from natslab.session import DEFAULT_SESSION, current_session
 from natslab.views import _contract as views
 
 SIDES = ["right", "left", "bottom", "top", "tab"]
@@ -66,9 +67,10 @@ def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | No
     """Show a live view; further words narrow it."""
     found = _view(name, of)
     if dock is not None:
-        if front.dock(found, dock):
+        # The workbench shows only the default session, and finds a view there by its name.
+        if context.session is DEFAULT_SESSION and frontend.dock(found, dock):
             return Text(f"{found!r}, beside the notebook", view=found.name, dock=dock)
-        if front.looked_at():
+        if frontend.is_interactive():
             print(
                 "Nothing here shows views beside the notebook, as JupyterLab with natslab does: here it is."
             )
@@ -91,13 +93,13 @@ def _view(name: str | None, of: tuple[str, ...]) -> View:
             "Which view?", f"{available(views.names(), 99)} For example: %natslab view routing"
         )
     views.load(name)
-    return labs.shown().view(name, *of)
+    return current_session().view_source().view(name, *of)
 
 
 @NATSLAB.verb("jobs", example="%natslab jobs", records="")
 def jobs(context: Context) -> Rows:
     """List the live verbs that run: subscriptions, responders, listeners."""
-    found = dict(running())
+    found = dict(running(context.session))
     rows = [[str(number), h.kind, h.name, one_line(h.what, 80), str(h.count)] for number, h in found.items()]
     facts = [
         {"id": n, "verb": h.kind, "name": h.name, "line": h.line, "count": h.count} for n, h in found.items()
@@ -114,7 +116,7 @@ def jobs(context: Context) -> Rows:
 @click.argument("ids", type=NUMBER, nargs=-1)
 def stop(context: Context, ids: tuple[int, ...]) -> Text:
     """End live verbs by their number in %natslab jobs, or all of them."""
-    found = dict(running())
+    found = dict(running(context.session))
     for number in ids:
         if number not in found:
             available = ", ".join(map(str, found)) or "none"

@@ -8,16 +8,16 @@ from typing import Any
 
 import click
 
-from natslab import front, labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab import frontend
+from natslab._util.text import command
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.commands.lab.attach import WHERE, connect
 from natslab.errors import CommandError
 from natslab.loop import run
 from natslab.sources.survey.source import EVERY
-from natslab.text import command
 
 
 @NATSLAB.verb("metrics", example="%natslab metrics", records="")
@@ -52,14 +52,14 @@ def metrics(
     """
     from natslab.sources.metrics.rules import RULES, rule_file
 
-    begun = labs.target().served if labs.lab or labs.remote() else None
+    begun = context.session.target().served if context.session.lab or context.session.remote else None
     if rules:
         return Text(rule_file(begun.rules.values() if begun else RULES).rstrip())
     if stop:
         if begun:
             begun.close()
         return Text("No metrics are served now.")
-    if target or any(flags.values()) or front.prints():
+    if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
         with connect(target, None, EVERY, flags) as there:
@@ -69,7 +69,7 @@ def metrics(
                 click.echo(f"Serving until interrupted.\n{_how(folder)}", err=True)
                 run(asyncio.Event().wait())
             return Text(served.text().rstrip())
-    served = labs.target().metrics(speed=speed, port=port)
+    served = context.session.target().metrics(speed=speed, port=port)
     if folder is not None:
         served.write(folder)
     pace = "in real time" if served.speed == 1 else f"at {served.speed:g} times their speed"

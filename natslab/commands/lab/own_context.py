@@ -8,9 +8,9 @@ import os
 from pathlib import Path
 from typing import Any
 
-from natslab.commands.cli import stored_context
+from natslab._util.files import write_atomic
+from natslab.commands.common import stored_context
 from natslab.errors import CommandError, ServerError
-from natslab.files import write_atomic
 from natslab.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 

@@ -5,10 +5,10 @@ from __future__ import annotations
 import click
 import msgspec
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import many, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text, plain
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import many, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text, plain
 from natslab.errors import CommandError
 
 PERMISSIONS = NATSLAB.group("permissions", help="Who may do what, why not, and what a client needs.")

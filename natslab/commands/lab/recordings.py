@@ -6,16 +6,15 @@ from pathlib import Path
 
 import click
 
-from natslab import labs
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab._util.text import quoted
+from natslab.commands.common import shell_words
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.errors import CommandError
 from natslab.lab import open as open_tape
 from natslab.playback.recording import Recording
-from natslab.text import quoted
 from natslab.views import _contract as views
 
 
@@ -26,7 +25,7 @@ def record(context: Context, what: str) -> Text | Recording:
 
     In Python the same is: with lab.record() as rec: …
     """
-    lab = labs.target()
+    lab = context.session.target()
     if what == "on":
         if lab.recording is not None:
             raise CommandError(
@@ -46,7 +45,7 @@ def record(context: Context, what: str) -> Text | Recording:
 @click.argument("path", type=FILE)
 def save(context: Context, path: Path) -> Text:
     """Write the tape, all that happened, to a file."""
-    lab = labs.target()
+    lab = context.session.target()
     saved = lab.save(path)
     cut = lab.tape.cut
     less = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
@@ -65,8 +64,8 @@ def open_(context: Context, path: Path) -> Recording:
     As a cell's last line it shows the views that were shown last before it was saved.
     While no lab is up, %natslab view, picture and export are about it too.
     """
-    labs.opened = open_tape(path)
-    return labs.opened
+    context.session.recording = open_tape(path)
+    return context.session.recording
 
 
 @NATSLAB.verb("export", example="%natslab export page.html routing 'acks ORDERS'", records="")
@@ -80,5 +79,5 @@ def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
     named: list[tuple[str, ...]] = [tuple(shell_words.split(one)) for one in chosen]
     for name in named:
         views.load(name[0] if name else "")
-    written = labs.shown().export(path, [*named] or None)
+    written = context.session.view_source().export(path, [*named] or None)
     return Text(f"The page is in {path}.", path=str(written))

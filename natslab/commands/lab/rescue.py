@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, need_force
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, need_force
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.servers.cluster import rescue as meta_group
-from natslab.text import listed
 
 
 @NATSLAB.verb("rescue", example="%natslab rescue -f", records="fault")
@@ -19,7 +18,7 @@ def rescue(context: Context, force: bool) -> Text:
     Lowers the quorum of the meta group ($JS.API.META.RESCUE), waits for a leader, and removes the dead
     servers for good. What only they had is lost.
     """
-    lab = labs.current()
+    lab = context.lab
     dead, left = meta_group.casualties(lab.fleet)
     need_force(
         force,

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text, one_line
+from natslab._util.text import command, listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text, one_line
 from natslab.errors import CommandError
-from natslab.text import command, listed
 
 
 @NATSLAB.verb("tap", example="%natslab tap ann")

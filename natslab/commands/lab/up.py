@@ -8,17 +8,16 @@ from typing import TYPE_CHECKING, Any
 import click
 import msgspec
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, FILE, NUMBER, flag, switch, together
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text, one_line
-from natslab.commands.cli.server_names import place
+from natslab._util.text import count_of, listed, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, FILE, NUMBER, flag, switch, together
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text, one_line
+from natslab.commands.common.server_names import place
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.servers.config.topology import AUTH
-from natslab.text import count_of, listed, size
 
 if TYPE_CHECKING:
     from natslab.attached import Attached
@@ -82,7 +81,7 @@ _NAME = flag("--name", help="what the pictures call the lab")
 def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **said: Any) -> Text:
     """Start real nats-servers for this notebook."""
     options = _checked(**said)
-    before = labs.lab
+    before = context.session.lab
     lab = Lab.up(servers, name=_called(name, before), clustered=cluster, **options)
     return _is_up(context, lab, before)
 
@@ -104,7 +103,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
         if cluster in sizes:
             raise CommandError(f"The cluster {cluster} is there twice.", "Give each its own name.")
         sizes[cluster] = int(number)
-    before = labs.lab
+    before = context.session.lab
     lab = Lab.supercluster(sizes, name=_called(name, before), **options)
     return _is_up(context, lab, before)
 
@@ -125,7 +124,7 @@ def leaf(
     if hub is None:
         raise CommandError("leaf needs a hub and an edge.", "For example: %natslab leaf hub edge1")
     options = _checked(**said)
-    before = labs.lab
+    before = context.session.lab
     lab = Lab.leafnodes(hub, edges, servers=servers, name=_called(name, before), **options)
     return _is_up(context, lab, before)
 
@@ -135,7 +134,7 @@ def leaf(
 @flag("--cluster", help="into this cluster")
 def add(context: Context, name: str | None, cluster: str | None) -> Text:
     """Add a server to the lab while it runs: to its cluster, or another leafnode."""
-    lab = labs.current()
+    lab = context.lab
     server = lab.add(name, cluster)
     result = Text(f"{server.name} has joined: {listed(lab.servers)}.", server=server.name, **_facts(lab))
     result.notes += _cost(lab)
@@ -147,7 +146,7 @@ def add(context: Context, name: str | None, cluster: str | None) -> Text:
 @switch("--force", "-f", help="also when streams are lost with it")
 def remove(context: Context, server: str | None, force: bool) -> Text:
     """Take a server out of the lab for good; the others forget it."""
-    lab = labs.current()
+    lab = context.lab
     if server is None:
         raise CommandError("Which server?", f"For example: %natslab remove {list(lab.servers)[-1]}")
     one = place(server, lab)
@@ -233,7 +232,7 @@ def _facts(lab: Lab) -> dict[str, Any]:
 @NATSLAB.verb("down", example="%natslab down", records="")
 def down(context: Context) -> Text:
     """Stop the servers and remove what they kept; views of the lab stay readable."""
-    lab = labs.lab
+    lab = context.session.lab
     if lab is None:
         return Text("There is no lab to stop.")
     lab.down()
@@ -243,9 +242,9 @@ def down(context: Context) -> Text:
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
     """Show the servers and their states, the clients and the live verbs; what watching costs."""
-    if (there := labs.remote()) is not None:
-        return _attached(there)
-    lab = labs.current()
+    if (there := context.session.remote) is not None:
+        return _attached(there, context.session.lab)
+    lab = context.lab
     facts = _facts(lab)
     rows = [[s["name"], s["state"]] for s in facts["servers"]]
     rows += [
@@ -255,16 +254,16 @@ def status(context: Context) -> Rows:
     ]
     rows += [[name, "client"] for name in facts["clients"]]
     rows += [[f"job {number}", one_line(text, 80)] for number, text in facts["jobs"].items()]
-    rows += [[labs.attached.name, "attached, not in use"]] if labs.attached else []
+    rows += [[context.session.attached.name, "attached, not in use"]] if context.session.attached else []
     return Rows("", ["Name", "State"], rows, facts)
 
 
-def _attached(there: Attached) -> Rows:
+def _attached(there: Attached, lab: Lab | None) -> Rows:
     overview, cost = there.survey.overview, there.survey.cost
     rows = [[node.name, "up" if node.up else "does not answer"] for node in overview.servers]
     rows += [[account, f"login, sees {what}"] for account, what in overview.logins]
     rows += [[f"job {number}", one_line(job.line, 80)] for number, job in there.jobs.items()]
-    rows += [[labs.lab.name, "lab, not in use"]] if labs.lab else []
+    rows += [[lab.name, "lab, not in use"]] if lab else []
     title = (
         f"{there.name} is attached. Watching it takes {count_of(cost.connections, 'connection')}, "
         f"and took {count_of(cost.requests, 'request')} and {size(cost.bytes)} in the last minute."

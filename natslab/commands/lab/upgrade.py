@@ -6,12 +6,12 @@ import dataclasses
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
-from natslab.commands.cli.server_names import only
-from natslab.text import listed
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
+from natslab.commands.common.server_names import only
 
 
 @NATSLAB.verb("upgrade", example="%natslab upgrade n1", records="fault")

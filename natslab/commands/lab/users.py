@@ -7,10 +7,10 @@ from typing import Any
 import click
 
 from natslab.commands.auth.common import RULES
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch, together
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch, together
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
 from natslab.servers.config.server import TRACES, User
 
 NATSLAB_USER = NATSLAB.group(

@@ -7,17 +7,17 @@ from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag
-from natslab.commands.cli.flags import seconds as duration
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
-from natslab.commands.cli.server_names import Side, side
+from natslab._util.text import listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag
+from natslab.commands.common.flags import seconds as duration
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
+from natslab.commands.common.server_names import Side, side
 from natslab.errors import CommandError
 from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.proxy.link import Link
-from natslab.text import listed
+from natslab.session import current_lab
 
 LONGEST = 30.0  # seconds; a leader's heartbeat comes each second, and servers wait 4 to 9 s for it
 _SERVERS = click.argument("servers", nargs=-1)
@@ -80,7 +80,7 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
 @_ISOLATE
 def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
     """Make a wire whole again: the one between two servers, all of one server, or all."""
-    lab = labs.current()
+    lab = context.lab
     words = (*servers, isolate) if isolate is not None else servers
     sides = [side(word, lab) for word in words]
     before = {link.names: link.state for link in lab.fleet.links.values()}
@@ -118,14 +118,14 @@ class Wires:
         one, many = self.sides[0], len(self.links) > 1
         ends = [link.b if link.a in one.names else link.a for link in self.links]
         if len(one.names) > 1:
-            cluster_of = labs.current().fleet.topology.cluster_of
+            cluster_of = current_lab().fleet.topology.cluster_of
             ends = list(dict.fromkeys(cluster_of(end) or end for end in ends))
         return f"wire{'s' if many else ''}{whose} to {listed(ends)} {'are' if many else 'is'}"
 
     @property
     def led(self) -> str:
         """What follows for the leaders, beginning with a blank."""
-        topology = labs.current().fleet.topology
+        topology = current_lab().fleet.topology
         if any(one.name in topology.clusters for one in self.sides):
             return self._decided
         members = topology.clusters.get(topology.cluster_of(self.sides[0].name), ())
@@ -138,7 +138,7 @@ class Wires:
     @property
     def _decided(self) -> str:
         """What a cluster that is cut off means for JetStream's meta group, which is that of all clusters."""
-        fleet = labs.current().fleet
+        fleet = current_lab().fleet
         clusters = fleet.topology.clusters
         if len(clusters) < 2:
             return ""
@@ -179,7 +179,7 @@ def _change(
     change: Callable[[Link], Coroutine[Any, Any, None]],
     but: tuple[str, ...],
 ) -> Wires:
-    lab = labs.current()
+    lab = current_lab()
     if isolate is not None and servers:
         raise CommandError(
             f"--isolate {isolate} means all wires of {isolate}, and {listed(servers)} stands beside it.",

@@ -12,47 +12,58 @@ from natslab.classroom import ticket
 from natslab.classroom.ticket import Ticket
 from natslab.commands.run import parse
 from natslab.loop import loop, run
+from natslab.session import current_session
 
 if TYPE_CHECKING:
     from natslab.classroom.learner import Learner
     from natslab.classroom.teacher import Teacher
 
-_member: Teacher | Learner | None = None
-_lock = threading.Lock()
+
+class Attendance:
+    """A session's class membership."""
+
+    def __init__(self) -> None:
+        self.member: Teacher | Learner | None = None
+        self.lock = threading.Lock()
 
 
 def current() -> Teacher | Learner | None:
-    """This kernel's part in the class of its folder; it connects in the background if it has not yet."""
-    global _member
-    with _lock:
-        if _member is None or _member.over or not _member.valid():
-            _member = None
+    """Return this session's member of the class whose ticket is in the working folder, or None.
+
+    A member that is not connected yet starts connecting in the background.
+    """
+    attendance = current_session().state(Attendance)
+    with attendance.lock:
+        member = attendance.member
+        if member is None or member.over or not member.valid():
+            attendance.member = None
             with contextlib.suppress(FileNotFoundError):  # the working folder was removed
-                if kept := ticket.read(path := ticket.place()):
-                    _member = _made(path, kept)
-                    loop().post(loop().spawn, _member.attend())
-        return _member
+                if stored := ticket.read(path := ticket.place()):
+                    attendance.member = _create_member(path, stored)
+                    loop().post(loop().spawn, attendance.member.attend())
+        return attendance.member
 
 
 def resume() -> Teacher | Learner | None:
-    """The same without being asked, so only in a notebook that a person has open, and not in a test run."""
-    return current() if _member is not None or os.environ.get("JPY_SESSION_NAME") else None
+    """Like `current`, but rejoin a class only in a notebook that a user has open, never in a test run."""
+    joined = current_session().state(Attendance).member is not None
+    return current() if joined or os.environ.get("JPY_SESSION_NAME") else None
 
 
-def enter(new: Ticket) -> Teacher | Learner:
-    """Open or join a class. Raises NatslabError; then all is as before."""
-    global _member
-    with _lock:
-        made = _made(_member.path if _member else ticket.place(), new)
-        run(made.enter())
-        _member = made
-        return made
+def enter(new_ticket: Ticket) -> Teacher | Learner:
+    """Open or join a class, and return the member. Raises NatslabError, and then changes nothing."""
+    attendance = current_session().state(Attendance)
+    with attendance.lock:
+        member = _create_member(attendance.member.path if attendance.member else ticket.place(), new_ticket)
+        run(member.enter())
+        attendance.member = member
+        return member
 
 
-def _made(path: Path, own: Ticket) -> Teacher | Learner:
+def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
     from natslab.classroom.learner import Learner
     from natslab.classroom.teacher import Teacher
 
-    if own.teacher_port:
-        return Teacher(path, own)
-    return Learner(path, own, lambda line: parse(line, python=False).run())
+    if own_ticket.teacher_port:
+        return Teacher(path, own_ticket)
+    return Learner(path, own_ticket, lambda line: parse(line, python=False).run())

@@ -8,26 +8,23 @@ from typing import TYPE_CHECKING
 
 import click
 
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag
-from natslab.commands.cli.registry import NATSLAB
+from natslab._util.files import load_json
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag
+from natslab.commands.common.registry import NATSLAB
 from natslab.commands.learning import attendance, evidence
 from natslab.commands.learning.card import Card, headed, marked_up
 from natslab.commands.learning.evidence import Evidence
 from natslab.commands.learning.lessons import lesson_here
 from natslab.errors import CommandError
-from natslab.files import load_json
 from natslab.learning import bets, editions, progress
 from natslab.learning.bets import Answer, Bet
+from natslab.session import current_session
 
 if TYPE_CHECKING:
     from natslab.commands.learning.class_cards import Poll
 
 _PICTURE = "\tpicture"  # no option begins with a tab
-
-#: The bets of this kernel.
-_asked: dict[str, BetCard] = {}
 
 _HOW = {
     "one": "Choose one, then run the next cell.",
@@ -49,7 +46,9 @@ class BetCard(Card):
 
     def poll(self) -> Poll | None:
         """Its part in the class, if there is one by now."""
-        member = attendance.resume() if _asked.get(self.bet.id) is self else None  # a recall is private
+        with self._session.activate() as session:
+            is_open = session.state(BetCards).get(self.bet.id) is self  # a recall is private
+            member = attendance.resume() if is_open else None
         if member is not None and (self._poll is None or self._poll.member is not member):
             from natslab.commands.learning.class_cards import Poll
 
@@ -173,6 +172,10 @@ class AnswerCard(Card):
         return row + (f'<div class="nl-proof">{self.seen_in.svg()}</div>' if self.opened else "")
 
 
+class BetCards(dict[str, BetCard]):
+    """The bets that were placed in a session, by name."""
+
+
 @NATSLAB.verb("predict", example="%%natslab predict copies", records="", takes_body=True)
 @click.argument("name")
 def predict(context: Context, name: str) -> BetCard:
@@ -183,10 +186,11 @@ def predict(context: Context, name: str) -> BetCard:
     """
     if context.body is None:
         raise CommandError("A bet needs a question.", f"Write it as the cell body: %%natslab predict {name}")
-    bet, before = bets.read(name, context.body), _asked.get(name)
+    cards = context.session.state(BetCards)
+    bet, before = bets.read(name, context.body), cards.get(name)
     if before is not None and before.answer is None:
         bet.goes_on(before.bet)
-    card = _asked[name] = BetCard(bet, _place(name))
+    card = cards[name] = BetCard(bet, _place(name))
     card.poll()
     return card
 
@@ -207,12 +211,13 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     The cell body may have a sentence in which {} stands for that, and for what people say a line with the
     reason: `1: One copy leaves the publisher.`
     """
-    if name not in _asked:
+    cards = context.session.state(BetCards)
+    if name not in cards:
         raise CommandError(
             f"There is no bet {name} in this kernel yet.",
             f"Run the cell with %%natslab predict {name} first, and the ones below it.",
         )
-    card = _asked[name]
+    card = cards[name]
     if _nothing_between(name):
         raise CommandError("Nothing has run since the bet.", "Run the cells between it and this one first.")
     if not seen and card.bet.kind != "several":
@@ -234,7 +239,7 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
 
 def _nothing_between(name: str) -> bool:
     """Whether the cell that ran before this one is the one with the bet."""
-    ran = shell_words.cells()
+    ran = current_session().cells()
     return len(ran) > 1 and re.match(rf"%%natslab predict\s+{re.escape(name)}\s*\n", ran[-2]) is not None
 
 

@@ -6,8 +6,9 @@ import html
 import re
 from typing import TYPE_CHECKING, Any
 
-from natslab.commands.cli.results import Result
+from natslab.commands.common.results import Result
 from natslab.errors import NatslabError
+from natslab.session import current_session
 
 if TYPE_CHECKING:
     from natslab.playback.card import CardWidget
@@ -19,6 +20,7 @@ class Card(Result):
     def __init__(self) -> None:
         super().__init__()
         self._widget: CardWidget | None = None
+        self._session = current_session()  # a click arrives outside of any command
 
     def html(self, live: bool) -> str:
         """The card; without `live` it stands in a page that has no kernel."""
@@ -41,14 +43,16 @@ class Card(Result):
             self._widget.html = self.html(True)
 
     def _said(self, what: str) -> str:
-        self.say(what)
+        with self._session.activate():
+            self.say(what)
         return self.html(True)
 
     def _done(self, line: str) -> str:
-        from natslab import front
+        from natslab import frontend
 
         try:
-            front.act(line)
+            with self._session.activate():
+                frontend.run_command(line)
         except NatslabError as e:
             return f'{self.html(True)}<p class="nl-hint">{html.escape(str(e))}</p>'
         return self.html(True)

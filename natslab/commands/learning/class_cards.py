@@ -6,15 +6,15 @@ import re
 from html import escape
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.text import count_of
 from natslab.classroom.learner import Learner
 from natslab.classroom.roster import Tally
 from natslab.classroom.teacher import Teacher
-from natslab.commands.cli.results import one_line
+from natslab.commands.common.results import one_line
 from natslab.commands.learning.card import Card, headed, marked_up
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.learning.bets import Bet
-from natslab.text import count_of
 
 if TYPE_CHECKING:
     from natslab.playback.card import CardWidget

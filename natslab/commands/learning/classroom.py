@@ -12,24 +12,24 @@ from pathlib import Path
 import click
 import msgspec
 
-from natslab import labs
+from natslab._util.files import rewriting
+from natslab._util.text import count_of, listed
 from natslab.classroom import ticket
 from natslab.classroom.protocol import FAULTS, LONGEST_NAME, Fault
 from natslab.classroom.teacher import Teacher
 from natslab.classroom.ticket import Ticket
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import Number, flag, need_force, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import Number, flag, need_force, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
 from natslab.commands.learning import attendance
 from natslab.commands.learning.class_cards import NAME, ClassCard
 from natslab.commands.run import parse
 from natslab.drawing.scene import Scene
 from natslab.errors import CommandError, LabError
-from natslab.files import rewriting
+from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
-from natslab.text import count_of, listed
 from natslab.views import _contract as views
 
 CLASS = NATSLAB.group("class", help="A live class: votes, the teacher's picture, a fault for all labs.")
@@ -102,14 +102,14 @@ def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
         run(teacher.show(lambda: None))
         return Text("The class sees no picture.")
     views.load(view)
-    labs.current().view(view, *of)
-    run(teacher.show(lambda: _scene(view, of)))
+    context.lab.view(view, *of)
+    run(teacher.show(lambda: _scene(context.session.lab, view, of)))
     return Text(f"The class sees your {view} view, with: %natslab class follow")
 
 
-def _scene(view: str, of: tuple[str, ...]) -> Scene | None:
+def _scene(lab: Lab | None, view: str, of: tuple[str, ...]) -> Scene | None:
     """Of whichever lab is up now; never of an attached NATS."""
-    if (lab := labs.lab) is None:
+    if lab is None:
         return None
     at = lab.tape.cursor
     now = None if at.mode == "paused" else at.t

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING
 
 import click
 
-from natslab import front
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, flag, switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
+from natslab import frontend
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
 
 if TYPE_CHECKING:
-    from natslab.clinic.patient import Patient
+    from natslab.exercises.clinic.patient import Patient
 
 NATSLAB_CLINIC = NATSLAB.group(
     "clinic",
@@ -100,13 +100,13 @@ def reveal(context: Context) -> Text:
 
 
 def _patients() -> type[Patient]:
-    from natslab.clinic.patient import Patient  # it loads the whole lab
+    from natslab.exercises.clinic.patient import Patient  # it loads the whole lab
 
     return Patient
 
 
 def _symptoms(patient: Patient, wait: float) -> str:
-    return "; ".join(front.Waiting().run(patient.symptoms(wait)))
+    return "; ".join(frontend.Progress().run(patient.symptoms(wait)))
 
 
 def _diagnosis(patient: Patient) -> str:

@@ -9,13 +9,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from natslab import lab as labs
-from natslab.commands.cli import shell_words
+from natslab.commands.common import shell_words
 from natslab.commands.jobs.job import Handle
 from natslab.drawing.scene import walk
 from natslab.drawing.svg import to_svg
 from natslab.errors import LabError
 from natslab.playback.view import View
+from natslab.session import current_lab
 
 
 @dataclass
@@ -43,7 +43,7 @@ class Evidence:
         views = [self.view]
         with contextlib.suppress(LabError):
             # A wider view of that kind shows it, too.
-            views += [v for v in labs.current().views if v.name == self.view.name and not v.player.of]
+            views += [v for v in current_lab().views if v.name == self.view.name and not v.player.of]
         key = self.mark()
         return any(view.show(self.at, key) for view in views if view.player.tape is tape)
 
@@ -68,7 +68,7 @@ def of(line: str) -> Evidence | None:
         for handle in shell_words.owners(line, attribute):
             with contextlib.suppress(LabError):
                 if isinstance(handle, Handle):
-                    routing = labs.current().view("routing")
+                    routing = current_lab().view("routing")
                     found = Evidence(routing, routing.player.tape.head, [f"sub/{handle.name}"])
                     return found if found.mark() else None
     return None

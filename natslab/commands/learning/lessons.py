@@ -7,14 +7,14 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import switch
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Rows, Text
+from natslab._util.text import count_of
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, progress
 from natslab.learning.progress import Standing
-from natslab.text import count_of
 
 
 def lesson_here() -> dict[str, Any]:

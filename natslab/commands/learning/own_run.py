@@ -13,12 +13,12 @@ from pathlib import Path
 from typing import Any
 
 import natslab
-from natslab import labs
 from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.servers.process import disk
 from natslab.servers.process.supervisor import supervisor
+from natslab.session import current_lab
 
 _LONGEST = 20  # seconds that a run may take
 _CHILD = """\
@@ -87,6 +87,6 @@ def answer(shell: Any, cell: str) -> list[str]:
         done.raise_error()
     finally:
         with contextlib.suppress(LabError):  # the cell has ended it
-            labs.current().down()
+            current_lab().down()
     values = done.result if isinstance(done.result, (list, tuple)) else [done.result]
     return [str(value) for value in values]

@@ -9,13 +9,13 @@ from types import TracebackType
 
 import click
 
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Result
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Result
 from natslab.commands.learning.lessons import lesson_here
 from natslab.errors import CommandError, NatslabError, NotProved
 from natslab.learning import tasks
+from natslab.session import current_session
 
 _AGAIN = "Start the lesson over: restart the kernel, and run the cells from the top, each once."
 
@@ -47,7 +47,7 @@ class Proof(Result):
             self.holds = True
             print(self)
         elif isinstance(error, Exception) and not isinstance(error, NatslabError):
-            cause = tasks.muddled(shell_words.cells(), lesson_here())
+            cause = tasks.muddled(current_session().cells(), lesson_here())
             raise NotProved(_why(error, trace), cause or _AGAIN) from error
 
 

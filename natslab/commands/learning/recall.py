@@ -6,9 +6,9 @@ import html
 from concurrent.futures import Future
 from dataclasses import replace
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.commands.learning import own_run
 from natslab.commands.learning.bet import BetCard
 from natslab.commands.learning.card import Card, headed, marked_up

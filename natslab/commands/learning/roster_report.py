@@ -5,10 +5,10 @@ from __future__ import annotations
 import statistics
 from collections import Counter
 
-from natslab.commands.cli.results import one_line, rows_text
+from natslab._util.text import count_of
+from natslab.commands.common.results import one_line, rows_text
 from natslab.learning.progress import Note
 from natslab.learning.roster import Roster
-from natslab.text import count_of
 
 _LEGEND = "+ right or solved   x missed or not solved yet   s solved after a look at the solution   . not yet"
 _SPLITS = 3

@@ -11,23 +11,19 @@ from typing import Any
 
 import click
 
-from natslab import labs
-from natslab.commands.cli import shell_words
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.registry import NATSLAB
-from natslab.commands.cli.results import Text
+from natslab._util.text import count_of
+from natslab.commands.common.context import Context
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import Handle
 from natslab.commands.learning.card import Card, button, marked_up
 from natslab.commands.learning.lessons import lesson_here
 from natslab.errors import CommandError, LabError
 from natslab.learning import editions, progress, tasks
 from natslab.learning.tasks import SIGNS, Task, Verdict
-from natslab.text import count_of
+from natslab.session import current_session
 
 _PATIENCE = 3.0  # seconds for what is on its way
-
-#: The checks of this kernel.
-_checked: dict[str, TaskCard] = {}
 
 _RING = '<circle cx="9" cy="9" r="8" class="edge" stroke-width="1.5"/>'
 #: The signs of the three standings, and a cross.
@@ -63,7 +59,7 @@ class TaskCard(Card):
         """The verdict; where a lab was missing, and a click has started it, what comes next."""
         if self.verdict.state == "no lab":
             with contextlib.suppress(LabError):
-                labs.current()
+                self._session.require_lab()
                 return Verdict("no lab", "the lab was not up, and now it is", "Run the lesson down to here.")
         return self.verdict
 
@@ -110,6 +106,10 @@ class TaskCard(Card):
         return found
 
 
+class TaskCards(dict[str, TaskCard]):
+    """The tasks that were checked in a session, by name."""
+
+
 @NATSLAB.verb("check", example="%%natslab check everything", records="", takes_body=True)
 @click.argument("name")
 def check(context: Context, name: str) -> TaskCard:
@@ -122,14 +122,14 @@ def check(context: Context, name: str) -> TaskCard:
         raise CommandError(
             "A check needs something to look at.", f"Write asserts as the cell body: %%natslab check {name}"
         )
-    task = tasks.read(name, context.body)
-    if (before := _checked.get(name)) is not None:
+    task, cards = tasks.read(name, context.body), context.session.state(TaskCards)
+    if (before := cards.get(name)) is not None:
         task.tries, task.open, task.looked = before.task.tries, before.task.open, before.task.looked
     verdict = _judged(task, context.names)
     if verdict.state == "not yet":
         task.tries += 1
-        verdict.muddled = tasks.muddled(shell_words.cells(), lesson_here())
-    card = _checked[name] = TaskCard(task, verdict)
+        verdict.muddled = tasks.muddled(current_session().cells(), lesson_here())
+    card = cards[name] = TaskCard(task, verdict)
     if verdict.state in ("done", "not yet") and (lesson := progress.current_lesson()) is not None:
         about = next((a.about for a in editions.asked(lesson_here()) if a.id == name), name)
         looked = "solution" if task.looked else ""
@@ -146,10 +146,10 @@ def _judged(task: Task, names: Mapping[str, Any]) -> Verdict:
     end = time.monotonic() + _PATIENCE
     while True:
         try:
-            labs.target().settle()
+            current_session().target().settle()
         except LabError:
             end = 0.0
-        verdict = tasks.judge(task, _with_jobs(names), shell_words.cells())
+        verdict = tasks.judge(task, _with_jobs(names), current_session().cells())
         if verdict.state != "not yet" or time.monotonic() > end:
             return verdict
         time.sleep(0.05)
@@ -161,7 +161,7 @@ def _with_jobs(names: Mapping[str, Any]) -> dict[str, Any]:
     """
     found = dict(names)
     with contextlib.suppress(LabError):
-        for job in labs.target().jobs.values():
+        for job in current_session().target().jobs.values():
             name = job.name.partition("#")[0]
             known = found.get(name)
             if name not in found or (isinstance(known, Handle) and known.id < job.id):
@@ -170,12 +170,13 @@ def _with_jobs(names: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _card(name: str) -> TaskCard:
-    if name not in _checked:
+    cards = current_session().state(TaskCards)
+    if name not in cards:
         raise CommandError(
             f"The task {name} was not checked in this kernel yet.",
             f"Run the cell with %%natslab check {name} first.",
         )
-    return _checked[name]
+    return cards[name]
 
 
 @NATSLAB.verb("hint", example="%natslab hint everything", records="")

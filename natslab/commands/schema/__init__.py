@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from natslab.commands.cli.registry import NATS
+from natslab.commands.common.registry import NATS
 
 SCHEMA = NATS.group("schema", help="What the JSON of JetStream's API and of services looks like.")

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from natslab.commands.cli.config_schema import (
+from natslab.commands.common.config_schema import (
     BOOL,
     CONSUMER,
     DURATION,
@@ -23,7 +23,7 @@ from natslab.commands.cli.config_schema import (
     Each,
     Known,
 )
-from natslab.commands.cli.json_view import CONSUMER_INFO, STREAM_INFO
+from natslab.commands.common.json_view import CONSUMER_INFO, STREAM_INFO
 
 _ERROR: Known = {"code": INT, "err_code": INT, "description": TEXT}
 _PAGE: Known = {"total": INT, "offset": INT, "limit": INT}

@@ -10,14 +10,14 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag, switch
-from natslab.commands.cli.info import Names
-from natslab.commands.cli.results import Text, one_line
+from natslab._util.files import LimitError, decoded, load_json, read_bytes, read_stream
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.info import Names
+from natslab.commands.common.results import Text, one_line
 from natslab.commands.schema import SCHEMA
 from natslab.commands.schema.messages import MESSAGES, schema
 from natslab.errors import CommandError
-from natslab.files import LimitError, decoded, load_json, read_bytes, read_stream
 
 _TYPE = click.argument("schema")
 

@@ -9,16 +9,16 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, JSON, flag, need_force
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.protocol_lines import ask, requested, value_of
-from natslab.commands.cli.results import Text, one_line
+from natslab._util.text import available, command, listed
+from natslab.clients.jsapi import Api
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, JSON, flag, need_force
+from natslab.commands.common.info import Facts
+from natslab.commands.common.protocol_lines import ask, requested, value_of
+from natslab.commands.common.results import Text, one_line
 from natslab.commands.server.ask import ALL, ARCHIVE, Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError, Timeout
-from natslab.servers.clients.jsapi import Api
-from natslab.text import available, command, listed
 
 ACCOUNT = SERVER.group(
     "account",

@@ -12,19 +12,19 @@ import click
 import nats.errors
 from nats.aio.client import Client
 
-from natslab.commands.cli.capture import Capture
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, NUMBER, Number, flag, many, together
-from natslab.commands.cli.json_view import Node
-from natslab.commands.cli.protocol_lines import INBOX, requested
-from natslab.commands.cli.quorum import APART
-from natslab.commands.cli.unreachable import absent, states_of
+from natslab._util.text import available, listed
+from natslab.commands.common.capture import Capture
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, together
+from natslab.commands.common.json_view import Node
+from natslab.commands.common.protocol_lines import INBOX, requested
+from natslab.commands.common.quorum import APART
+from natslab.commands.common.unreachable import absent, states_of
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.sources.survey.observer import decode_reply
 from natslab.sources.survey.paging import ROLL_CALL, SMALL, Json, Pager
 from natslab.tape.subject import matches
-from natslab.text import available, listed
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -12,18 +12,18 @@ from typing import Any
 
 import nats.errors
 
-from natslab.commands.cli import login_files
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, FILE, NUMBER, flag, many, seconds, switch
-from natslab.commands.cli.protocol_lines import requested, value_of
-from natslab.commands.cli.results import one_line
+from natslab._util.files import load_json
+from natslab.clients.direct_get import moment
+from natslab.clients.subject import check_subject
+from natslab.commands.common import login_files
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, FILE, NUMBER, flag, many, seconds, switch
+from natslab.commands.common.protocol_lines import requested, value_of
+from natslab.commands.common.results import one_line
 from natslab.commands.server.ask import Servers
 from natslab.commands.server.check_result import Check, Perf, formatting
 from natslab.commands.server.listing import SERVER
 from natslab.errors import ClientError, CommandError, LabError, NatslabError
-from natslab.files import load_json
-from natslab.servers.clients.direct_get import moment
-from natslab.servers.clients.subject import check_subject
 
 CHECK = SERVER.group(
     "check",

@@ -7,19 +7,19 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from natslab.commands.cli.consumer_lookup import info as consumer_info
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, NUMBER, Number, flag, seconds, switch
-from natslab.commands.cli.names import check_name
-from natslab.commands.cli.protocol_lines import ask, value_of
-from natslab.commands.cli.results import counted, one_line
+from natslab.clients.direct_get import moment
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.keyvalue import KeyValue, check_bucket, check_key
+from natslab.commands.common.consumer_lookup import info as consumer_info
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, NUMBER, Number, flag, seconds, switch
+from natslab.commands.common.names import check_name
+from natslab.commands.common.protocol_lines import ask, value_of
+from natslab.commands.common.results import counted, one_line
 from natslab.commands.server.check import CHECK, expression, span
 from natslab.commands.server.check_result import Check, Perf
 from natslab.commands.stream.manage import info_of, list_streams
 from natslab.errors import ClientError
-from natslab.servers.clients.direct_get import moment
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.keyvalue import KeyValue, check_bucket, check_key
 
 _OFF = Number(-1)
 _NO_MESSAGE = 10037

@@ -8,9 +8,7 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.flags import FILE, flag, together
-from natslab.commands.cli.results import Result, one_line, rows_text
-from natslab.escaping import (
+from natslab._util.escaping import (
     escape_line,
     json_text,
     nagios_label,
@@ -18,6 +16,8 @@ from natslab.escaping import (
     prometheus_label,
     prometheus_name,
 )
+from natslab.commands.common.flags import FILE, flag, together
+from natslab.commands.common.results import Result, one_line, rows_text
 from natslab.servers.process.disk import write
 
 CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2}

@@ -9,18 +9,18 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, FORCE, JSON, flag, many, need_force, seconds
-from natslab.commands.cli.leadership import Lead, Led, until
-from natslab.commands.cli.protocol_lines import ask, requested
-from natslab.commands.cli.results import Text, one_line
+from natslab._util.text import available, quoted
+from natslab.clients.jsapi import Api
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, FORCE, JSON, flag, many, need_force, seconds
+from natslab.commands.common.leadership import Lead, Led, until
+from natslab.commands.common.protocol_lines import ask, requested
+from natslab.commands.common.results import Text, one_line
 from natslab.commands.server.ask import Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.report import OURS
 from natslab.commands.server.request import tell
 from natslab.errors import CommandError, Timeout
-from natslab.servers.clients.jsapi import Api
-from natslab.text import available, quoted
 
 CLUSTER = SERVER.group(
     "cluster", "r", "raft", help="The meta group of JetStream, and connections in a cluster."

@@ -6,18 +6,18 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, need_force, switch
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.protocol_lines import requested
-from natslab.commands.cli.report import bar
-from natslab.commands.cli.results import Text, one_line
-from natslab.commands.cli.unreachable import states_of
+from natslab._util.text import available, quoted, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, need_force, switch
+from natslab.commands.common.info import Facts
+from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.report import bar
+from natslab.commands.common.results import Text, one_line
+from natslab.commands.common.unreachable import states_of
 from natslab.commands.server.ask import Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.request import tell
 from natslab.errors import CommandError, ServerError
-from natslab.text import available, quoted, size
 
 CONFIG = SERVER.group("config", help="The configuration of servers.")
 

@@ -9,14 +9,14 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NUMBER, flag, switch
-from natslab.commands.cli.report import Column, Part, Report, full, ordered, shown
-from natslab.commands.cli.results import one_line
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import NUMBER, flag, switch
+from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
+from natslab.commands.common.results import one_line
 from natslab.commands.server.ask import ALL, ARCHIVE, LIMIT, Answer, Servers, limiting, polled
 from natslab.commands.server.report import REPORT, asked
 from natslab.servers.cluster.upgrading import required_level
-from natslab.text import size
 
 _MOST = 10_000  # accounts of one server in one answer
 

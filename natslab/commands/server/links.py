@@ -8,13 +8,13 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag
-from natslab.commands.cli.report import Column, Part, Report, full, ordered, shown
-from natslab.commands.cli.results import one_line
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag
+from natslab.commands.common.report import Column, Part, Report, full, ordered, shown
+from natslab.commands.common.results import one_line
 from natslab.commands.server.ask import LIMIT, Answer, limiting, polled
 from natslab.commands.server.report import REPORT, asked
-from natslab.text import size
 
 
 @dataclass

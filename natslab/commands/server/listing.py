@@ -8,16 +8,16 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import NUMBER, flag, switch
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Rows, Text
-from natslab.commands.cli.unreachable import absent, states_of
+from natslab._util.text import available, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import NUMBER, flag, switch
+from natslab.commands.common.info import Facts
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Rows, Text
+from natslab.commands.common.unreachable import absent, states_of
 from natslab.commands.server.ask import ALL, ARCHIVE, Servers, polled
 from natslab.commands.server.mapping import Mapping
 from natslab.errors import CommandError, ServerError
-from natslab.text import available, size
 
 SERVER = NATS.group("server", "srv", "sys", "system", help="What the servers say about themselves.")
 

@@ -9,9 +9,9 @@ import random
 import re
 from collections.abc import Callable
 
+from natslab._util.subjects import covers
+from natslab.clients.subject import check_subject
 from natslab.errors import CommandError
-from natslab.servers.clients.subject import check_subject
-from natslab.subjects import covers
 
 _HINT = 'For example: %nats server mapping "ord.*.*" "shop.{{wildcard(2)}}.{{wildcard(1)}}" ord.1.2'
 _INTEGER = re.compile(r"[+-]?[0-9]{1,100}")

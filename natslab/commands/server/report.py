@@ -8,15 +8,15 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.expression import condition
-from natslab.commands.cli.flags import JSON, NUMBER, flag, switch
-from natslab.commands.cli.report import Column, Part, Report, bar, full, largest, ordered, shown
-from natslab.commands.cli.results import counted, one_line
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.expression import condition
+from natslab.commands.common.flags import JSON, NUMBER, flag, switch
+from natslab.commands.common.report import Column, Part, Report, bar, full, largest, ordered, shown
+from natslab.commands.common.results import counted, one_line
 from natslab.commands.server.ask import ALL, LIMIT, Answer, Servers, limiting, polled
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
-from natslab.text import size
 
 REPORT = SERVER.group(
     "report",

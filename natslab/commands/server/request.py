@@ -12,18 +12,18 @@ from typing import Any
 import click
 import nats.errors
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, NUMBER, Number, flag, many, switch, together
-from natslab.commands.cli.protocol_lines import requested
-from natslab.commands.cli.results import Result, Text, one_line
+from natslab._util.escaping import json_text
+from natslab._util.files import load_json
+from natslab._util.text import available, listed
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, NUMBER, Number, flag, many, switch, together
+from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.results import Result, Text, one_line
 from natslab.commands.server.ask import ALL, ARCHIVE, Answer, Servers, polled
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.report import health_body, usual_account
 from natslab.errors import ClientError, CommandError, Timeout
-from natslab.escaping import json_text
-from natslab.files import load_json
 from natslab.servers.process.disk import write
-from natslab.text import available, listed
 
 _CID = Number(1)
 _WAIT = click.argument("wait", required=False, type=NUMBER)

@@ -11,17 +11,17 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, Number, flag, switch
-from natslab.commands.cli.registry import NATS
-from natslab.commands.cli.results import Rows, one_line
+from natslab._util.escaping import csv_cell, escape_controls
+from natslab._util.text import listed, size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, Number, flag, switch
+from natslab.commands.common.registry import NATS
+from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.watching import Watching
 from natslab.commands.server.ask import Servers, polled
 from natslab.commands.server.report import OURS
 from natslab.errors import CommandError
-from natslab.escaping import csv_cell, escape_controls
 from natslab.servers.process.disk import write
-from natslab.text import listed, size
 
 _SORTS = [
     "cid", "start", "subs", "pending", "msgs_to", "msgs_from", "bytes_to", "bytes_from", "last", "idle",

@@ -11,16 +11,16 @@ from typing import Any
 import click
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import DURATION, NUMBER, flag, switch
-from natslab.commands.cli.protocol_lines import requested
-from natslab.commands.cli.results import Rows, one_line
+from natslab._util.text import size
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import DURATION, NUMBER, flag, switch
+from natslab.commands.common.protocol_lines import requested
+from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.job import sync
 from natslab.commands.jobs.watching import Watching
 from natslab.commands.server.ask import Servers, ask_all, polled
 from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
-from natslab.text import size
 
 _EVERY = 1.0  # seconds
 _MOST = 10_000  # requests of one kind whose times are kept

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.commands.cli.registry import NATS
+from natslab.commands.common.registry import NATS
 
 SERVICE = NATS.group(
     "service",

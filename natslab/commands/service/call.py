@@ -6,14 +6,14 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, flag, switch
-from natslab.commands.cli.results import Reply, one_line
+from natslab._util.text import available
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, flag, switch
+from natslab.commands.common.results import Reply, one_line
 from natslab.commands.core.message import HEADER
 from natslab.commands.core.messaging import request
 from natslab.commands.service import SERVICE, discovery
 from natslab.errors import CommandError
-from natslab.text import available
 
 
 @SERVICE.verb(

@@ -6,15 +6,15 @@ from typing import Any
 
 import nats.errors
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.protocol_lines import INBOX, requested
-from natslab.commands.cli.results import one_line
+from natslab._util.files import load_json
+from natslab._util.text import command
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.protocol_lines import INBOX, requested
+from natslab.commands.common.results import one_line
 from natslab.commands.core.messaging import answers
 from natslab.errors import CommandError, NoResponders
-from natslab.files import load_json
-from natslab.servers.clients.subject import check_subject
 from natslab.tape.event import Snap
-from natslab.text import command
 
 _ALL = 1_000_000  # more instances than anybody runs
 _COUNTERS = ("subject", "queue_group", "num_requests", "num_errors", "processing_time")

@@ -8,13 +8,13 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import JSON, flag
-from natslab.commands.cli.info import Facts
-from natslab.commands.cli.results import Rows, one_line, rows_text
+from natslab._util.text import command, count_of
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import JSON, flag
+from natslab.commands.common.info import Facts
+from natslab.commands.common.results import Rows, one_line, rows_text
 from natslab.commands.service import SERVICE, discovery
 from natslab.errors import CommandError
-from natslab.text import command, count_of
 
 _NAME = click.argument("service")
 _ID = click.argument("id", required=False)

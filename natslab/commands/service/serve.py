@@ -13,9 +13,9 @@ from nats.micro import add_service
 from nats.micro.request import Request, ServiceError
 from nats.micro.service import Service
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import flag
-from natslab.commands.cli.results import Message, one_line
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import flag
+from natslab.commands.common.results import Message, one_line
 from natslab.commands.core.message import HEADER, header_of
 from natslab.commands.jobs.job import Answer, Replies, Worker
 from natslab.commands.jobs.reply_handler import Handler

@@ -19,18 +19,7 @@ import click
 import nats.errors
 from nats.aio.msg import Msg
 
-from natslab.commands.cli.config_schema import STREAM as FIELDS
-from natslab.commands.cli.config_schema import read_file
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, NUMBER, SIZE, flag, many, switch
-from natslab.commands.cli.info import Info, Pairs, StreamInfo
-from natslab.commands.cli.names import check_name
-from natslab.commands.cli.protocol_lines import INBOX, ask
-from natslab.commands.cli.results import Result
-from natslab.commands.stream.config_flags import place
-from natslab.commands.stream.manage import STREAM, found, info_of, named
-from natslab.errors import ClientError, CommandError, Timeout
-from natslab.files import (
+from natslab._util.files import (
     LimitError,
     creating_folder,
     is_temporary,
@@ -38,11 +27,22 @@ from natslab.files import (
     read_json,
     writing_together,
 )
-from natslab.servers.clients.client import untraced
-from natslab.servers.clients.jsapi import Api, JetStreamError, refusal
-from natslab.servers.clients.jserrors import explain
+from natslab._util.text import quoted, size
+from natslab.clients.client import untraced
+from natslab.clients.jsapi import Api, JetStreamError, refusal
+from natslab.clients.jserrors import explain
+from natslab.commands.common.config_schema import STREAM as FIELDS
+from natslab.commands.common.config_schema import read_file
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, NUMBER, SIZE, flag, many, switch
+from natslab.commands.common.info import Info, Pairs, StreamInfo
+from natslab.commands.common.names import check_name
+from natslab.commands.common.protocol_lines import INBOX, ask
+from natslab.commands.common.results import Result
+from natslab.commands.stream.config_flags import place
+from natslab.commands.stream.manage import STREAM, found, info_of, named
+from natslab.errors import ClientError, CommandError, Timeout
 from natslab.servers.process.disk import folder, refused
-from natslab.text import quoted, size
 
 _INNER = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 

@@ -7,10 +7,12 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FORCE, flag, switch
-from natslab.commands.cli.leader_balance import Balanced, balanced
-from natslab.commands.cli.leadership import (
+from natslab._util.text import available, command, listed
+from natslab.clients.jsapi import JetStreamError
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FORCE, flag, switch
+from natslab.commands.common.leader_balance import Balanced, balanced
+from natslab.commands.common.leadership import (
     Lead,
     Led,
     cluster_at,
@@ -20,14 +22,12 @@ from natslab.commands.cli.leadership import (
     prefer,
     until,
 )
-from natslab.commands.cli.names import pick_stream
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.results import Text, one_line
+from natslab.commands.common.names import pick_stream
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.results import Text, one_line
 from natslab.commands.stream.manage import STREAM, info_of, named
 from natslab.commands.stream.report import filtering, matching
 from natslab.errors import CommandError
-from natslab.servers.clients.jsapi import JetStreamError
-from natslab.text import available, command, listed
 
 CLUSTER = STREAM.group("cluster", "c", help="Who leads a stream, and on which servers its replicas are.")
 

@@ -8,8 +8,9 @@ from typing import Any, TypeVar
 
 import click
 
-from natslab.commands.cli.config_schema import SOURCE, STREAM, agree, read_config, read_file
-from natslab.commands.cli.flags import (
+from natslab.clients.subject import check_subject
+from natslab.commands.common.config_schema import SOURCE, STREAM, agree, read_config, read_file
+from natslab.commands.common.flags import (
     FILE,
     MESSAGE_SIZE,
     NANOS,
@@ -22,7 +23,6 @@ from natslab.commands.cli.flags import (
     switch,
 )
 from natslab.errors import CommandError
-from natslab.servers.clients.subject import check_subject
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -6,13 +6,16 @@ new it leaves what is there; max_msgs_per_subject and max_age are applied with e
 
 from __future__ import annotations
 
-import datetime
+import time
 from collections.abc import Mapping
 from typing import Any
 
-from natslab.commands.cli.results import counted
-from natslab.servers.clients.jsapi import Api
-from natslab.text import duration, size
+from natslab._util.text import duration, size
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.jsapi import Api
+from natslab.commands.common.results import counted
 
 
 async def subjects_of(api: Api, stream: str, filter: str) -> dict[str, int]:
@@ -57,5 +60,4 @@ async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -
 
 def _age(stored: str) -> int:
     """Nanoseconds since then."""
-    then = datetime.datetime.fromisoformat(stored)
-    return round((datetime.datetime.now(datetime.UTC) - then).total_seconds() * 1e9)
+    return round((time.time() - unix_time(stored)) * 1e9)

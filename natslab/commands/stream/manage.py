@@ -8,11 +8,15 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.config_schema import STREAM as FIELDS
-from natslab.commands.cli.config_schema import agree
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import FILE, FORCE, JSON, NUMBER, flag, need_force, switch
-from natslab.commands.cli.info import (
+from natslab._util.escaping import json_text
+from natslab._util.text import command, figure, listed, quoted, size
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.subject import check_subject
+from natslab.commands.common.config_schema import STREAM as FIELDS
+from natslab.commands.common.config_schema import agree
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import FILE, FORCE, JSON, NUMBER, flag, need_force, switch
+from natslab.commands.common.info import (
     STREAM_INFO,
     Change,
     Listing,
@@ -22,11 +26,11 @@ from natslab.commands.cli.info import (
     changes,
     difference,
 )
-from natslab.commands.cli.names import among_all, check_name, is_internal, pick_stream, unshown
-from natslab.commands.cli.protocol_lines import ask, value_of
-from natslab.commands.cli.registry import NATS, impossible
-from natslab.commands.cli.replication import NEW, SOON, calm, made_of
-from natslab.commands.cli.results import Result, Text, counted, one_line
+from natslab.commands.common.names import among_all, check_name, is_internal, pick_stream, unshown
+from natslab.commands.common.protocol_lines import ask, value_of
+from natslab.commands.common.registry import NATS, impossible
+from natslab.commands.common.replication import NEW, SOON, calm, made_of
+from natslab.commands.common.results import Result, Text, counted, one_line
 from natslab.commands.stream import offline
 from natslab.commands.stream.config_flags import (
     FILE_OF_CONFIG,
@@ -40,11 +44,7 @@ from natslab.commands.stream.config_flags import (
 )
 from natslab.commands.stream.loss import loss, subjects_of
 from natslab.errors import CommandError, Timeout
-from natslab.escaping import json_text
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.subject import check_subject
 from natslab.servers.process.disk import write
-from natslab.text import command, figure, listed, quoted, size
 
 STREAM = NATS.group(
     "stream", "str", "st", "ms", "s", help="Streams: what JetStream stores.", shared=among_all

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import NatslabError, Timeout
-from natslab.servers.clients.jsapi import Api, JetStreamError
 
 _OFFLINE = 10118
 _PAUSE = 0.2  # seconds

@@ -11,19 +11,19 @@ from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.flags import COUNT, DURATION, JSON, NUMBER, flag, switch
-from natslab.commands.cli.names import pick_stream
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.results import Message, Result, decoded, one_line, plain
+from natslab._util.text import quoted
+from natslab.clients.direct_get import Reader
+from natslab.clients.headers import without_trace
+from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, JSON, NUMBER, flag, switch
+from natslab.commands.common.names import pick_stream
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.results import Message, Result, decoded, one_line, plain
 from natslab.commands.jobs.external_program import Program
 from natslab.commands.stream.manage import STREAM, named
 from natslab.errors import CommandError
-from natslab.servers.clients.direct_get import Reader
-from natslab.servers.clients.headers import without_trace
-from natslab.servers.clients.jsapi import Api, JetStreamError
-from natslab.servers.clients.subject import check_subject
-from natslab.text import quoted
 
 
 class StoredMessage(Message):

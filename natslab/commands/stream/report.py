@@ -3,28 +3,31 @@
 from __future__ import annotations
 
 import asyncio
-import datetime
+import time
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
 import click
 
-from natslab.commands.cli.context import Context
-from natslab.commands.cli.expression import condition
-from natslab.commands.cli.flags import DURATION, FILE, JSON, NUMBER, Number, flag, switch, together
-from natslab.commands.cli.info import STREAM_INFO, Info, Listing, Names, Pairs, Reported
-from natslab.commands.cli.leadership import Lead
-from natslab.commands.cli.names import is_internal, unshown
-from natslab.commands.cli.protocol_lines import ask
-from natslab.commands.cli.report import bar
-from natslab.commands.cli.results import Result, one_line, rows_text
+from natslab._util.text import figure, size
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.jsapi import Api
+from natslab.clients.subject import check_subject
+from natslab.commands.common.context import Context
+from natslab.commands.common.expression import condition
+from natslab.commands.common.flags import DURATION, FILE, JSON, NUMBER, Number, flag, switch, together
+from natslab.commands.common.info import STREAM_INFO, Info, Listing, Names, Pairs, Reported
+from natslab.commands.common.leadership import Lead
+from natslab.commands.common.names import is_internal, unshown
+from natslab.commands.common.protocol_lines import ask
+from natslab.commands.common.report import bar
+from natslab.commands.common.results import Result, one_line, rows_text
 from natslab.commands.stream.loss import subjects_of
 from natslab.commands.stream.manage import ALL, STREAM, info_of, list_streams, named, not_there, table
-from natslab.servers.clients.jsapi import Api
-from natslab.servers.clients.subject import check_subject
 from natslab.servers.process.disk import write
-from natslab.text import figure, size
 
 COLUMNS = [
     "Stream", "Storage", "Placement", "Consumers", "Messages", "Bytes", "Lost", "Deleted", "API Level",
@@ -310,15 +313,7 @@ def _age(info: dict[str, Any], stamp: str | None) -> float:
     """Seconds since the stamp, by the server's clock; what never happened is as old as the stream."""
     if not stamp or stamp.startswith("0001-"):
         stamp = info.get("created", "")
-    now = info.get("ts") or datetime.datetime.now(datetime.UTC).isoformat()
-    return (_time(now) - _time(stamp)).total_seconds()
-
-
-def _time(stamp: str) -> datetime.datetime:
-    # The server writes nanoseconds; Python reads microseconds.
-    whole, _, rest = stamp.rstrip("Z").partition(".")
-    found = datetime.datetime.fromisoformat(f"{whole}.{(rest + '000000')[:6]}" if "+" not in stamp else stamp)
-    return found if found.tzinfo else found.replace(tzinfo=datetime.UTC)
+    return (unix_time(info.get("ts")) or time.time()) - unix_time(stamp)
 
 
 @STREAM.verb(

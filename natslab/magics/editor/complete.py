@@ -14,7 +14,7 @@ from natslab.errors import NatslabError
 if TYPE_CHECKING:
     import click
 
-    from natslab.commands.cli.registry import Group, Verb
+    from natslab.commands.common.registry import Group, Verb
     from natslab.sources.diagnosis.reports import Key, Round
 
 _LINE = re.compile(r"^\s*(?:[\w.,\s()\[\]]+=\s*)?%{1,2}(nats|natslab|js)(?:\s+(.*))?$", re.DOTALL)
@@ -103,9 +103,9 @@ def complete(tree: str, text: str, kept: Kept | None = None) -> tuple[list[Found
     """
     import click
 
-    from natslab.commands.cli import registry as trees
-    from natslab.commands.cli import shell_words
-    from natslab.commands.cli.flags import File
+    from natslab.commands.common import registry as trees
+    from natslab.commands.common import shell_words
+    from natslab.commands.common.flags import File
     from natslab.errors import CommandError
 
     before, typed = fragment(text)
@@ -219,9 +219,9 @@ def _names(verb: str, what: str, group: str, given: list[str], kept: Kept | None
 
     `verb`, `group`: where it stands; `given`: the arguments before it.
     """
-    from natslab import labs
-    from natslab.commands.cli import stored_context
+    from natslab.commands.common import stored_context
     from natslab.errors import LabError
+    from natslab.session import DEFAULT_SESSION
     from natslab.views import _contract as views
 
     if what == "name" and verb in ("view", "picture"):
@@ -229,13 +229,13 @@ def _names(verb: str, what: str, group: str, given: list[str], kept: Kept | None
     if what == "context" or (verb, what, group) in _CONTEXT:
         return [(name, "context") for name in stored_context.names()]
     if (verb, group) == ("use", "natslab"):
-        attached = [(labs.attached.name, "attached, not ours")] if labs.attached else []
-        return [("lab", "the lab"), *attached] if labs.lab else attached
-    if (there := labs.remote()) is not None:
+        attached = [(DEFAULT_SESSION.attached.name, "attached, not ours")] if DEFAULT_SESSION.attached else []
+        return [("lab", "the lab"), *attached] if DEFAULT_SESSION.lab else attached
+    if (there := DEFAULT_SESSION.remote) is not None:
         kept = _Reported(there.survey.round)
     keeps = group in ("stream", "consumer", "kv", "object", "counter") or what in ("stream", "consumer")
     try:
-        lab = labs.current()
+        lab = DEFAULT_SESSION.require_lab()
     except LabError:
         return (_kept(kept, what, group, given) or []) if keeps and kept is not None else []
     if what in ("preferred", "peer") and given:

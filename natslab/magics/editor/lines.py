@@ -13,9 +13,9 @@ from typing import Any
 import click
 
 from natslab.commands.catalogue import load
-from natslab.commands.cli import registry as trees
-from natslab.commands.cli.registry import Group, Verb
-from natslab.commands.cli.shell_words import sentence
+from natslab.commands.common import registry as trees
+from natslab.commands.common.registry import Group, Verb
+from natslab.commands.common.shell_words import sentence
 from natslab.errors import CommandError, NatslabError
 from natslab.magics.editor.complete import complete as candidates
 from natslab.magics.editor.complete import line_of

@@ -59,13 +59,13 @@ class CommTargets:
 
     def dock(self, view: Any, side: str) -> bool:
         """Put a view beside the notebook of the cell that runs; False when nobody there can."""
-        from natslab import front
+        from natslab import frontend
 
         session = self._session()
         since = max(self._greeted, self._asked.setdefault(session, time.monotonic()))
         while self._hub is None or not self._hub.dock(view, side, session):
             # Cells run as soon as a notebook is open, or all at once: the page comes meanwhile.
-            if time.monotonic() - since > SOON or not front.looked_at():
+            if time.monotonic() - since > SOON or not frontend.is_interactive():
                 return False
             time.sleep(0.02)
         return True

@@ -16,7 +16,6 @@ import contextlib
 from collections.abc import Callable
 from typing import Any
 
-from natslab import labs
 from natslab.attached import Attached
 from natslab.drawing.svg import STATIC
 from natslab.errors import LabError, NatslabError
@@ -25,6 +24,7 @@ from natslab.loop import loop
 from natslab.magics.panel.comms import data_of, let_go
 from natslab.playback.html_page import stylesheet
 from natslab.playback.stage_protocol import Frames
+from natslab.session import DEFAULT_SESSION
 
 
 class Docked:
@@ -80,9 +80,9 @@ class Docked:
 
     def _shown(self) -> Lab | Attached:
         if not self._attached:
-            with labs.pinned(None):
-                return labs.current()
-        if (there := labs.attached) is None or there.name != self._attached:
+            with DEFAULT_SESSION.pinned(None):
+                return DEFAULT_SESSION.require_lab()
+        if (there := DEFAULT_SESSION.attached) is None or there.name != self._attached:
             raise LabError(f"{self._attached} is not attached.", "Attach it again: %natslab attach")
         return there
 

@@ -28,9 +28,8 @@ from typing import Any
 
 import msgspec
 
-from natslab import labs
 from natslab.attached import Attached
-from natslab.commands.cli.results import one_line
+from natslab.commands.common.results import one_line
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
 from natslab.magics.editor import lines
@@ -39,6 +38,7 @@ from natslab.magics.panel.attached import AttachedFacts
 from natslab.magics.panel.comms import data_of, let_go, stay_off_the_shell
 from natslab.magics.panel.docked import Docked
 from natslab.magics.panel.inspect import inspect
+from natslab.session import DEFAULT_SESSION
 
 VERSION = 1
 HERTZ = 2.0  # snapshots a second, at most
@@ -147,7 +147,7 @@ class PanelSession:
         while len(self._panels) > MOST:
             del self._panels[next(iter(self._panels))]
         if not self._stops:
-            self._stops = [labs.listen(lambda: loop().post(self._other_lab))]
+            self._stops = [DEFAULT_SESSION.on_target_change(lambda: loop().post(self._other_lab))]
             self._other_lab()
 
     def _tell(self, message: Mapping[str, Any]) -> None:
@@ -162,7 +162,7 @@ class PanelSession:
             old.end()
         self._docked[docked.key] = docked
         if not self._stops:
-            self._stops = [labs.listen(lambda: loop().post(self._other_lab))]
+            self._stops = [DEFAULT_SESSION.on_target_change(lambda: loop().post(self._other_lab))]
             self._other_lab()
         docked.follow()
 
@@ -190,7 +190,7 @@ class PanelSession:
             self._task = None
 
     def _other_lab(self) -> None:
-        lab, there = labs.lab, labs.chosen()
+        lab, there = DEFAULT_SESSION.lab, DEFAULT_SESSION.selected
         self._attached = AttachedFacts(there) if there is not None else None
         if lab is not (self._facts.lab if self._facts else None):
             for stop in self._of_lab:
@@ -219,7 +219,11 @@ class PanelSession:
         return {
             "version": VERSION,
             "views_there": self._catalogue,
-            "places": [snapshot.place(one) for one in (labs.lab, labs.attached) if one is not None],
+            "places": [
+                snapshot.place(one)
+                for one in (DEFAULT_SESSION.lab, DEFAULT_SESSION.attached)
+                if one is not None
+            ],
             **(shown.snapshot() if shown is not None else {"lab": None}),
         }
 
@@ -292,7 +296,7 @@ class PanelSession:
             loop().post(self._dirty.set)
 
     def _do(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        with labs.pinned(_meant(data["on"])) if data.get("on") else contextlib.nullcontext():
+        with DEFAULT_SESSION.pinned(_meant(data["on"])) if data.get("on") else contextlib.nullcontext():
             result = self._run(str(data.get("line", ""))[:10_000])
             return {"said": _said(result), "lab": _began()}
 
@@ -338,9 +342,9 @@ def _refused(e: Exception) -> dict[str, str]:
 
 def _meant(began: object) -> Attached | None:
     """The attached NATS that began then, or None for the lab. Raises LabError when it is neither."""
-    if (there := labs.attached) is not None and snapshot.began(there) == began:
+    if (there := DEFAULT_SESSION.attached) is not None and snapshot.began(there) == began:
         return there
-    if (lab := labs.lab) is not None and snapshot.began(lab) == began:
+    if (lab := DEFAULT_SESSION.lab) is not None and snapshot.began(lab) == began:
         return None
     raise LabError("The NATS that this click was for is gone.", "Look at what the panel shows now.")
 
@@ -348,7 +352,7 @@ def _meant(began: object) -> Attached | None:
 def _began() -> float:
     """When the NATS that lines go to began; 0 when there is none."""
     try:
-        return snapshot.began(labs.target())
+        return snapshot.began(DEFAULT_SESSION.target())
     except LabError:
         return 0
 

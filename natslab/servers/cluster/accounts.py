@@ -9,16 +9,16 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.listeners import Listeners
+from natslab._util.redaction import keep
+from natslab._util.subjects import overlaps
+from natslab._util.text import available, listed, quoted
+from natslab.clients.subject import check_subject
 from natslab.errors import LabError
-from natslab.listeners import Listeners
-from natslab.secrecy import keep
-from natslab.servers.clients.subject import check_subject
 from natslab.servers.cluster import rollout
 from natslab.servers.cluster.credentials import Credentials
 from natslab.servers.config import tenancy
 from natslab.servers.config.server import LAB, LEARNER, SYS, Account, Export, Import, Limits, User
-from natslab.subjects import overlaps
-from natslab.text import available, listed, quoted
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

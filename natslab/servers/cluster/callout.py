@@ -20,16 +20,16 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab import secrecy
+from natslab._util import redaction
+from natslab.auth import claims, keys
+from natslab.auth.grant import AuthRequest, Grant
+from natslab.auth.logins.decision import Decision
+from natslab.clients.subject import check_subject
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
-from natslab.servers.authority import claims, keys
-from natslab.servers.authority.grant import AuthRequest, Grant
-from natslab.servers.clients.subject import check_subject
 from natslab.servers.config import callout as config
 from natslab.servers.config.server import TRACES, Account, Config, User
 from natslab.servers.config.tenancy import may_trace
-from natslab.servers.logins.decision import Decision
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -50,7 +50,7 @@ class Callout:
         self.decisions: deque[Decision] = deque(maxlen=_KEPT)
         self._fleet = fleet
         self._seed = keys.fresh("account")
-        self.login = {"user": config.USER, "password": secrecy.keep(secrets.token_hex(16))}
+        self.login = {"user": config.USER, "password": redaction.keep(secrets.token_hex(16))}
         self._decide: Decide = self._by_token
         self._tokens: dict[str, dict[str, Any]] = {}
         self._connections: set[Client] = set()
@@ -62,7 +62,7 @@ class Callout:
 
     def issue(self, user: str, **more: Any) -> str:
         """A new access token for `user`; `more` are its other claims, such as role="cook"."""
-        token = secrecy.keep(secrets.token_hex(16))
+        token = redaction.keep(secrets.token_hex(16))
         self._tokens[token] = {**more, "sub": user}
         return token
 
@@ -254,5 +254,5 @@ def _reason(error: Exception, request: AuthRequest) -> str:
     said = str(error) if isinstance(error, PermissionError) else f"{kind}: {error}"
     said = error.what if isinstance(error, NatslabError) else said
     for secret in filter(None, (request.token, request.password)):
-        said = re.sub(rf"(?<![a-zA-Z]){re.escape(secret)}(?![a-zA-Z])", secrecy.MASK, said)
-    return " ".join(secrecy.hidden(said).split())[:200].rstrip(":.") or kind
+        said = re.sub(rf"(?<![a-zA-Z]){re.escape(secret)}(?![a-zA-Z])", redaction.MASK, said)
+    return " ".join(redaction.hidden(said).split())[:200].rstrip(":.") or kind

@@ -34,7 +34,7 @@ class Credentials:
         if self._auth == "jwt":  # the operator writes the file
             return {"user_credentials": str(self._folder / f"{name}.creds")}, {"password": ""}
         if self._auth == "nkeys":
-            from natslab.servers.authority import keys, store
+            from natslab.auth import keys, store
 
             seed, file = keys.fresh("user"), self._folder / f"{name}.nk"
             store.write(file, seed)

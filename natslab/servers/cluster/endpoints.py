@@ -6,13 +6,13 @@ import asyncio
 import ssl
 from typing import TYPE_CHECKING, Any
 
+from natslab.auth.logins.attempt import Reason
+from natslab.clients.mqtt import MqttClient
 from natslab.errors import ClientError, LabError
-from natslab.servers.clients.mqtt import MqttClient
-from natslab.servers.logins.attempt import Reason
 from natslab.servers.process.server import Server
 
 if TYPE_CHECKING:
-    from natslab.servers.clients.websocket import WebSocketClient
+    from natslab.clients.websocket import WebSocketClient
     from natslab.servers.cluster.fleet import Fleet
 
 
@@ -66,7 +66,7 @@ class WebSocket(Endpoint):
         self, name: str, *, origin: str | None = None, user: str = "app", token: str = ""
     ) -> WebSocketClient:
         """Connect as a page of `origin` would: as a `user` of the lab, or by `token`. Raises ClientError."""
-        from natslab.servers.clients.websocket import WebSocketClient, handshake  # tornado is slow to load
+        from natslab.clients.websocket import WebSocketClient, handshake  # tornado is slow to load
 
         login = self._fleet.login(user)
         client = WebSocketClient(await handshake(self.url, origin, self.tls and login["tls"]))

@@ -17,8 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from nats.aio.client import Client
 
+from natslab._util.listeners import Listeners
+from natslab._util.text import release
 from natslab.errors import LabError, ServerError
-from natslab.listeners import Listeners
 from natslab.servers.cluster import membership
 from natslab.servers.cluster.accounts import Accounts
 from natslab.servers.cluster.names import Names
@@ -37,11 +38,10 @@ from natslab.servers.process.supervisor import Supervisor
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import Carrier
 from natslab.servers.proxy.wires import End, Wiring
-from natslab.text import release
 
 if TYPE_CHECKING:
-    from natslab.servers.authority.lab_operator import LabOperator
     from natslab.servers.cluster.callout import Callout
+    from natslab.servers.cluster.operator import LabOperator
     from natslab.servers.tls.certificates import Certificates
 
 _NSC = ".natslab.nsc"  # the folder of a lab's operator
@@ -315,7 +315,7 @@ class Fleet:
         return {"servers": urls, **tls, **login}
 
     def _operator(self) -> LabOperator:
-        from natslab.servers.authority.lab_operator import LabOperator  # other labs need no cryptography
+        from natslab.servers.cluster.operator import LabOperator  # other labs need no cryptography
 
         # Streams are stored under the key of their account: a store that keeps them keeps the keys too.
         home = (self.store or self.folder) / _NSC

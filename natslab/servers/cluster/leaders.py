@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from datetime import datetime
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.text import available, command, listed
+from natslab._util.times import (
+    unix_time,
+)
 from natslab.errors import LabError, NobodyLeads, ServerError
 from natslab.servers.cluster.readiness import running
 from natslab.servers.config.server import LEARNER
-from natslab.text import available, command, listed
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -36,7 +38,7 @@ async def meta(fleet: Fleet) -> Group:
         )
     said = await _ask(fleet, running(fleet, names), "raftz")
     claims = [
-        (_since(group.get("leader_since")), name)
+        (unix_time(group.get("leader_since")), name)
         for name, answer in said.items()
         if (group := (answer.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
     ]
@@ -69,7 +71,7 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
             members |= {name, *peers}
             if cluster.get("leader") == name:
                 order = tuple(one for one in fleet.servers if one in peers)
-                claims.append((_since(cluster.get("leader_since")), name, order, domain))
+                claims.append((unix_time(cluster.get("leader_since")), name, order, domain))
             else:
                 claims.append((-1.0, name, (), domain))
     if stream not in known:
@@ -121,8 +123,3 @@ def _streams(answer: dict[str, Any]) -> list[dict[str, Any]]:
         if account.get("name") == LEARNER
         for stream in account.get("stream_detail") or []
     ]
-
-
-def _since(stamp: object) -> float:
-    """When it began to lead, unix seconds; 0 where it is not said: it has it alone."""
-    return datetime.fromisoformat(str(stamp)).timestamp() if stamp else 0.0

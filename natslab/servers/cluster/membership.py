@@ -10,11 +10,11 @@ import shutil
 import time
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.text import available, listed
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 from natslab.servers.cluster.readiness import meta, running
 from natslab.servers.config.topology import MOST
-from natslab.text import available, listed
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from natslab.errors import CommandError
 
 if TYPE_CHECKING:
-    from natslab.servers.authority.lab_operator import LabOperator
+    from natslab.servers.cluster.operator import LabOperator
 
 _KEY = re.compile(r"[AU][A-Z2-7]{55}")
 #: The fields of monitoring's requests that name somebody, and of what kind; those of its answers.

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.text import listed
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
-from natslab.text import listed
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

@@ -7,11 +7,11 @@ import json
 import time
 from typing import TYPE_CHECKING
 
+from natslab._util.text import listed
 from natslab.errors import LabError
 from natslab.servers.cluster import membership
 from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.cluster.readiness import meta
-from natslab.text import listed
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

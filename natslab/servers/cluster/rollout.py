@@ -9,9 +9,9 @@ import json
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from natslab._util.text import size
 from natslab.errors import ServerError
 from natslab.servers.config.server import Account
-from natslab.text import size
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

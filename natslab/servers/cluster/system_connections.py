@@ -13,9 +13,9 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
+from natslab.clients.tls import limit_shutdown
 from natslab.errors import ServerError
 from natslab.servers.process.server import Server
-from natslab.servers.tls.client import limit_shutdown
 
 ANSWER = 2.0  # seconds; monitoring answers take 1 ms, 26 ms with 1000 consumers
 

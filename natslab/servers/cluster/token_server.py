@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from natslab import secrecy
+from natslab._util import redaction
 from natslab.errors import ServerError
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.server import Config
@@ -29,7 +29,7 @@ class TokenServer:
     """A server beside a lab, joined to none: `token` logs in at `url`. Only its logins are on the tape."""
 
     def __init__(self, program: Path, supervisor: Supervisor, folder: Path) -> None:
-        self.token = secrecy.keep(secrets.token_hex(16))
+        self.token = redaction.keep(secrets.token_hex(16))
         config = _TokenConfig(NAME, (), folder / "store", folder / "log", token=self.token)
         self.server = Server(config, program, supervisor, None, _no_system_account, lambda change: None)
 

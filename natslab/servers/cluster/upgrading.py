@@ -8,12 +8,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.text import listed, release
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.cluster.readiness import ready
 from natslab.servers.process import releases
 from natslab.servers.process.server import Server
-from natslab.text import listed, release
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

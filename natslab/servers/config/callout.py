@@ -2,21 +2,22 @@
 
 from __future__ import annotations
 
-import re
-
+from natslab._util.times import (
+    parse_duration,
+)
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.syntax import Settings
 
 #: The service has an account to itself: whoever is in it can read every login's secret.
 ACCOUNT, USER = "AUTH", "auth"
 SUBJECT = "$SYS.REQ.USER.AUTH"
+_DEFAULT_TIMEOUT = 2.0  # seconds; nats-server's own
 
 
 def timeout(settings: Settings) -> float:
     """The seconds for which a server waits for an answer: 1.5, "500ms", "1m30s"."""
-    units = {"ms": 0.001, "m": 60, "h": 3600}
-    parts = re.findall(r"([\d.]+)([a-z]*)", str(settings["authorization"].get("timeout", 2)))
-    return sum(float(number) * units.get(unit, 1) for number, unit in parts)
+    value = str(settings["authorization"].get("timeout"))
+    return parse_duration(value.removeprefix("+")) or _DEFAULT_TIMEOUT
 
 
 def callout_text(issuer: str) -> list[str]:

@@ -16,8 +16,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NoReturn
 
+from natslab._util.files import decoded
 from natslab.errors import LabError
-from natslab.files import decoded
 
 MAX_DEPTH = 30  # maps, lists, includes and environment variables inside each other
 MAX_TEXT = 4 * 1024 * 1024  # characters, with all includes and environment variables

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from natslab._util.escaping import config_string
 from natslab.errors import LabError
-from natslab.escaping import config_string
 
 
 def quote(text: str) -> str:

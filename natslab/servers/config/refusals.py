@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import difflib
 import re
 
+from natslab._util.text import closest
 from natslab.servers.config import keys
 
 _ADVICE = {
@@ -30,10 +30,10 @@ _ADVICE = {
 def advice(said: str, now: str = "nothing has changed") -> str:
     """One sentence; it ends with how things are `now`."""
     if unknown := re.search(r'(?i)unknown field (?:name )?"([^"]+)"', said):
-        near = difflib.get_close_matches(unknown[1].lower(), sorted(keys.all_spellings()), 1, 0.75)
+        near = closest(unknown[1].lower(), sorted(keys.all_spellings()), 0.75)
         do = (
-            f"Perhaps you mean {near[0]}"
-            if near and near[0] != unknown[1].lower()
+            f"Perhaps you mean {near}"
+            if near and near != unknown[1].lower()
             else "No such key belongs in that block"
         )
     else:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal
 
-from natslab import secrecy
+from natslab._util import redaction
 from natslab.errors import LabError
 from natslab.servers.config import links as config_links
 from natslab.servers.config.callout import callout_text
@@ -46,7 +46,7 @@ class Logins:
     @classmethod
     def fresh(cls) -> Logins:
         """New random ones."""
-        return cls(*(secrecy.keep(secrets.token_hex(16)) for _ in range(4)))
+        return cls(*(redaction.keep(secrets.token_hex(16)) for _ in range(4)))
 
 
 @dataclass(frozen=True)
@@ -180,10 +180,6 @@ class Config:
         if account not in kept:
             kept.append(account)
         return dataclasses.replace(self, accounts=tuple(kept))
-
-    def with_mappings(self, mappings: Mappings, account: str = LEARNER) -> Config:
-        """The same with all subject mappings of that account replaced."""
-        return self.with_account(dataclasses.replace(self.account(account), mappings=dict(mappings)))
 
     def text(self) -> str:
         """The file for nats-server, passwords included. Raises LabError for text it cannot say."""

@@ -6,12 +6,12 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from natslab._util.subjects import covers, overlaps
+from natslab._util.text import listed
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
 from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
 from natslab.servers.config.server import LAB, LEARNER, OWN, SYS, TRACES, Account, Export, Import, User
-from natslab.subjects import covers, overlaps
-from natslab.text import listed
 
 _NAME = re.compile(r"[A-Za-z][\w-]{0,31}", re.ASCII)
 _OWN_USER = re.compile(rf"({ALIAS_PREFIX})?(app|sys|watcher)|peer|leaf(-.*)?")

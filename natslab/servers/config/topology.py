@@ -7,22 +7,42 @@ import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal, TypeAlias
+from typing import Literal, TypeAlias, TypedDict, get_args
 
+from natslab._util.text import available
 from natslab.errors import LabError
 from natslab.servers.config import endpoints, tenancy
 from natslab.servers.config import server as server_config
 from natslab.servers.config.links import RANDOM, Cluster, Gateway, Leafs, Remote
 from natslab.servers.config.server import OWN, Account, Config, Logins, Target
 from natslab.servers.config.trust import Trust
-from natslab.text import available
 
 WireType: TypeAlias = Literal["route", "gateway", "leafnode"]
 Ports: TypeAlias = Callable[[WireType, str, str], int]
 
 CLUSTER = "C1"  # what a lab's only cluster is called
 MOST = 9  # servers in one lab
-AUTH = ("users", "nkeys", "jwt", "callout")  # how clients log in, other than with plain passwords
+AuthMode: TypeAlias = Literal["users", "nkeys", "jwt", "callout"]  # besides plain passwords
+AUTH: tuple[str, ...] = get_args(AuthMode)
+Mappings: TypeAlias = Mapping[str, str | Sequence[Target]]
+
+
+class LabOptions(TypedDict, total=False):
+    """The options that labs of every shape accept; `Lab.up` describes them."""
+
+    store: str | Path | None
+    port: int | None
+    max_payload: int
+    mappings: Mappings | None
+    http: bool
+    auth: AuthMode | None
+    tls: bool
+    mutual: bool
+    tls_first: bool
+    websocket: bool
+    origins: Sequence[str]
+    mqtt: bool
+    version: str | None
 
 
 @dataclass(frozen=True)

@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from natslab import secrecy
-from natslab.files import write_atomic
+from natslab._util import redaction
+from natslab._util.files import write_atomic
 from natslab.servers.config import syntax
 from natslab.servers.config.syntax import Settings
 
@@ -41,7 +41,7 @@ def check_file(program: Path, path: Path) -> Verdict:
     if done.returncode:
         output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", done.stderr)
         for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
-            (verdict.warnings if is_warning(line) else verdict.errors).append(secrecy.hidden(line))
+            (verdict.warnings if is_warning(line) else verdict.errors).append(redaction.hidden(line))
     return verdict
 
 

@@ -6,8 +6,8 @@ import errno
 import os
 from pathlib import Path
 
+from natslab._util.files import write_atomic
 from natslab.errors import ServerError
-from natslab.files import write_atomic
 
 _WHY = {
     errno.ENOSPC: ("the disk is full", "Free some space there, or give a folder on another disk."),

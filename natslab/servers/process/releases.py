@@ -12,11 +12,12 @@ import sys
 import sysconfig
 from pathlib import Path
 
+from natslab._util.text import listed
+from natslab._util.xdg import xdg_home
 from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.process import binary
 from natslab.servers.process.supervisor import supervisor
-from natslab.text import listed
 
 #: What a series stands for. Pinned, so that a line means the same on every machine, and offline.
 PINNED = {"2.11": "2.11.11", "2.12": "2.12.8", "2.14": "2.14.6"}
@@ -46,7 +47,7 @@ def program(release: str) -> Path:
     """The program of a release in full. It may install, so not on the loop. Raises ServerError."""
     if release == binary.version():
         return binary.find()
-    root = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache").absolute()
+    root = xdg_home("CACHE").absolute()
     cached = root / "natslab" / f"{release}-{sysconfig.get_platform()}" / "nats-server"
     if not _is(cached, release):
         try:

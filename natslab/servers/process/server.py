@@ -17,7 +17,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
-from natslab import secrecy
+from natslab._util import redaction
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
@@ -278,7 +278,7 @@ class Server:
         want = grep.casefold() if grep else ""
         return [
             line
-            for line in parse_log(secrecy.hidden(self._read_log()))
+            for line in parse_log(redaction.hidden(self._read_log()))
             if (since is None or line.time >= since)
             and grave.index(line.level) >= least
             and want in line.text.casefold()
@@ -290,7 +290,7 @@ class Server:
 
     def logged_problems(self, offset: int) -> list[str]:
         """Return the warnings and errors in its log after `offset` bytes."""
-        lines = parse_log(secrecy.hidden(self._read_log(offset)))
+        lines = parse_log(redaction.hidden(self._read_log(offset)))
         return [self._plain(line.text) for line in lines if line.level in ("warn", "error")]
 
     async def config_warnings(self) -> list[str]:

@@ -6,12 +6,12 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 
+from natslab._util.listeners import Listeners
+from natslab._util.text import listed
 from natslab.errors import LabError
-from natslab.listeners import Listeners
 from natslab.servers.config.topology import Wire
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import Carrier
-from natslab.text import listed
 
 _SOME = "Start a lab that has some: %natslab down, then %natslab up --servers 3"
 

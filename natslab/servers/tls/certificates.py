@@ -12,6 +12,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
 
+from natslab._util.text import available
+from natslab.clients.tls import ClientContext, client_context
 from natslab.errors import LabError, ServerError
 from natslab.servers.config.overlay import ALIAS_PREFIX
 from natslab.servers.config.server import Config
@@ -19,9 +21,7 @@ from natslab.servers.config.tls import Tls
 from natslab.servers.config.topology import Topology
 from natslab.servers.process import disk
 from natslab.servers.process.server import Server
-from natslab.servers.tls.client import ClientContext, client_context
 from natslab.servers.tls.signing import Authority
-from natslab.text import available
 
 _NAME = re.compile(r"\w[\w@.+-]{0,59}", re.ASCII)
 _LOOPBACK = ("127.0.0.1", "localhost")

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 
 from rapidfuzz.distance import OSA
 
+from natslab._util.subjects import covers, matches, overlaps
+from natslab._util.text import amount, count_of, lasting, listed
 from natslab.sources.diagnosis.consumers import ack_wait, given_up
 from natslab.sources.diagnosis.replication import SKEW
 from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
-from natslab.subjects import covers, matches, overlaps
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, count_of, lasting, listed
 
 BACKLOG = 5000  # messages that may wait for a consumer; the alerting rules use it too
 _BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")

@@ -6,12 +6,15 @@ import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
+from natslab._util.text import amount, command, lasting
+from natslab._util.times import (
+    unix_time,
+)
 from natslab.sources.diagnosis.error_counters import is_error
-from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox, unix
+from natslab.sources.diagnosis.reports import LATELY, Entry, Round, is_inbox
 from natslab.sources.diagnosis.requests import unacknowledged
 from natslab.sources.diagnosis.suspicion import Suspicion, about_client
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, command, lasting
 
 SCRIPT_INTERVAL = 2.0  # seconds between the connections of a script that is only worth a note
 READINGS = 6  # of a queue member before it is judged
@@ -30,8 +33,8 @@ def flapping(now: Round) -> Iterator[Suspicion]:
     recent = (
         entry
         for entry in now.closed.values()
-        if now.at - unix(entry.get("stop")) < 60
-        and unix(entry.get("stop")) - unix(entry.get("start")) < 30
+        if now.at - unix_time(entry.get("stop")) < 60
+        and unix_time(entry.get("stop")) - unix_time(entry.get("start")) < 30
         # A load balancer's probe never logs in.
         and (entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode)
         and entry.get("name") not in ("you", "natslab")  # each line of a command line is a connection
@@ -40,7 +43,9 @@ def flapping(now: Round) -> Iterator[Suspicion]:
     )
     for lives in _programs(recent):
         ends: list[float] = []
-        for stop, start in sorted((unix(entry.get("stop")), unix(entry.get("start"))) for entry in lives):
+        for stop, start in sorted(
+            (unix_time(entry.get("stop")), unix_time(entry.get("start"))) for entry in lives
+        ):
             if not ends or start >= ends[-1]:
                 ends.append(stop)
         if len(ends) >= 5:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from natslab._util.subjects import matches
+from natslab._util.text import amount, count_of, interval, lasting
 from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about, as_summary, most_urgent
 from natslab.sources.diagnosis.thresholds import overruled
-from natslab.subjects import matches
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount, count_of, interval, lasting
 
 PAUSE = 0.5  # seconds between two attempts from which on a nak is taken to have a delay
 ATTEMPTS = 100  # after which a retry with a delay is a loop too

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import listed
 from natslab.sources.diagnosis.reports import LATELY, Round
-from natslab.text import listed
 
 TRENDS = "growth, stalls and error rates, which need two reports 10 s apart"
 

@@ -6,11 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from natslab._util.text import amount, count_of, lasting
+from natslab._util.times import (
+    unix_time,
+)
 from natslab.sources.diagnosis import servers
-from natslab.sources.diagnosis.reports import LATELY, Entry, Round, unix
+from natslab.sources.diagnosis.reports import LATELY, Entry, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount, count_of, lasting
 
 RECENT = 120.0  # seconds within which closed connections count as an ongoing problem
 
@@ -69,7 +72,7 @@ def closed_connections(now: Round) -> Iterator[Suspicion]:
 
 
 def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
-    moments = [now.at - unix(entry.get("stop")) for entry in closes]
+    moments = [now.at - unix_time(entry.get("stop")) for entry in closes]
     times = count_of(len(closes), "time")
     evidence = Evidence(times, f"closed: {reason}", moments=moments[:40], span=600)
     if reason == "Slow Consumer":

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator
 
+from natslab._util.text import amount, lasting, size
 from natslab.sources.diagnosis.reports import BURST, LATELY, Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client, as_summary
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount, lasting, size
 
 MANY = 200  # subscriptions of a connection, consumers of a stream, or connections of a client
 _GROWTH = 3  # the least by which one of them has to have grown

@@ -9,7 +9,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Literal, NamedTuple
 
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round, unix
+from natslab._util.text import amount, lasting, size
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Key, Round
 from natslab.sources.diagnosis.suspicion import (
     Suspicion,
     about,
@@ -19,7 +23,6 @@ from natslab.sources.diagnosis.suspicion import (
     most_urgent,
 )
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, lasting, size
 
 NEARLY_FULL = 0.8  # the share of a limit above which it is reported; the alerting rules use it too
 RATE = 9.0  # seconds; growth over a shorter time means nothing
@@ -291,7 +294,9 @@ _LISTENERS = {
 def expiry(now: Round) -> Iterator[Suspicion]:
     """Yield TLS certificates and account JWTs that have expired, or will within a week."""
     for entry in now.server_stats.values():
-        ends = [(unix(entry.get(f"{path}tls_cert_not_after")), peers) for path, peers in _LISTENERS.items()]
+        ends = [
+            (unix_time(entry.get(f"{path}tls_cert_not_after")), peers) for path, peers in _LISTENERS.items()
+        ]
         if any(end for end, _ in ends):
             end, peers = min(pair for pair in ends if pair[0])
             finding = about_server(entry.server, "expiry", "", Evidence("", ""))

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from natslab._util.text import count_of, listed, natural, size
 from natslab.sources.diagnosis import servers
 from natslab.sources.diagnosis.reports import LATELY, Json, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about_account, about_client, about_server
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import count_of, listed, natural, size
 
 _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 

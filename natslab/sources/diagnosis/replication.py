@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Json, Key, Round, origin_key, unix
+from natslab._util.subjects import overlaps
+from natslab._util.text import amount, count_of, lasting
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import BURST, LATELY, Entry, Json, Key, Round, origin_key
 from natslab.sources.diagnosis.servers import ELECTION, RESTART, absent
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_server
 from natslab.sources.diagnosis.thresholds import overruled
-from natslab.subjects import overlaps
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount, count_of, lasting
 
 SKEW = 5.0  # seconds by which the clocks of two servers may differ
 LAG = 1000  # entries of the RAFT log; one may hold many messages
@@ -140,9 +143,9 @@ def _behind(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | Non
     """A mirror's `lag` is 0 behind a slow link; but what arrived after a report was written before it."""
     if entry.before is None or entry.delta("state.last_seq") <= 0:
         return None
-    name, written = origin["name"], unix(entry.get("state.last_ts"))
+    name, written = origin["name"], unix_time(entry.get("state.last_ts"))
     # A new mirror begins with old messages.
-    if entry.get("mirror") and unix(entry.get("created")) < written < entry.before.at - SKEW:
+    if entry.get("mirror") and unix_time(entry.get("created")) < written < entry.before.at - SKEW:
         age = entry.at - written
         evidence = Evidence(
             lasting(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age

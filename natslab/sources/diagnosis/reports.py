@@ -5,9 +5,12 @@ from __future__ import annotations
 import re
 from collections import deque
 from dataclasses import dataclass, field
-from datetime import datetime
 from functools import cached_property
 from typing import Any, Literal, NamedTuple
+
+from natslab._util.times import (
+    unix_time,
+)
 
 WINDOW = 10.0  # seconds over which differences are taken at least, once so many have passed
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
@@ -76,7 +79,7 @@ class Entry:
 
     def age(self, *paths: str) -> float:
         """Seconds since the first of these timestamps that is there; 0 without any."""
-        return next((max(0.0, self.at - unix(self.get(p))) for p in paths if self.get(p)), 0.0)
+        return next((max(0.0, self.at - unix_time(self.get(p))) for p in paths if self.get(p)), 0.0)
 
     @property
     def subscriptions(self) -> list[Json]:
@@ -227,14 +230,6 @@ class Round:
     @cached_property
     def _origins(self) -> set[str]:
         return {origin["name"] for entry in self.streams.values() for origin in entry.origins}
-
-
-def unix(stamp: object) -> float:
-    """An RFC 3339 timestamp in seconds; 0 for what is none."""
-    try:
-        return max(0.0, datetime.fromisoformat(str(stamp)).timestamp())
-    except ValueError:
-        return 0.0
 
 
 def origin_key(copy: Key, origin: Json) -> Key | None:

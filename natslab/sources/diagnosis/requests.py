@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from natslab._util.subjects import overlaps
+from natslab._util.text import amount
 from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client
-from natslab.subjects import overlaps
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount
 
 _LEAST = 5  # requests
 _PUB_ACK = 200  # bytes that one has at most, with an error

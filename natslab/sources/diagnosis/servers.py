@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from natslab.sources.diagnosis.reports import Round, unix
+from natslab._util.text import amount, count_of, lasting, listed
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import Round
 from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Bar, Evidence, Finding
-from natslab.text import amount, count_of, lasting, listed
 
 RESTART = 10.0  # seconds that a server may be away
 LAME_DUCK = 150.0  # the same for one that said it leaves: two minutes by default, and its restart
@@ -61,7 +64,7 @@ def down(now: Round) -> Iterator[Suspicion]:
         if one.copies:
             sentence += f" {count_of(one.copies, 'stream has', 'streams have')} one copy less."
         parts = [(len(own), "dead"), (one.copies, "retry"), (len(now.streams) - one.copies, "done")]
-        since = one.seconds or (now.at - unix(now.silent[name].get("time")) if name in now.silent else 0)
+        since = one.seconds or (now.at - unix_time(now.silent[name].get("time")) if name in now.silent else 0)
         evidence = Evidence(
             lasting(since, hours=True) if since else "No word",
             "since it was heard" if since else "to its leader",

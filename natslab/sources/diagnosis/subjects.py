@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 from rapidfuzz.distance import OSA
 
+from natslab._util.text import amount, command
 from natslab.sources.diagnosis.reports import Round, is_inbox
 from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Evidence, Finding
 from natslab.tape.subject import matches
-from natslab.text import amount, command
 
 NEAR = 2  # edits
 MOST = 50  # families of subjects that are judged

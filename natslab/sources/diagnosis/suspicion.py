@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+from natslab._util.text import amount, command
 from natslab.sources.diagnosis.reports import Entry, Key, Round
 from natslab.tape.overview import Evidence, Finding
-from natslab.text import amount, command
 
 
 class Suspicion(NamedTuple):

@@ -9,10 +9,13 @@ import contextlib
 import math
 from collections.abc import Iterator
 
+from natslab._util.text import amount
+from natslab._util.times import (
+    parse_duration,
+)
 from natslab.sources.diagnosis.reports import Entry, Round
 from natslab.sources.diagnosis.suspicion import Suspicion, about
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import amount, seconds
 
 PREFIX = "io.nats.monitor."
 
@@ -23,7 +26,7 @@ def limits(entry: Entry) -> dict[str, float]:
     for key, text in (entry.config.get("metadata") or {}).items():
         if key.startswith(PREFIX):
             with contextlib.suppress(ValueError):
-                found[key.removeprefix(PREFIX)] = seconds(text) or float(text)
+                found[key.removeprefix(PREFIX)] = parse_duration(text) or float(text)
     return {name: value for name, value in found.items() if 0 < value < math.inf}
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from natslab._util.text import natural
 from natslab.sources.diagnosis import (
     backlog,
     clients,
@@ -20,7 +21,6 @@ from natslab.sources.diagnosis import (
 )
 from natslab.sources.diagnosis.reports import BURST, Round
 from natslab.tape.overview import Finding
-from natslab.text import natural
 
 #: By urgency: what stands still, what is lost, what one more fault would stop, what is late, single clients.
 RULES = (

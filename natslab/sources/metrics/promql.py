@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Literal
 
+from natslab._util.text import duration
 from natslab.sources.metrics.samples import Scrape
-from natslab.text import duration
 
 Vector = dict[tuple[str, ...], float]  # by the values of the labels that are kept
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from natslab.escaping import prometheus_label
+from natslab._util.escaping import prometheus_label
 from natslab.sources.metrics.reports import at
 
 Labels = dict[str, str]

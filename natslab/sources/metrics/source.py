@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable
 import msgspec
 from msgspec.structs import replace
 
-from natslab.listeners import Listeners
+from natslab._util.listeners import Listeners
 from natslab.sources.metrics import exporter, surveyor
 from natslab.sources.metrics.evaluator import Evaluator
 from natslab.sources.metrics.reports import Poll
@@ -71,7 +71,7 @@ class Scraper:
             self.firing = {one.name: one.firing for one in verdict.readings if one.firing}
             verdict.readings = [replace(one, firing=one.firing[:NAMED]) for one in verdict.readings]
             self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(verdict)))
-            self.scraped.tell(now, self.latest)
+            self.scraped.notify(now, self.latest)
 
 
 async def _cancel(task: asyncio.Task[None] | None) -> None:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab.sources.diagnosis.reports import Json, unix
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import Json
 from natslab.sources.metrics.exporter import CONSUMER, SERVER, STREAM
 from natslab.sources.metrics.reports import Poll, Report, at
 from natslab.sources.metrics.samples import Labels, Sample, read
@@ -66,8 +69,8 @@ def samples(poll: Poll) -> Iterator[Sample]:
 def _core(report: Report, labels: Labels) -> Iterator[Sample]:
     varz, _, statsz = report
     yield Sample("nats_core_info", labels | {"server_version": varz["version"]}, 1)
-    yield Sample("nats_core_start_time", labels, unix(varz["start"]) * 1e9)
-    yield Sample("nats_core_uptime", labels, unix(varz["now"]) - unix(varz["start"]))
+    yield Sample("nats_core_start_time", labels, unix_time(varz["start"]) * 1e9)
+    yield Sample("nats_core_uptime", labels, unix_time(varz["now"]) - unix_time(varz["start"]))
     yield from read("nats_core", _GAUGES, varz, labels)
     yield from read("nats_core", _COUNTERS, varz, labels, "counter")
     if not statsz:

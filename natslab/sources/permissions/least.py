@@ -6,15 +6,15 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from natslab._util.subjects import covers
+from natslab._util.text import command, count_of
+from natslab.clients.usage import MOST, Usage
 from natslab.errors import LabError
-from natslab.servers.clients.usage import MOST, Usage
 from natslab.sources.permissions.patterns import lasting, merged
 from natslab.sources.permissions.trial import Trial, trials
 from natslab.sources.permissions.users import User
 from natslab.sources.permissions.violations import private_inbox
-from natslab.subjects import covers
 from natslab.tape.permissions import INBOX, OPERATIONS, Operation, Permissions, Right
-from natslab.text import command, count_of
 
 _PROVABLE = 100  # permissions; each takes a connection
 

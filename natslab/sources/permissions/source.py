@@ -11,23 +11,23 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
+from natslab._util.subjects import matches
+from natslab._util.text import available
+from natslab.clients.connection import Plain
+from natslab.clients.registry import ClientRegistry
+from natslab.clients.subject import check_subject
+from natslab.clients.usage import Usage
 from natslab.errors import CommandError, LabError
 from natslab.loop import loop, run
-from natslab.servers.clients.connection import Plain
-from natslab.servers.clients.registry import ClientRegistry
-from natslab.servers.clients.subject import check_subject
-from natslab.servers.clients.usage import Usage
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import TRACES
 from natslab.sources.permissions import least, trial
 from natslab.sources.permissions.logged import logged
 from natslab.sources.permissions.users import NAMELESS, User, of_client, of_lab
 from natslab.sources.permissions.violations import changed, explain, explain_logged, refused
-from natslab.subjects import matches
 from natslab.tape.event import Snap
 from natslab.tape.permissions import INBOX, OPERATIONS, Matrix, Permissions, Violation
 from natslab.tape.tape import Tape
-from natslab.text import available
 
 CELLS = 200  # users times subjects that one picture can carry
 LOGGED = 20  # violations taken from one log at a time

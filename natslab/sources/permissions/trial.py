@@ -6,11 +6,11 @@ import contextlib
 import secrets
 from collections.abc import AsyncIterator, Mapping, Sequence
 
-from natslab.servers.clients.connection import Plain
+from natslab._util.subjects import example
+from natslab.clients.connection import Plain
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import syntax
 from natslab.servers.config.topology import single
-from natslab.subjects import example
 from natslab.tape.permissions import INBOX, Matrix, Outcome, Permissions, Right
 
 

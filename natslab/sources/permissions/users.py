@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from natslab.clients.connection import Plain
 from natslab.errors import CommandError
-from natslab.servers.clients.connection import Plain
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout
 from natslab.servers.config.server import LAB, SYS, TRACES
@@ -20,7 +20,7 @@ from natslab.servers.process.server import Server
 from natslab.tape.permissions import OPERATIONS, Permissions, first
 
 if TYPE_CHECKING:
-    from natslab.servers.logins.decision import Decision
+    from natslab.auth.logins.decision import Decision
 
 Json = dict[str, Any]
 NAMELESS = "This user"
@@ -106,7 +106,7 @@ def _configured(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
 
 
 def _signed(token: str, server: Server | None) -> User:
-    from natslab.servers.authority import claims  # other labs need no cryptography
+    from natslab.auth import claims  # other labs need no cryptography
 
     try:
         user, account = claims.read(token), None

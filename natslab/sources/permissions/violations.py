@@ -7,15 +7,15 @@ import re
 
 from msgspec.structs import replace
 
-from natslab.files import load_json
-from natslab.servers.clients.connection import Plain
-from natslab.servers.clients.usage import Usage
+from natslab._util.files import load_json
+from natslab._util.subjects import matches
+from natslab._util.text import command, listed
+from natslab.clients.connection import Plain
+from natslab.clients.usage import Usage
 from natslab.servers.config.server import TRACES
 from natslab.sources.permissions.patterns import inbox_of, lasting
 from natslab.sources.permissions.users import NAMELESS, User
-from natslab.subjects import matches
 from natslab.tape.permissions import INBOX, Permissions, Right, Violation
-from natslab.text import command, listed
 
 QUOTED = r'("(?:[^"\\]|\\.)*")'
 _SAID = re.compile(rf"for (Publish|Subscription) to {QUOTED}(?: using queue {QUOTED})?", re.IGNORECASE)

@@ -8,14 +8,16 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import re
 import time
 from dataclasses import dataclass, field
-from datetime import datetime
 from typing import Any, Literal, TypeAlias
 
 import nats.errors
 
+from natslab._util.times import (
+    parse_duration,
+    unix_time,
+)
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER, SYS
@@ -29,8 +31,6 @@ By: TypeAlias = Literal["wire", "system account", "monitoring"]
 
 DEAD = 10.0  # seconds of silence after which a server itself counts a peer as lost (its own constant)
 STEPS = (2.5, 5.0, DEAD)  # seconds of a peer's silence; a report is another one when it passes one of these
-_UNITS = {"h": 3600.0, "m": 60.0, "s": 1.0, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9}
-_PART = re.compile(r"(\d+(?:\.\d+)?)(h|ms|m|s|µs|us|ns)")
 
 
 @dataclass
@@ -306,19 +306,13 @@ class RaftReports:
 
 def seconds(duration: object) -> float | None:
     """A duration in the server's words, e.g. "1m2.5s" or "641.6ms"; None for none."""
-    if not isinstance(duration, str) or not duration:
-        return None
-    parts = _PART.findall(duration)
-    if not parts:
-        return None
-    return float(f"{sum(float(number) * _UNITS[unit] for number, unit in parts):.3f}")
+    value = parse_duration(str(duration))
+    return None if value is None else round(value, 3)
 
 
 def _since(stamp: object, now: float) -> float:
     """Seconds from a server's stamp to `now` (time.time()); 0 where there is none."""
-    with contextlib.suppress(ValueError):
-        return now - datetime.fromisoformat(str(stamp)).timestamp()
-    return 0.0
+    return now - (unix_time(stamp) or now)
 
 
 def _mark(report: dict[str, Any]) -> tuple[Any, ...]:

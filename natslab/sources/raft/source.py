@@ -31,9 +31,9 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
+from natslab._util.files import load_json
+from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
-from natslab.files import load_json
-from natslab.servers.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import SYS
 from natslab.servers.process.server import Change

@@ -10,7 +10,10 @@ import asyncio
 import time
 from collections import Counter
 
-from natslab.sources.diagnosis.reports import Entry, Json, Round, unix
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import Entry, Json, Round
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
 
@@ -138,7 +141,7 @@ async def read_statistics(account: Observer, now: Round, last: Round) -> None:
         for stats in (reply.get("data") or {}).get("account_statz") or []:
             server = server_of(reply)
             entry = Entry(
-                server, unix(reply["data"].get("now")), stats | {"start": reply["server"].get("id")}
+                server, unix_time(reply["data"].get("now")), stats | {"start": reply["server"].get("id")}
             )
             entry.follows(last.account_stats.get(server))
             now.account_stats[server] = entry

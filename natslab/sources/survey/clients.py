@@ -10,7 +10,10 @@ import math
 from dataclasses import dataclass, field
 from typing import Any
 
-from natslab.sources.diagnosis.reports import Entry, Round, is_inbox, unix
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import Entry, Round, is_inbox
 from natslab.tape.event import FOUND, INBOXES, SENT, Conn, Snap, Sub
 from natslab.tape.tape import Tape
 
@@ -92,7 +95,7 @@ class Clients:
 
     def _new(self, entry: Entry) -> bool:
         """Whether it connected after its server's report before this one, or was logging in then."""
-        return unix(entry.get("start")) > self._read.get(entry.server, math.inf) - LOGIN
+        return unix_time(entry.get("start")) > self._read.get(entry.server, math.inf) - LOGIN
 
     def _arrive(self, key: _Cid, entry: Entry, why: str = "") -> None:
         label = self.name_of(*key, entry.get("name") or "")
@@ -124,7 +127,7 @@ class Clients:
             if key not in self._closed
             and key[:2] not in self._open
             and key[:2] not in now.connections
-            and unix(key[2]) > self._read.get(key[0], now.at)
+            and unix_time(key[2]) > self._read.get(key[0], now.at)
         ]
         for key, entry in unseen[-BRIEF:]:
             self._arrive(key, entry)

@@ -9,10 +9,13 @@ from collections.abc import Iterator
 
 import msgspec
 
-from natslab.sources.diagnosis.reports import Entry, Json, Round, is_inbox, unix
+from natslab._util.text import amount, listed
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.sources.diagnosis.reports import Entry, Json, Round, is_inbox
 from natslab.sources.survey.observer import Observer, server_of
 from natslab.sources.survey.paging import Pager
-from natslab.text import amount, listed
 
 _DOMAIN_API = re.compile(r"\$JS\.([^.*>]+)\.API\.STREAM\.>")
 REMEMBERED = 600.0  # seconds for which a closed connection, or a server that is gone, is kept
@@ -43,13 +46,13 @@ async def servers(system: Observer, now: Round, last: Round) -> None:
     for answer in await system.gather(subject, expect=known):
         name = answered(now, answer)
         varz = now.varz[name] = answer.get("data") or {}
-        now.server_stats[name] = Entry(name, unix(varz.get("now")), varz)
+        now.server_stats[name] = Entry(name, unix_time(varz.get("now")), varz)
         now.server_stats[name].follows(last.server_stats.get(name))
     now.lame_ducks = {server: time.monotonic() - at for server, at in system.lame_ducks.items()}
     for name, said in tuple(system.servers.items()):
         if now.servers and name not in now.servers:
             now.silent[name] = said
-            if now.at - unix(said.get("time")) > REMEMBERED:
+            if now.at - unix_time(said.get("time")) > REMEMBERED:
                 del system.servers[name]
 
 
@@ -59,7 +62,7 @@ def answered(now: Round, answer: Json) -> str:
     if name:
         now.servers[name] = answer["server"]
         now.silent.pop(name, None)
-        now.at = max(now.at, unix(answer["server"].get("time")))
+        now.at = max(now.at, unix_time(answer["server"].get("time")))
     return name
 
 
@@ -76,7 +79,7 @@ async def connz(observer: Observer, pager: Pager, now: Round, body: Json) -> lis
 def entries(observer: Observer, answers: list[Json]) -> Iterator[Entry]:
     """The connections in these answers, without secrets."""
     for answer in answers:
-        at = unix(answer["data"].get("now"))
+        at = unix_time(answer["data"].get("now"))
         for one in answer["data"].get("connections") or []:
             for name in _SECRET:
                 one.pop(name, None)
@@ -92,7 +95,7 @@ def _theirs(entry: Entry) -> bool:
 async def connections(observer: Observer, pager: Pager, now: Round, last: Round) -> None:
     """The open ones with their subscriptions."""
     answers = await connz(observer, pager, now, {"subscriptions_detail": True, "limit": MOST})
-    now.listed = {server_of(a): unix(a["data"].get("now")) for a in answers}
+    now.listed = {server_of(a): unix_time(a["data"].get("now")) for a in answers}
     if answers:
         now.seen.add("connections")
     if cut := [server_of(a) for a in answers if a["data"].get("total", 0) > MOST]:
@@ -141,7 +144,7 @@ async def closed(observer: Observer, pager: Pager, now: Round, last: Round) -> N
     now.closed_listed = bool(answers)
     found = (entry for entry in entries(observer, answers) if entry.is_leafnode or _theirs(entry))
     every = last.closed | {(e.server, e.get("cid"), e.get("start")): e for e in found}
-    now.closed = {key: e for key, e in every.items() if now.at - unix(e.get("stop")) < REMEMBERED}
+    now.closed = {key: e for key, e in every.items() if now.at - unix_time(e.get("stop")) < REMEMBERED}
 
 
 async def services(account: Observer, now: Round, last: Round) -> None:

@@ -10,8 +10,11 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
+from natslab._util.times import (
+    unix_time,
+)
 from natslab.sources.diagnosis.replication import CONTACT
-from natslab.sources.diagnosis.reports import Entry, Json, Key, Round, origin_key, unix
+from natslab.sources.diagnosis.reports import Entry, Json, Key, Round, origin_key
 from natslab.sources.diagnosis.servers import absent
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Group, Origin, Scrape, Stream, parent
 from natslab.tape.event import Snap
@@ -140,8 +143,8 @@ def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
         **_group(_name(*key), entry, away),
         **_figures(state, "messages", "bytes", "first_seq", "last_seq", "num_subjects", "consumer_count"),
         **_figures(config, "max_msgs", "max_bytes", "max_age", "max_msgs_per_subject"),
-        first_ts=int(unix(state.get("first_ts"))),
-        last_ts=int(unix(state.get("last_ts"))),
+        first_ts=int(unix_time(state.get("first_ts"))),
+        last_ts=int(unix_time(state.get("last_ts"))),
         rate=round(max(0, entry.delta("state.last_seq")) / entry.span, 2) if entry.span >= 1 else 0.0,
         origins=sorted(origins, key=lambda one: (one.stream, one.name, one.filters)),
         retention=config.get("retention", ""),
@@ -171,7 +174,7 @@ def _consumer(key: Key, entry: Entry, away: Container[str]) -> Consumer:
         **_figures(entry.info, "num_pending", "num_ack_pending", "num_redelivered"),
         **_figures(entry.config, "max_ack_pending", "max_deliver"),
         position=(entry.get("ack_floor.stream_seq"), entry.get("delivered.stream_seq")),
-        last_ack=int(unix(entry.get("ack_floor.last_active"))) if entry.get("num_ack_pending") else 0,
+        last_ack=int(unix_time(entry.get("ack_floor.last_active"))) if entry.get("num_ack_pending") else 0,
         paused=bool(entry.get("paused")),
         configured=bool(entry.config),
     )

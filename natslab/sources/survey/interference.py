@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from natslab._util.subjects import matches, overlaps
 from natslab.sources.diagnosis.reports import Key, Round
-from natslab.subjects import matches, overlaps
 
 
 def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -> list[Key]:

@@ -9,8 +9,11 @@ import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator
 
-from natslab.servers.clients.jsapi import is_behind_leafnode, list_singly
-from natslab.sources.diagnosis.reports import Entry, Json, Key, Round, unix
+from natslab._util.times import (
+    unix_time,
+)
+from natslab.clients.jsapi import is_behind_leafnode, list_singly
+from natslab.sources.diagnosis.reports import Entry, Json, Key, Round
 from natslab.sources.survey import accounts
 from natslab.sources.survey.connections import answered
 from natslab.sources.survey.observer import Observer
@@ -30,7 +33,7 @@ async def from_jsz(pager: Pager, now: Round, last: Round, *, config: bool) -> No
     followed: set[Key] = set()
     for answer in answers:
         server, data = answered(now, answer), answer.get("data") or {}
-        at, domain = unix(data.get("now")), str(now.servers.get(server, {}).get("domain", ""))
+        at, domain = unix_time(data.get("now")), str(now.servers.get(server, {}).get("domain", ""))
         if data and not data.get("disabled"):
             now.seen |= {"streams", "consumers"}
         if data.get("meta_cluster"):
@@ -118,7 +121,7 @@ async def from_api(
         now.seen |= {"streams", "consumers"}
         for one in page.get("streams") or []:
             key = Key(account.account, now.domain, one["config"]["name"])
-            _keep(now.streams, last.streams, key, _leader(account, one), unix(one.get("ts")), one)
+            _keep(now.streams, last.streams, key, _leader(account, one), unix_time(one.get("ts")), one)
             if (one.get("cluster") or {}).get("replicas") and not one["cluster"].get("leader"):
                 del now.streams[key]
                 now.missing[key] = ""
@@ -149,7 +152,14 @@ async def _consumers(
                     _unanswered(now, "Not every consumer answered in time.")
                 for one in page.get("consumers") or []:
                     key = stream._replace(consumer=one["name"])
-                    _keep(now.consumers, last.consumers, key, _leader(account, one), unix(one.get("ts")), one)
+                    _keep(
+                        now.consumers,
+                        last.consumers,
+                        key,
+                        _leader(account, one),
+                        unix_time(one.get("ts")),
+                        one,
+                    )
 
     await asyncio.gather(*(of(key) for key in allowed if key.stream not in later))
 
@@ -181,7 +191,7 @@ async def count_subjects(account: Observer, prefix: str, now: Round, last: Round
     async def count(key: Key) -> None:
         info = await account.ask(f"{prefix}.STREAM.INFO.{key.stream}", {"subjects_filter": ">"}) or {}
         if "state" in info:
-            _keep(now.subject_counts, last.subject_counts, key, "", unix(info.get("ts")), info)
+            _keep(now.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
 
     await asyncio.gather(*map(count, streams[:COUNTED_STREAMS]))
 

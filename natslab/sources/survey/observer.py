@@ -19,15 +19,14 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
+from natslab._util.files import gunzip
+from natslab.auth.read_only import LAME_DUCKS
 from natslab.errors import ClientError
-from natslab.files import gunzip
 from natslab.sources.survey.labels import ServerLabels
 from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
-INBOX = "_INBOX.natslab"
-LAME_DUCKS = "$SYS.SERVER.*.LAMEDUCK"
 PATIENCE = 2.0  # seconds for an answer that is small
 GAP = 0.15  # seconds of silence after which no unexpected answer is waited for
 

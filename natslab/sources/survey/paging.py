@@ -20,7 +20,7 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import Any, TypeAlias
 
-from natslab.text import count_of, listed, natural, release
+from natslab._util.text import count_of, listed, natural, release
 
 Json: TypeAlias = dict[str, Any]
 #: Publishes a request and returns the compressed replies: subject, body, names of the servers to wait for.

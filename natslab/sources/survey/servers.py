@@ -5,11 +5,11 @@ from __future__ import annotations
 import itertools
 from typing import Literal
 
+from natslab._util.text import natural
 from natslab.sources.diagnosis.reports import Json, Round
 from natslab.sources.diagnosis.servers import absent
 from natslab.tape.event import Link, Server, Snap
 from natslab.tape.tape import Tape
-from natslab.text import natural
 
 _VARZ = ("max_pending", "slow_consumers", "stalled_clients", "stale_connections", "remotes", "leafnodes")
 

@@ -12,8 +12,9 @@ from collections.abc import Sequence
 import msgspec
 import nats.errors
 
+from natslab._util.listeners import Listeners
+from natslab._util.text import listed, natural, release
 from natslab.errors import ClientError, ServerError
-from natslab.listeners import Listeners
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.sources.diagnosis import coverage
@@ -26,7 +27,6 @@ from natslab.sources.survey.observer import PATIENCE, Observer
 from natslab.tape.event import Snap
 from natslab.tape.overview import Cost, Node, Overview
 from natslab.tape.tape import Tape
-from natslab.text import listed, natural, release
 
 EVERY = 30.0  # seconds between two rounds
 LAB = 2.0  # the same in a lab
@@ -117,7 +117,7 @@ class Survey:
                 if now.seen:  # else the history stays for when the connection is back
                     self.round = now
                 self._tell(now)  # first: a view steps to the end of a round, and shows its findings
-                self.polled.tell(now)
+                self.polled.notify(now)
             return self.overview
 
     async def fresh_round(self) -> Round:

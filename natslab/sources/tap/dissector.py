@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from natslab import secrecy
+from natslab._util import redaction
 
 TEXT, HEX = 400, 64  # characters of an operation, and bytes of a record, that are kept
 
@@ -64,5 +64,5 @@ def _frame(data: bytes) -> Frame:
     if op == "CONNECT":
         fields = {name.lower() for _, name in _FIELD.findall(text)}
         secret = next((word for name, word in _SECRETS.items() if name in fields), "")
-    text = secrecy.hidden(_FIELD.sub(rf"\1{secrecy.MASK}", text))
+    text = redaction.hidden(_FIELD.sub(rf"\1{redaction.MASK}", text))
     return Frame(op, len(data), text[:TEXT], secret=secret)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import functools
 import itertools
 
-from natslab.servers.clients.registry import ClientRegistry
+from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.proxy.tap import Sees, Tap
 from natslab.sources.tap.dissector import Dissector

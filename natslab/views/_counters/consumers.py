@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.text import fitting, short_name
 from natslab.tape.counters import Consumer, Stream, own, parent
-from natslab.text import amount, count_of
 from natslab.views._counters.sheet import (
     DEAD,
     DONE,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Origin, Stream, own, parent
-from natslab.text import amount, count_of
 from natslab.views._counters.sheet import KEPT, LACKING, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named
 

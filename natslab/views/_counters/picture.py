@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import fit, plain, text_width, wrapped
-from natslab.text import amount
 from natslab.views._counters.sheet import DEAD, DONE, DRAWN, ROOM, USED, Row, Sheet, phrase
 
 MEMBERS = 7  # of one group, that are drawn

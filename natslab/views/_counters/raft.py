@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from natslab._util.text import amount, count_of, natural
 from natslab.drawing.text import short_name
 from natslab.tape.counters import Consumer, Group, Stream, own, parent
-from natslab.text import amount, count_of, natural
 from natslab.views._counters.sheet import DEAD, DONE, LACKING, RETRY, USED, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named
 

@@ -8,10 +8,10 @@ from typing import TypeVar
 
 import msgspec
 
+from natslab._util.text import lasting
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Scrape, Stream, own, parent
 from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
-from natslab.text import lasting
 from natslab.views._contract import ViewState, fold_common
 
 ROUNDS = 120  # whose ends are remembered; more than a player looks ahead

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
+from natslab._util.text import amount, count_of, duration, size
 from natslab.drawing.text import fitting, short_name
 from natslab.tape.counters import Stream, own, parent
-from natslab.text import amount, count_of, duration, size
 from natslab.views._counters import consumers
 from natslab.views._counters.sheet import KEPT, ROOM, USED, Row, Sheet, phrase, unreported
 from natslab.views._counters.state import State, named

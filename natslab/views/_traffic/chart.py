@@ -6,10 +6,10 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from natslab._util.text import amount, count_of, lasting
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark, Scene
 from natslab.drawing.text import plain
-from natslab.text import amount, count_of, lasting
 from natslab.views._contract import Table, ViewState, blank
 from natslab.views._traffic.state import Client, Meter, Traffic
 

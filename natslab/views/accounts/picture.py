@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from natslab._util.text import amount
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, WIDTH, Flight, Legend, Scene
 from natslab.drawing.shapes import cross, placed
-from natslab.text import amount
 from natslab.views._contract import blank
 from natslab.views.accounts import words
 from natslab.views.accounts.state import Import, State, Stop, shown

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.text import plain, short_name
-from natslab.text import amount, count_of
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.accounts.fold import why
 from natslab.views.accounts.state import Import, State, Stop, shown

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, plain, runs_width, short_name, text_width
-from natslab.text import amount, command
 from natslab.views.acks import facts
 from natslab.views.acks.lanes import answers
 from natslab.views.acks.state import Attempt, Cell, Consumer, State

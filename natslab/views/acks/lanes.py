@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 
+from natslab._util.text import amount, command, lasting
 from natslab.drawing import glyphs
 from natslab.drawing.layout import Box, hits
 from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Mark, Text
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, command, lasting
 from natslab.views.acks import facts, margin
 from natslab.views.acks.mosaic import bars
 from natslab.views.acks.plan import GRID, LEFT, ROWS, Plan, attempts_of

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Group, Mark, Text, walk
 from natslab.drawing.shapes import px
 from natslab.drawing.text import text_width
-from natslab.text import amount
 from natslab.views.acks import facts
 from natslab.views.acks.state import Consumer, State
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import bisect
 
+from natslab._util.text import amount
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import short_name
-from natslab.text import amount
 from natslab.views.acks.plan import Plan
 from natslab.views.acks.state import Consumer, State
 

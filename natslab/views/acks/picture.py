@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
 from natslab.drawing.text import short_name, shorten
-from natslab.text import amount, command, count_of
 from natslab.views._contract import blank
 from natslab.views.acks import margin
 from natslab.views.acks.card import card_of

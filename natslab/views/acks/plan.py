@@ -8,9 +8,9 @@ from collections.abc import Callable
 
 import msgspec
 
+from natslab._util.text import amount
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.text import amount
 from natslab.views.acks.facts import blocking, exhausted, focus, selected, trouble
 from natslab.views.acks.once import once
 from natslab.views.acks.state import KNOWN, Consumer, State, Stream

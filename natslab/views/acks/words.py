@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of, lasting, listed
 from natslab.drawing.text import fitting, short_name
-from natslab.text import amount, command, count_of, lasting, listed
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.acks import facts
 from natslab.views.acks.once import drawn

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command, lasting
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
-from natslab.text import command, lasting
 from natslab.views._contract import blank
 from natslab.views.alerts import words
 from natslab.views.alerts.state import Row, State

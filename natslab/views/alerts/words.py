@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, listed
 from natslab.drawing.text import short_name
 from natslab.tape.alerts import Reading
-from natslab.text import amount, listed
 from natslab.views._contract import Table, unheard
 from natslab.views.alerts.state import Row, State
 

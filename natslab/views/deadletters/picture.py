@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from itertools import groupby
 
+from natslab._util.text import amount
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Group, Legend, Scene
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount
 from natslab.views._contract import blank
 from natslab.views._rows import GONE, KEPT, LEFT, SLOT, caption, slot
 from natslab.views.deadletters.state import Message, State, Trail, shown

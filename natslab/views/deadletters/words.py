@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections import Counter
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.text import short_name, shorten
-from natslab.text import amount, count_of
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, shown
 

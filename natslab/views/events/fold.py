@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from natslab._util.text import interval
 from natslab.drawing.text import plain
 from natslab.tape.event import FOUND, Ack, Base, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
-from natslab.text import interval
 from natslab.views._contract import fold_common
 from natslab.views.events.advisories import advisory, health
 from natslab.views.events.state import (

@@ -6,11 +6,11 @@ from typing import NamedTuple
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, plain, text_width
-from natslab.text import natural
 from natslab.views.events.state import Entry, State
 
 MOST = 9

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, listed
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
-from natslab.text import amount, listed
 from natslab.views._contract import REPORTED, blank
 from natslab.views.events.lanes import SLIM, Places, heads, lanes_of, lines, places, several, spots
 from natslab.views.events.signs import sign

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.text import short_name
-from natslab.text import amount, count_of, listed
 from natslab.views.events.state import Entry
 
 Run = tuple[str, str]

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name
-from natslab.text import amount, count_of, listed
 from natslab.views._contract import Table, unheard
 from natslab.views.events.state import KINDS, Entry, State
 from natslab.views.events.text import sentence_of, text_of, weight

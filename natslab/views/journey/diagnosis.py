@@ -6,12 +6,10 @@ mapping, may be meant to get nothing: that is blamed only when nobody got the me
 
 from __future__ import annotations
 
-import difflib
-
+from natslab._util.text import closest, listed, natural
 from natslab.drawing.text import plain, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
-from natslab.text import listed, natural
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
 from natslab.views.routing.journey import parts_of
@@ -257,8 +255,8 @@ def _nobody(state: State, case: Case, message: Message, absent: list[Verdict]) -
         why = f"{short_name(left[-1].client)} {left[-1].how}"
         evidence += f" {left[-1].client} had listened to {left[-1].subject} before."
         _stand(state, case, Listener(left[-1].client, "lost", left[-1].how))
-    elif near := difflib.get_close_matches(subject.lower(), others, 1, ALIKE):
-        sub = others[near[0]]
+    elif near := closest(subject.lower(), others, ALIKE):
+        sub = others[near]
         evidence += f" The nearest is {sub.subject}, of {sub.client}."
         advice = "If that one was meant, compare the two letter by letter."
         _stand(state, case, Listener(sub.client, "passed", f"listens to {sub.subject}"))

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import placed, px
 from natslab.drawing.text import plain, short_name, text_width, wrapped
-from natslab.text import command
 from natslab.views._contract import blank
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of

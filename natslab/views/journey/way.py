@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 from itertools import groupby
 
+from natslab._util.text import count_of, natural, waited
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, plain, text_width
-from natslab.text import count_of, natural, waited
 from natslab.views.journey.case import Case, Column, Listener
 from natslab.views.journey.state import State
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command, in_words, listed
 from natslab.drawing.text import note_of, plain, short_name, shorten
 from natslab.tape.subject import example
-from natslab.text import command, in_words, listed
 from natslab.views._contract import Table, unheard
 from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
 from natslab.views.journey.diagnosis import case_of

@@ -6,9 +6,11 @@ import math
 import re
 from typing import Any
 
+from natslab._util.times import (
+    parse_ttl,
+)
 from natslab.drawing.text import plain, text_of
 from natslab.tape.event import Conn, Deliver, Drop, Event, Snap, Store, Sub
-from natslab.text import time_to_live
 from natslab.views._contract import fold_common
 from natslab.views.kv.state import (
     ENTRIES,
@@ -135,7 +137,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
                 attempt.client = event.client if attempt.rev == entry.rev else attempt.client
         if not event.client and headers.get("nats-ttl"):
             # As it is stored: the server may have raised it.
-            entry.ttl = max(0.0, time_to_live(headers["nats-ttl"]))
+            entry.ttl = max(0.0, parse_ttl(headers["nats-ttl"]))
         if not entry.value and event.payload:
             entry.value, entry.size = text_of(event.payload, event.size), event.size
         return
@@ -150,7 +152,7 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
         size=event.size,
         t=event.t,
         client=event.client,
-        ttl=max(0.0, time_to_live(headers.get("nats-ttl", ""))),
+        ttl=max(0.0, parse_ttl(headers.get("nats-ttl", ""))),
         expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
     )
     if event.seq <= bucket.rush:

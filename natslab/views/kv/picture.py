@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 
+from natslab._util.text import amount, command, count_of, lasting
 from natslab.drawing.glyphs import pips
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Scene
 from natslab.drawing.text import fit, plain, short_name, shorten, text_width
-from natslab.text import amount, command, count_of, lasting
 from natslab.views._contract import blank
 from natslab.views.kv import signs
 from natslab.views.kv.plan import (

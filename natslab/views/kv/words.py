@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.text import brief, note_of, plain, short_name
-from natslab.text import amount, count_of
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.kv.plan import newest_try, plan_of, shown, watchers
 from natslab.views.kv.state import STREAM, Bucket, Entry, Key, State, Try, Watcher

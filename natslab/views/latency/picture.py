@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from natslab._util.text import count_of, waited
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
 from natslab.tape.measurements import BINS, Benchmark
-from natslab.text import count_of, waited
 from natslab.views._contract import blank
 from natslab.views.latency import words
 from natslab.views.latency.state import State

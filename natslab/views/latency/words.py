@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, waited
 from natslab.tape.measurements import Benchmark
-from natslab.text import amount, waited
 from natslab.views._contract import Table, unheard
 from natslab.views.latency.state import State
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import math
 from itertools import pairwise
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, count_of
 from natslab.views.mirrors.plan import GAP, NAMES, SLOT, Places, fits, slot_for
 from natslab.views.mirrors.state import Link, Stream
 

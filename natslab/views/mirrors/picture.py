@@ -5,12 +5,12 @@ from __future__ import annotations
 import math
 from functools import partial
 
+from natslab._util.text import amount, command, count_of
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene, walk
 from natslab.drawing.shapes import placed, points_path
 from natslab.drawing.text import fit, plain, short_name, text_width
-from natslab.text import amount, command, count_of
 from natslab.views._contract import blank
 from natslab.views.mirrors.braid import braid_of
 from natslab.views.mirrors.plan import (

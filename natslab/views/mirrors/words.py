@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.text import brief, note_of, plain, short_name
-from natslab.text import amount, count_of, listed
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.mirrors.braid import beside
 from natslab.views.mirrors.plan import Block, blocks, braids, stream_of

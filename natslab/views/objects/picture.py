@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from itertools import groupby
 
+from natslab._util.text import command, count_of
 from natslab.drawing.glyphs import legend_sign
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.text import fit, short_name
-from natslab.text import command, count_of
 from natslab.views._contract import blank
 from natslab.views._rows import GONE, KEPT, LEFT, SLOT, caption, slot
 from natslab.views.objects.state import Chunk, Row, Section, State

@@ -6,7 +6,7 @@ from typing import Literal, NamedTuple, TypeAlias
 
 import msgspec
 
-from natslab.text import natural
+from natslab._util.text import natural
 from natslab.views._contract import ViewState
 
 ROWS, BUCKETS = 10, 3  # that are shown

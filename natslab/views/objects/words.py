@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of, size
 from natslab.drawing.text import short_name, shorten
-from natslab.text import amount, command, count_of, size
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.objects.state import Row, Section, State, urgency
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import difflib
 
+from natslab._util.text import lasting
 from natslab.drawing.glyphs import message
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import STATES
 from natslab.drawing.text import fit, text_width
 from natslab.tape.overview import Bar, Evidence
-from natslab.text import lasting
 
 _LOOKS = {state: f"fill {state}" for state in STATES} | {
     "stored": "edge ink3 base-panel2",

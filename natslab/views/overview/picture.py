@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import zlib
 
+from natslab._util.text import amount, count_of, size
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Scene
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import Run, fit, plain, runs_width, text_width, wrapped
 from natslab.tape.overview import Finding, Overview
-from natslab.text import amount, count_of, size
 from natslab.views._contract import blank
 from natslab.views.overview import evidence, servers
 from natslab.views.overview.state import ROWS, State

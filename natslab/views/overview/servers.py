@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import itertools
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark, Scene
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.overview import Node
-from natslab.text import amount, count_of
 
 MOST = 15  # servers that are drawn
 _WIDE, _HIGH = 134, 56  # of one

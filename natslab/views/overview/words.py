@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from natslab._util.text import in_words
 from natslab.drawing.text import fitting, plain, short_name
 from natslab.tape.overview import Finding, Overview
-from natslab.text import in_words
 from natslab.views._contract import Table, unheard
 from natslab.views.overview.state import LISTED, ROWS, State
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import cross, placed, points_path
 from natslab.drawing.text import Run, fit, plain, text_width, wrapped
 from natslab.tape.permissions import INBOX, Violation
-from natslab.text import command
 from natslab.views._contract import blank
 from natslab.views.permissions.state import Cell, State, cells, focus, users
 from natslab.views.permissions.words import OUTCOMES, TRY, describe, headline, reasons

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.subjects import overlaps
+from natslab._util.text import listed
 from natslab.drawing.text import fitting, note_of, plain, short_name
-from natslab.subjects import overlaps
 from natslab.tape.permissions import INBOX, Right
-from natslab.text import listed
 from natslab.views._contract import Table, unheard
 from natslab.views.permissions.state import Cell, State, cells, focus, users
 

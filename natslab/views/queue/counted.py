@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command, count_of, listed
 from natslab.drawing.text import plain, short_name
 from natslab.tape.subject import overlaps
-from natslab.text import command, count_of, listed
 from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
 from natslab.views.queue.state import State
 

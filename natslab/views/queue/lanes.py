@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, label, path, rect
@@ -11,7 +12,6 @@ from natslab.drawing.scene import Group as Marks
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, runs_width, short_name, text_width
-from natslab.text import amount, count_of, listed
 from natslab.views.queue.plan import (
     COPY,
     LANE,

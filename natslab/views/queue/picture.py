@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command, count_of, quoted
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path
@@ -9,7 +10,6 @@ from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, 
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
 from natslab.tape.subject import matches
-from natslab.text import command, count_of, quoted
 from natslab.views._contract import blank
 from natslab.views.queue.counted import chart_of
 from natslab.views.queue.lanes import Lanes

@@ -7,9 +7,9 @@ from typing import NamedTuple
 
 import msgspec
 
+from natslab._util.text import amount
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import short_name, text_width
-from natslab.text import amount
 from natslab.views.queue.state import Group, Lane, State, copies_of
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from natslab._util.text import amount, count_of, in_words, listed
 from natslab.drawing.text import NOTE, brief, note_of, short_name
-from natslab.text import amount, count_of, in_words, listed
 from natslab.views._contract import Table, unheard
 from natslab.views.queue.counted import chart_of
 from natslab.views.queue.plan import PLAIN, order

@@ -8,13 +8,13 @@ from collections.abc import Iterable
 
 import msgspec
 
+from natslab._util.text import amount, in_words, listed
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import Circle, Flight, Mark, Path
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import fitting, text_width
-from natslab.text import amount, in_words, listed
 from natslab.views._film import WIDE, Film, Frame, Moment
 from natslab.views.raft import focus as facts
 from natslab.views.raft.picture import HOW, SOURCES

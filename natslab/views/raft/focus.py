@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from natslab.text import natural
+from natslab._util.text import natural
 from natslab.views._contract import selected
 from natslab.views.raft.state import (
     Entry,

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of, in_words, natural
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, command, count_of, in_words, natural
 from natslab.views.raft import focus as facts
 from natslab.views.raft.ring import crossed
 from natslab.views.raft.state import Group, State, leader_of, up

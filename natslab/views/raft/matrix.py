@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.scene import Mark, Rect
 from natslab.drawing.text import ago, runs_width, text_width
-from natslab.text import amount, count_of, listed
 from natslab.views.raft import focus as facts
 from natslab.views.raft.plan import CELL, GAP, PITCH, WIDEST, Plan, heading
 from natslab.views.raft.state import Ask, Entry, Group, Member, State, known_by_leader, leader_of, up

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import listed, natural
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
-from natslab.text import listed, natural
 from natslab.views._contract import blank
 from natslab.views.raft import bars, listing
 from natslab.views.raft import focus as facts

@@ -7,10 +7,10 @@ import math
 
 import msgspec
 
+from natslab._util.text import amount
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.text import amount
 from natslab.views.raft import focus as facts
 from natslab.views.raft.state import Entry, Group, State, up
 

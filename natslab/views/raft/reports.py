@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.text import natural
 from natslab.tape.event import Snap
-from natslab.text import natural
 from natslab.views.raft import story
 from natslab.views.raft.protocol import asks, caught_up, close, lead, member
 from natslab.views.raft.publishes import reported

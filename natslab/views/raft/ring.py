@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import math
 
+from natslab._util.text import amount, command, count_of, listed
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Action, Mark
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.text import fit, text_width
-from natslab.text import amount, command, count_of, listed
 from natslab.views.raft.plan import LEFT, Plan
 from natslab.views.raft.room import Room, short_names
 from natslab.views.raft.state import (

@@ -5,8 +5,8 @@ from __future__ import annotations
 import bisect
 from collections.abc import Sequence
 
+from natslab._util.text import amount, in_words, listed
 from natslab.tape.event import Event
-from natslab.text import amount, in_words, listed
 from natslab.views.raft import focus as facts
 from natslab.views.raft.state import STOPS, STORY, TWICE, Group, Line, Log, State, parted
 

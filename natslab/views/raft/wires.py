@@ -5,12 +5,12 @@ from __future__ import annotations
 import itertools
 import math
 
+from natslab._util.text import command, count_of, listed
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Flight, Mark
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import ago
-from natslab.text import command, count_of, listed
 from natslab.views.raft.plan import Plan
 from natslab.views.raft.ring import arc, crossed, edge_points, n
 from natslab.views.raft.room import Room, Spot

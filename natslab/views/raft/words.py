@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from natslab._util.text import amount, command, count_of, in_words, listed, natural
 from natslab.drawing.text import fitting, short_name, text_width
-from natslab.text import amount, command, count_of, in_words, listed, natural
 from natslab.views._contract import Table, new_stream, unheard
 from natslab.views.raft import focus as facts
 from natslab.views.raft.plan import visible

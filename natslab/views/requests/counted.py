@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import count_of
 from natslab.tape.event import INBOXES, SENT
-from natslab.text import count_of
 from natslab.views._traffic.chart import Chart, Section, rows_of, where
 from natslab.views.requests.state import State
 

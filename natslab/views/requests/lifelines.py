@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from natslab._util.text import natural
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import NARROW, WIDTH, Mark
 from natslab.drawing.text import fit, isolate, plain, short_name, text_width
-from natslab.text import natural
 from natslab.views.requests.state import Request, State
 
 LINES = 6  # responders with a lifeline of their own

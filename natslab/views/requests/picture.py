@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
+from natslab._util.text import command
 from natslab.drawing.glyphs import port
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import command
 from natslab.views._contract import blank
 from natslab.views.requests.arrows import Arrows
 from natslab.views.requests.counted import chart_of

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import in_words, listed
 from natslab.drawing.text import SENTENCE, short_name
-from natslab.text import in_words, listed
 from natslab.views._contract import Table, unheard
 from natslab.views.requests.counted import chart_of
 from natslab.views.requests.plan import shown_of

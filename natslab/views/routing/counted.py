@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import command, count_of, listed
 from natslab.drawing.text import plain, short_name
 from natslab.tape.event import SENT
 from natslab.tape.subject import example
-from natslab.text import command, count_of, listed
 from natslab.views._traffic.chart import Chart, Members, Section, rows_of, where, who
 from natslab.views.routing.state import State
 

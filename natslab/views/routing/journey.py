@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import plain, short_name, text_width
 from natslab.tape.event import Hop
-from natslab.text import amount, count_of
 from natslab.views.routing.state import LINKS, Message, is_delivery
 from natslab.views.routing.steps import Step, draw_step, step_of
 

@@ -6,6 +6,7 @@ from typing import Literal
 
 import msgspec
 
+from natslab._util.text import command, count_of
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point, around, straight
 from natslab.drawing.pen import Pen, rect
@@ -13,7 +14,6 @@ from natslab.drawing.scene import NARROW, WIDTH, Action, Flight, Group, Legend, 
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.subject import tokens
-from natslab.text import command, count_of
 from natslab.views._contract import blank
 from natslab.views.routing.counted import chart_of
 from natslab.views.routing.mapping import CARD_R, card

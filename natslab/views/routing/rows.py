@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.glyphs import port
 from natslab.drawing.layout import Point, straight
 from natslab.drawing.pen import Pen, path, rect
@@ -12,7 +13,6 @@ from natslab.drawing.scene import Group, Mark, Path, Rect
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import fit, isolate, plain, runs_width, text_width
 from natslab.tape.subject import tokens
-from natslab.text import amount, count_of
 from natslab.views.routing.plan import MEMBER, PITCH, SLIM, Leaf, Places, Plan
 from natslab.views.routing.verdicts import Run, Shown, Verdict
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
+from natslab._util.text import amount, listed
 from natslab.drawing.text import short_name
 from natslab.tape.event import Hop
-from natslab.text import amount, listed
 from natslab.views.routing.state import Message, State, branch_of, with_rest
 
 RULES = 4  # that are shown

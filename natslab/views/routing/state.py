@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
-from natslab.text import natural
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from natslab._util.text import amount
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Group
 from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.event import Hop
 from natslab.tape.subject import tokens
-from natslab.text import amount
 from natslab.views.routing.state import Message, is_delivery
 from natslab.views.routing.verdicts import Run
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import fit, plain, runs_width, text_width
-from natslab.text import amount, count_of, listed
 from natslab.views.routing.journey import journey_of
 from natslab.views.routing.rows import beside
 from natslab.views.routing.state import State

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
+from natslab._util.text import amount, count_of
 from natslab.drawing import glyphs
 from natslab.drawing.layout import straight
 from natslab.drawing.pen import Pen, rect
@@ -12,7 +13,6 @@ from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import placed, points_path, px
 from natslab.drawing.text import plain
 from natslab.tape.subject import tokens
-from natslab.text import amount, count_of
 from natslab.views.routing.mapping import changed
 from natslab.views.routing.plan import WIDE
 from natslab.views.routing.rules import Branch, Rule, configured

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from natslab._util.text import amount, count_of
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
-from natslab.text import amount, count_of
 from natslab.views.routing.state import LINKS, RECENT, Burst, Message, State, Subscription
 
 Run = tuple[str, str]

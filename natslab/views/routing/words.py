@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 
+from natslab._util.text import amount, command, count_of, in_words, listed, natural
 from natslab.drawing.text import fit, plain, short_name, text_width
 from natslab.tape.subject import example, matches
-from natslab.text import amount, command, count_of, in_words, listed, natural
 from natslab.views._contract import Table
 from natslab.views.routing.counted import chart_of
 from natslab.views.routing.plan import plan_of

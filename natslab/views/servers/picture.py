@@ -6,10 +6,10 @@ from itertools import pairwise
 from statistics import median
 from typing import NamedTuple
 
+from natslab._util.text import count_of, lasting
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit, short_name
-from natslab.text import count_of, lasting
 from natslab.views._contract import blank
 from natslab.views.servers import words
 from natslab.views.servers.state import RATES, State

@@ -6,9 +6,9 @@ from itertools import pairwise
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.tape.event import Event, Server, Snap
 from natslab.tape.measurements import STEP, Reading, keep
-from natslab.text import natural
 from natslab.views._contract import ViewState, fold_common
 
 SHOWN = 6  # servers

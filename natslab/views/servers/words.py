@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of, size
 from natslab.drawing.text import short_name
-from natslab.text import amount, count_of, size
 from natslab.views._contract import Table, unheard
 from natslab.views.servers.state import SHOWN, State
 

@@ -6,12 +6,12 @@ import math
 from itertools import groupby
 from typing import NamedTuple
 
+from natslab._util.text import amount, command, waited
 from natslab.drawing.glyphs import legend_sign, port
 from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import cross, px
 from natslab.drawing.text import fit, plain, text_width
-from natslab.text import amount, command, waited
 from natslab.views._contract import blank
 from natslab.views.services import words
 from natslab.views.services.fold import ANSWERS

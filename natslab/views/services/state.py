@@ -9,8 +9,8 @@ from typing import Literal, NamedTuple
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.tape.subject import overlaps
-from natslab.text import natural
 from natslab.views._contract import ViewState
 
 INSTANCES, ENDPOINTS, CELLS = 8, 4, 36  # drawn: of a service alone, and endpoints of instances in all

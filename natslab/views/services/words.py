@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from statistics import median
 
+from natslab._util.text import amount, count_of, waited
 from natslab.drawing.text import fitting, note_of, short_name
-from natslab.text import amount, count_of, waited
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.services.state import Endpoint, Hull, Instance, State, endpoints, hulls
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of, size
 from natslab.drawing.text import fitting, note_of, short_name
-from natslab.text import amount, count_of, size
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.slow.state import Lane, State, shown
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from natslab._util.text import amount, command, count_of
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import short_name, text_width
-from natslab.text import amount, command, count_of
 from natslab.views.stream import glyphs
 from natslab.views.stream.plan import GAUGE, READERS, Belt, Column, gone_at, spread
 from natslab.views.stream.state import Hand, Reader, Slot, State, Stream

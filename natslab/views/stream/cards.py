@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of, listed
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Action, Group, Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, command, count_of, listed
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row, reader_rows
 from natslab.views.stream.plan import CARD, END, LABEL, READERS, Column, belt_of, columns_of, gone_at

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.times import (
+    parse_ttl,
+)
 from natslab.drawing.text import text_of
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
-from natslab.text import time_to_live
 from natslab.views._contract import fold_common
 from natslab.views.stream.reasons import guess
 from natslab.views.stream.state import (
@@ -151,7 +153,7 @@ def _one(state: State, stream: Stream, event: Store) -> None:
         if (old := stream.slots.get(seq - TEXTS)) is not None:
             old.text = ""
     if "nats-ttl" in headers:
-        known.ttl = time_to_live(headers["nats-ttl"])
+        known.ttl = parse_ttl(headers["nats-ttl"])
     stream.ids = stream.ids or bool(known.id)
 
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of, quoted
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import RECENTLY, WIDTH, Action, Flight, Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import amount, command, count_of, quoted
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row, place_reasons, reader_rows
 from natslab.views.stream.plan import (

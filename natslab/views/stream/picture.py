@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command
 from natslab.drawing.scene import Action, Legend, Scene
-from natslab.text import amount, command
 from natslab.views._contract import Table, blank
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large

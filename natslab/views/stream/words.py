@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from natslab._util.text import amount, count_of, in_words, listed
 from natslab.drawing.text import SENTENCE, brief, note_of, plain, short_name
-from natslab.text import amount, count_of, in_words, listed
 from natslab.views._contract import Table, new_stream, silent, unheard
 from natslab.views.stream.plan import READERS, SHELVES, Column, shelves_of
 from natslab.views.stream.reasons import LONG, WHOLE, made_room

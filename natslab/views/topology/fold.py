@@ -6,9 +6,9 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.tape.event import Conn, Event, Hop, Leader, Link, Quorum, Server, Snap, Store
 from natslab.tape.overview import Overview
-from natslab.text import natural
 from natslab.views._contract import fold_common
 from natslab.views.topology.state import (
     ACCOUNTS,

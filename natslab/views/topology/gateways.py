@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of, interval
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Group, Mark
 from natslab.drawing.text import plain, text_width
-from natslab.text import amount, count_of, interval
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.plan import NOTE, Box
 from natslab.views.topology.seen import Seen, bundles, rate

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.dot import quoted
-from natslab.text import amount, count_of
 from natslab.views.topology.labels import standing
 from natslab.views.topology.seen import Seen, rate, seen
 from natslab.views.topology.state import State

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from natslab._util.text import count_of, interval, listed
 from natslab.drawing.text import plain, short_name
-from natslab.text import count_of, interval, listed
 from natslab.views.topology.seen import Seen, hub_of
 from natslab.views.topology.sides import Group, in_reach, voters
 from natslab.views.topology.state import Node, Wire

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
+from natslab._util.text import command, count_of
 from natslab.drawing.pen import label, rect
 from natslab.drawing.scene import RECENTLY, Action, Flight, Group, Legend, Mark, Scene, Text, walk
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.text import command, count_of
 from natslab.views._contract import blank
 from natslab.views.topology.gateways import gateways
 from natslab.views.topology.labels import totals

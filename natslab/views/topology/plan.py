@@ -6,9 +6,9 @@ from itertools import pairwise
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
-from natslab.text import natural
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.sides import Group, between
 from natslab.views.topology.state import Node, State, Wire

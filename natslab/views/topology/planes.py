@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, count_of
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import plain
-from natslab.text import amount, count_of
 from natslab.views.topology.plan import LABELS, Box
 from natslab.views.topology.seen import Seen, accounts_of
 from natslab.views.topology.servers import DOT, DOTS

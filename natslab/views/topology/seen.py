@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from natslab._util.text import natural
 from natslab.drawing.text import plain
-from natslab.text import natural
 from natslab.views.topology.plan import Plan, plan_of
 from natslab.views.topology.sides import Group, between, groups_of, shown_of
 from natslab.views.topology.state import OWN, Client, Node, State, Wire, leader_of

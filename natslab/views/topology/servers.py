@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from natslab._util.text import amount, command, count_of
 from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import Action, Mark, Path
 from natslab.drawing.shapes import cross, placed
 from natslab.drawing.text import fit, plain, short_name, text_width
-from natslab.text import amount, command, count_of
 from natslab.views.topology.curve import Curve
 from natslab.views.topology.labels import inside, notes_of, title_of, versions
 from natslab.views.topology.plan import CLIENTS, LANE, LINE, LINES, NOTE, TOP, Box

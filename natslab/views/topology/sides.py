@@ -6,7 +6,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from natslab.text import natural
+from natslab._util.text import natural
 from natslab.views.topology.state import Node, State, Wire
 
 

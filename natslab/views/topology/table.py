@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from natslab._util.text import amount, count_of, listed
 from natslab.drawing.text import plain
-from natslab.text import amount, count_of, listed
 from natslab.views._contract import Table
 from natslab.views.topology.labels import named, standing, totals
 from natslab.views.topology.seen import Seen, accounts_of, bundles, rate, seen, singles, up_of, waiting

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from natslab._util.text import command, lasting, listed
 from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.text import short_name, text_width
-from natslab.text import command, lasting, listed
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.plan import Box, bow
 from natslab.views.topology.seen import Seen

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import math
 
+from natslab._util.text import amount, command, count_of, interval, listed
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Action, Mark
 from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, plain, short_name, text_width
-from natslab.text import amount, command, count_of, interval, listed
 from natslab.views.topology.curve import Curve, Elbow
 from natslab.views.topology.labels import standing
 from natslab.views.topology.plan import BOWS, Box, curve_of

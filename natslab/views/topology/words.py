@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
+from natslab._util.text import count_of, in_words, interval, listed, natural
 from natslab.drawing.text import NOTE, SENTENCE, plain, short_name, shorten, text_width
-from natslab.text import count_of, in_words, interval, listed, natural
 from natslab.views._contract import unheard
 from natslab.views.topology.labels import named, versions
 from natslab.views.topology.seen import Seen, hub_of, seen, up_of, waiting

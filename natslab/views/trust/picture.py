@@ -5,13 +5,13 @@ from __future__ import annotations
 import math
 from typing import NamedTuple
 
+from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, WIDTH, Action, Group, Legend, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import plain, short_name
-from natslab.text import command
 from natslab.views._contract import blank
 from natslab.views.trust.state import Account, Row, State
 from natslab.views.trust.words import called, describe, left_out, standing

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from natslab._util.text import count_of
 from natslab.drawing.text import fit, fitting, short_name
-from natslab.text import count_of
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.trust.state import Account, State
 

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 import textwrap
 
+from natslab._util.redaction import MASK
+from natslab._util.text import size
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import Run, fit, text_width
-from natslab.secrecy import MASK
-from natslab.text import size
 from natslab.views._contract import blank
 from natslab.views.wire import words
 from natslab.views.wire.state import Capture, Row, State

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+from natslab._util.text import command
 from natslab.errors import CommandError
 from natslab.tape.event import Event, Snap
-from natslab.text import command
 from natslab.views._contract import ViewState, fold_common
 
 KEPT, SHOWN = 50, 3  # connections

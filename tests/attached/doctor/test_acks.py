@@ -2,8 +2,8 @@
 
 import pytest
 
+from natslab.clients.workload import ignore
 from natslab.loop import run
-from natslab.servers.clients.workload import ignore
 from tests.attached.doctor.kit import LOGINS, add_stream, add_worker, expect
 from tests.kit.foreign import until
 

@@ -3,8 +3,8 @@
 import asyncio
 import json
 
+from natslab.clients.workload import ignore
 from natslab.loop import run
-from natslab.servers.clients.workload import ignore
 from natslab.sources.diagnosis import (
     backlog,
 )

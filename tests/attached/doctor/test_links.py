@@ -10,8 +10,8 @@ import pytest
 from nats.js.api import ExternalStream, StreamSource
 
 from natslab import Lab
+from natslab.clients.workload import ignore
 from natslab.loop import run
-from natslab.servers.clients.workload import ignore
 from natslab.sources.diagnosis import (
     replication,
 )

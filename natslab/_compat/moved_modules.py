@@ -1,0 +1,91 @@
+"""Keep the import paths of earlier releases working: each gives the very module that replaced it."""
+
+from __future__ import annotations
+
+import importlib
+import importlib.machinery
+import sys
+from collections.abc import Sequence
+from types import ModuleType
+
+#: Former path -> current path. A package takes its submodules along; if one of them moved on its own,
+#: list it under the package's current path.
+MOVED = {
+    "natslab.auth.lab_operator": "natslab.servers.cluster.operator",
+    "natslab.clinic": "natslab.exercises.clinic",
+    "natslab.commands.cli": "natslab.commands.common",
+    "natslab.commands.results": "natslab.commands.common.results",
+    "natslab.completion": "natslab.cli.completion",
+    "natslab.drill": "natslab.testing.drill",
+    "natslab.files": "natslab._util.files",
+    "natslab.former_paths": "natslab._compat.moved_modules",
+    "natslab.front": "natslab.frontend",
+    "natslab.labs": "natslab._compat.labs",
+    "natslab.listeners": "natslab._util.listeners",
+    "natslab.notebook": "natslab.authoring.execute",
+    "natslab.notebook_tests": "natslab.authoring.nbval_runner",
+    "natslab.postponed": "natslab.cli.lazy_imports",
+    "natslab.practice": "natslab.exercises.shop",
+    "natslab.pytest_plugin": "natslab.testing.plugin",
+    "natslab.secrecy": "natslab._util.redaction",
+    "natslab.servers.authority": "natslab.auth",
+    "natslab.servers.binary": "natslab.servers.process.binary",
+    "natslab.servers.client": "natslab.clients.client",
+    "natslab.servers.clients": "natslab.clients",
+    "natslab.servers.jsapi": "natslab.clients.jsapi",
+    "natslab.servers.logins": "natslab.auth.logins",
+    "natslab.servers.tls.client": "natslab.clients.tls",
+    "natslab.servers.tls.errors": "natslab.clients.tls_errors",
+    "natslab.shells": "natslab.cli.shell_scripts",
+    "natslab.sources.diagnosis.streams": "natslab.sources.diagnosis.replication",
+    "natslab.subjects": "natslab._util.subjects",
+    "natslab.terminal": "natslab.cli.nats_command",
+    "natslab.text": "natslab._util.text",
+    "natslab.views.page": "natslab.playback.html_page",
+    "natslab.views.recording": "natslab.playback.recording",
+    "natslab.views.scene": "natslab.drawing",
+    "natslab.views.show": "natslab.playback.view",
+    "natslab.views.view": "natslab.views._contract",
+}
+
+
+def current_path(name: str) -> str:
+    """Return the current import path of the module `name`; `name` itself if it has not moved."""
+    path = ""
+    for part in name.split("."):
+        path = f"{path}.{part}" if path else part
+        path = MOVED.get(path, path)
+    return path
+
+
+class MovedModuleFinder:
+    """Import finder and loader that answers a former path with the current module."""
+
+    @staticmethod
+    def find_spec(
+        name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> importlib.machinery.ModuleSpec | None:
+        """Return a spec if `name` is a former path, else None."""
+        if not name.startswith("natslab.") or current_path(name) == name:
+            return None
+        return importlib.machinery.ModuleSpec(name, MovedModuleFinder)  # type: ignore[arg-type]
+
+    @staticmethod
+    def create_module(spec: importlib.machinery.ModuleSpec) -> ModuleType:
+        """Import and return the module at its current path."""
+        module = importlib.import_module(current_path(spec.name))
+        spec.loader_state = module.__spec__
+        return module
+
+    @staticmethod
+    def exec_module(module: ModuleType) -> None:
+        """Restore the module's own spec, which Python has just replaced with that of the former path."""
+        if module.__spec__ is not None:
+            module.__spec__ = module.__spec__.loader_state
+
+
+def install() -> None:
+    """Add the finder to `sys.meta_path`."""
+    # First, or Python's own finder would load the submodules of a moved package a second time.
+    if MovedModuleFinder not in sys.meta_path:
+        sys.meta_path.insert(0, MovedModuleFinder)

@@ -1,0 +1,1 @@
+"""Internal helpers that every layer may use."""

@@ -1,0 +1,188 @@
+"""The chain of trust: operator signs account, account signs user, user signs the nonce. Each link checked."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import time
+from collections.abc import Iterator
+from datetime import datetime
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+from natslab._util.text import command, quoted
+from natslab.auth import claims, keys
+from natslab.auth.claims import Claims
+from natslab.auth.logins.attempt import NOT_PUSHED, UNKNOWN_ACCOUNT, Attempt, Reason, Verdict
+from natslab.auth.store import Operator
+from natslab.errors import CommandError
+
+_LIMITS = (*claims.permissions(), "src", "times", "resp", "bearer_token", "allowed_connection_types")
+_ANEW = "Write new ones: %nats auth user credential FILE USER ACCOUNT"
+_FORGED = Reason("bad signature", "its JWT is none, or was changed after it was signed", _ANEW)
+
+
+class Chain:
+    """What a server believes now: the JWT of its `operator`, and the accounts in its `resolver` folder.
+
+    `signed` are the accounts in the nsc folder `home`, of which it knows nothing until they are pushed.
+    """
+
+    def __init__(self, operator: str, resolver: Path, home: Path) -> None:
+        self.operator = claims.read(operator)
+        self._resolver = resolver
+        self.signed = {one.subject: one for owner in Operator.all(home) for one in owner.accounts()}
+
+    def kept(self, key: str) -> Claims | None:
+        """The claims of an account as the server has them, their signature verified."""
+        with contextlib.suppress(OSError, ValueError, CommandError):
+            if keys.kind_of(key) == "account":
+                return claims.read((self._resolver / f"{key}.jwt").read_text(encoding="ascii"))
+        return None
+
+    def account(self, key: str) -> Claims | None:
+        """The same, or else as they are signed."""
+        return self.kept(key) or (self.signed[key].claims if key in self.signed else None)
+
+    def account_fault(self, key: str) -> Reason | None:
+        """What breaks the link from the operator to that account."""
+        account, trusted = self.account(key), self.operator["name"]
+        if account is None:
+            why = f"it is signed by an account that neither the server nor the operator {trusted} knows"
+            return Reason(UNKNOWN_ACCOUNT, why, f"Are these credentials of another lab? {_ANEW}")
+        name = account.get("name", "")
+        if account["iss"] not in _signers(self.operator):
+            why = f"its account {name} is signed by a key that the server does not trust"
+            add = command("%nats auth account add", name, flags=f"--operator {quoted(trusted)}")
+            return Reason("wrong issuer", why, f"Let the operator {trusted} sign it: {add}")
+        if self.kept(key) is None:
+            return Reason(NOT_PUSHED, f"its account {name} is signed but was never pushed", _push(name))
+        if 0 < account.get("exp", 0) <= time.time():
+            edit = command("%nats auth account edit", name, flags="--expiry 1y")
+            return Reason("expired", f"its account {name} has expired", f"Renew it, then push: {edit}")
+        return None
+
+    def user_fault(self, user: Claims) -> Reason | None:
+        """What breaks the link from its account to that user."""
+        account = self.account(account_key(user))
+        return _validity(user) or (next(self._user_faults(user, account), None) if account else None)
+
+    def _user_faults(self, user: Claims, account: Claims) -> Iterator[Reason]:
+        name, newest = account.get("name", ""), self.signed.get(account["sub"])
+        if user["iss"] not in _signers(account):
+            if newest and user["iss"] in _signers(newest.claims):
+                why = f"its signing key was added to {name} after the last push"
+                yield Reason("key not pushed", why, _push(name))
+            why = f"it is signed by a key that is not, or no longer, one of {name}"
+            yield Reason("wrong issuer", why, _new_user(name))
+        revoked = account["nats"].get("revocations", {})
+        if any(revoked.get(key, -1) >= user.get("iat", 0) for key in (user["sub"], "*")):
+            yield Reason("revoked", f"its account {name} has revoked it", _new_user(name))
+        if role(user, account) and any(user["nats"].get(part) for part in _LIMITS):
+            why = "it is signed by a scoped signing key, and has limits or permissions of its own"
+            yield Reason("out of scope", why, "Sign it without them: its role says what it may do.")
+        no_bearer = account["nats"].get("limits", {}).get("disallow_bearer")
+        if no_bearer and _limits(user, account).get("bearer_token"):
+            edit = command("%nats auth account edit", name, flags="--bearer")
+            why = f"it is a bearer token, and its account {name} allows none"
+            yield Reason("bearer", why, f"Sign the user without --bearer; or allow them, then push: {edit}")
+
+
+def judge(attempt: Attempt, chain: Chain | None) -> Verdict:
+    """Whose login it is, and the first link that fails; without a `chain`, as far as its JWT tells."""
+    if attempt.method != "JWT":
+        label = "no login" if attempt.method == "none" else "wrong method"
+        why = "no JWT was sent, and a server in operator mode takes nothing else"
+        fix = "Log in with a credentials file: --creds FILE, or user_credentials= in Python."
+        return Verdict(attempt.sent.get("user", ""), "", Reason(label, why, fix))
+    if (user := presented(attempt)) is None:
+        return Verdict(reason=_FORGED)
+    name, key = user.get("name", ""), account_key(user)
+    if chain is None:
+        return Verdict(name, "", _validity(user) or next(_connection_faults(attempt, user, {}), None))
+    account = chain.account(key) or {}
+    reason = chain.account_fault(key) or chain.user_fault(user)
+    reason = reason or next(_connection_faults(attempt, user, account), None)
+    return Verdict(name, account.get("name", ""), reason)
+
+
+def presented(attempt: Attempt) -> Claims | None:
+    """The claims of the user JWT that was sent, if its signature holds."""
+    with contextlib.suppress(CommandError):
+        user = claims.read(attempt.sent.get("jwt", ""))
+        if "sub" in user and "nats" in user:
+            return user
+    return None
+
+
+def account_key(user: Claims) -> str:
+    """The account that a user says it belongs to."""
+    return str(user["nats"].get("issuer_account") or user["iss"])
+
+
+def role(user: Claims, account: Claims) -> Claims:
+    """The scoped signing key that issued a user; empty when another key did."""
+    signing = account.get("nats", {}).get("signing_keys", [])
+    return next((key for key in signing if isinstance(key, dict) and key["key"] == user["iss"]), {})
+
+
+def _limits(user: Claims, account: Claims) -> Claims:
+    found: Claims = role(user, account).get("template") or user["nats"]
+    return found
+
+
+def _signers(holder: Claims) -> list[str]:
+    signing = holder["nats"].get("signing_keys", [])
+    return [holder["sub"], *(key["key"] if isinstance(key, dict) else key for key in signing)]
+
+
+def _push(account: str) -> str:
+    return f"Push it: {command('%nats auth account push', account)}"
+
+
+def _new_user(account: str) -> str:
+    return f"Make a new user: {command('%nats auth user add NAME', account, flags='--credential FILE')}"
+
+
+def _validity(user: Claims) -> Reason | None:
+    now = time.time()
+    if 0 < user.get("exp", 0) <= now:
+        return Reason("expired", "these credentials have expired", _ANEW)
+    if user.get("nbf", 0) <= now:
+        return None
+    why = f"these credentials are valid only in about {max(1, round((user['nbf'] - now) / 60))} min"
+    if user.get("iat", 0) > now:
+        fix = (
+            "They were issued in the future: set the clock of the signer or the server right, and sign anew."
+        )
+        return Reason("not yet valid", why, fix)
+    return Reason("not yet valid", why, "Wait, or sign them with an earlier start (nbf).")
+
+
+def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Iterator[Reason]:
+    """What is wrong with this connection of a user whose JWT is good."""
+    may = _limits(user, account)
+    if not may.get("bearer_token") and not attempt.signed_by(user["sub"]):
+        why = "the nonce was not signed with this user's seed, and its JWT is no bearer token"
+        yield Reason("wrong seed", why, "Use the JWT and the seed of one credentials file.")
+    if wrong := attempt.wrong_type(may.get("allowed_connection_types")):
+        yield wrong
+    networks, here = may.get("src") or [], attempt.info.get("client_ip")
+    networks = networks.split(",") if isinstance(networks, str) else networks
+    if networks and here:
+        address = ipaddress.ip_address(here)
+        if not any(address in ipaddress.ip_network(one.strip(), strict=False) for one in networks):
+            why = f"it may connect only from {', '.join(networks)}, and the server sees it at {here}"
+            fix = f"Add {here}/{address.max_prefixlen} to its source networks (src), and sign it anew."
+            yield Reason("source network", why, fix)
+    if times := may.get("times"):
+        zone = may.get("times_location")
+        clock = f"{datetime.now(ZoneInfo(zone) if zone else None):%H:%M:%S}"
+        if not any(_between(one["start"], clock, one["end"]) for one in times):
+            hours = ", ".join(f"from {one['start']} to {one['end']}" for one in times)
+            why = f"it may connect only {hours} ({zone or 'local time of the server'})"
+            yield Reason("time of day", why, "Connect then, or widen its times and sign it anew.")
+
+
+def _between(start: str, clock: str, end: str) -> bool:
+    return start <= clock < end if start <= end else not end <= clock < start

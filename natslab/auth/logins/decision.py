@@ -1,0 +1,52 @@
+"""What an auth callout decided about a login, and what that means for the client."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any, Literal
+
+from natslab.auth.logins.attempt import Reason, Verdict
+
+_REFUSALS = {
+    "refused": ("the auth callout said no ({})", "Log in with a token that its function accepts."),
+    "failed": ("the auth callout's function failed ({})", "Mend it, then: lab.callout.use(decide)"),
+    "slow": (
+        "the auth callout did not answer within the server's authorization timeout",
+        "Make its function faster: cache what it looks up.",
+    ),
+    "down": ("the auth callout is down, so nobody answered the server", "Start it: %natslab callout start"),
+}
+#: The labels of the reasons that keep a client waiting.
+UNANSWERED = ("callout slow", "callout down")
+UNREACHED = Reason(
+    "callout unreached", "the request did not reach the auth callout, as just after a restart", "Try again."
+)
+_EXPIRED = Reason("expired", "what the auth callout granted has expired", "Log in anew.")
+_DROPPED = Reason(
+    "grant dropped",
+    "the auth callout granted it, but too late, or in a way that the server does not take",
+    "Log in anew; %natslab log says more.",
+)
+
+
+@dataclass
+class Decision:
+    """On connection `cid` of the `server` with that id; slow for as long as there is no answer."""
+
+    server: str
+    cid: int
+    client: str
+    outcome: Literal["granted", "refused", "failed", "slow", "down"] = "slow"
+    why: str = ""
+    user: str = ""
+    account: str = ""
+    #: As in a server's configuration.
+    permissions: dict[str, Any] = field(default_factory=dict)
+
+    def verdict(self, answer: str) -> Verdict:
+        """Whose login it is, and why the server gave that `answer` ("": it was accepted)."""
+        if self.outcome == "granted":
+            ended = _EXPIRED if "expired" in answer.lower() else _DROPPED
+            return Verdict(self.user, self.account, ended if answer else None)
+        why, fix = _REFUSALS[self.outcome]
+        return Verdict(reason=Reason(f"callout {self.outcome}", why.format(self.why), fix))

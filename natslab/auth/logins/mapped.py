@@ -1,0 +1,43 @@
+"""Certificate mapping (`verify_and_map`): a client's certificate held against a server's users."""
+
+from __future__ import annotations
+
+import contextlib
+from pathlib import Path
+
+from cryptography import x509
+
+from natslab._util.text import did_you_mean, listed
+from natslab.auth.logins.attempt import Attempt, Reason, Verdict
+from natslab.auth.logins.configured import Settings, identity, types, users
+
+_RULE = "with verify_and_map the certificate is the login"
+_FIX = "Issue one with a user's name as --san, or add a user of its name."
+
+
+def judge(attempt: Attempt, settings: Settings) -> Verdict:
+    """Why a login was refused after a good handshake."""
+    known = {identity(entry): (account, entry) for account, entry in users(settings)}
+    names = _names(attempt.certificate)
+    for name in names:
+        if name in known:
+            account, entry = known[name]
+            return Verdict(name, account, attempt.wrong_type(types(entry)))
+    fault = f"none of its names is a user: {listed(names[:5])}" if names else "it has to name a user"
+    guess = next(filter(None, (did_you_mean(name, known, 0.8) for name in names)), "")
+    fix = f"{guess} {_FIX}" if guess else _FIX
+    return Verdict(reason=Reason("unknown user", f"{_RULE}, and {fault}", fix))
+
+
+def _names(file: str) -> list[str]:
+    """In the order in which the server tries them; none if the file cannot be read."""
+    try:
+        certificate = x509.load_pem_x509_certificate(Path(file).read_bytes())
+    except (OSError, ValueError):
+        return []
+    names: list[str] = []
+    with contextlib.suppress(x509.ExtensionNotFound):
+        sans = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+        for kind in (x509.RFC822Name, x509.DNSName, x509.UniformResourceIdentifier):
+            names += sans.get_values_for_type(kind)
+    return [*names, certificate.subject.rfc4514_string()]

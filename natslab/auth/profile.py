@@ -1,0 +1,84 @@
+"""nsc://OPERATOR/ACCOUNT/USER: what `nsc generate profile` returns, read directly from nsc's store."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TypeVar
+from urllib.parse import parse_qsl, unquote
+
+from natslab._util.files import MB, decoded, read_bytes, read_json
+from natslab._util.text import available
+from natslab._util.xdg import xdg_home
+from natslab.auth import store
+from natslab.errors import ClientError, CommandError
+
+T = TypeVar("T", bound=store.Holder)
+
+
+def service_urls(uri: str) -> str:
+    """Return the operator's service URLs, comma-separated. Raises ClientError."""
+    with _naming(uri):
+        return ",".join(_operator(uri).nats.get("operator_service_urls") or [])
+
+
+def credentials(uri: str) -> str:
+    """Return the text of the user's credentials file. Raises ClientError."""
+    with _naming(uri):
+        names, options = _parse(uri)
+        if len(names) != 3 or not all(names):
+            raise CommandError("It does not name a user.", "Write nsc://OPERATOR/ACCOUNT/USER")
+        operator = _operator(uri)
+        account = _find(operator.accounts(), names[1], "account")
+        user = _find(account.users(), names[2], "user")
+        folder = options.get("keystore") or os.environ.get("NKEYS_PATH") or store.root() / "keys"
+        keystore = Path(os.path.expanduser(folder))
+        try:
+            return store.credentials_text(user.token, store.read_seed(user.subject, keystore))
+        except CommandError:
+            with contextlib.suppress(OSError, ValueError):  # nsc keeps a second copy of the seed there
+                copy = keystore / "creds" / operator.name / account.name / f"{user.name}.creds"
+                return decoded(read_bytes(copy, MB))
+            raise
+
+
+@contextlib.contextmanager
+def _naming(uri: str) -> Iterator[None]:
+    try:
+        yield
+    except CommandError as error:
+        raise ClientError(f"{uri[:200]!r} cannot be looked up. {error.what}", error.hint) from None
+
+
+def _parse(uri: str) -> tuple[list[str], dict[str, str]]:
+    path, _, query = uri.partition("://")[2].partition("?")
+    options = {name.lower(): value for name, value in parse_qsl(query)}
+    return [unquote(name) for name in path.rstrip("/").split("/")], options
+
+
+def _operator(uri: str) -> store.Operator:
+    names, options = _parse(uri)
+    stores = Path(os.path.expanduser(options.get("store") or _configured_stores()))
+    return _find(store.Operator.in_folder(stores), names[0], "operator")
+
+
+def _configured_stores() -> str:
+    """The folder of operators that `nsc env --store` has set, or the default one."""
+    config = xdg_home("CONFIG") / "nats" / "nsc"
+    with contextlib.suppress(OSError, ValueError, AttributeError):
+        folder = read_json(Path(os.environ.get("NSC_HOME") or config) / "nsc.json", MB).get("store_root")
+        if folder and isinstance(folder, str):
+            return folder
+    return str(store.root() / "stores")
+
+
+def _find(holders: Sequence[T], name: str, kind: str) -> T:
+    """As in nsc, a name matches in any case, and a public key matches too."""
+    for holder in sorted(holders, key=lambda holder: holder.name != name):
+        if name.lower() in (holder.name.lower(), holder.subject.lower()):
+            return holder
+    raise CommandError(
+        f"The nsc store has no readable {kind} {name[:60]!r}.", available(holder.name for holder in holders)
+    )

@@ -1,0 +1,543 @@
+"""The folders of `nsc`, which the nats command line uses too: signed claims, and the seeds of their keys.
+
+stores/OP/OP.jwt, stores/OP/accounts/A/A.jwt, stores/OP/accounts/A/users/U.jwt, keys/keys/U/AB/UAB….nk
+
+A listing skips a damaged file with a warning. Nothing is written before `save`, which validates first.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable
+from pathlib import Path
+from typing import Any, TypeVar
+
+from natslab._util import notices
+from natslab._util.files import MB, decoded, read_bytes
+from natslab._util.text import available, command
+from natslab._util.xdg import xdg_home
+from natslab.auth import claims, keys, shape, validation, writing
+from natslab.errors import CommandError
+
+MAX_JWT_SIZE = 1 * MB  # as in the jwt library
+
+
+def root() -> Path:
+    """Where `nsc` keeps it all: the `home` of everything here, unless another is given."""
+    return xdg_home("DATA") / "nats" / "nsc"
+
+
+def seed(public: str, home: Path | None = None) -> str:
+    """Return the seed of a public key. Raises CommandError if it is missing or damaged."""
+    return read_seed(public, (home or root()) / "keys")
+
+
+def read_seed(public: str, keystore: Path) -> str:
+    """As `seed`, from the folder that nsc calls its keystore."""
+    path = keystore / _key_path(public)
+    if not os.path.exists(path):
+        raise CommandError(f"The seed of {public} is not on this machine.", f"It would lie in {path}.")
+    try:
+        content = keys.found_in(decoded(read_bytes(path, MB)), "")
+        if keys.public(content) == public:
+            return content
+    except (OSError, ValueError, CommandError):
+        pass
+    raise CommandError(
+        f"{path} is unreadable, or does not hold the seed of that key.", "Restore it from a backup."
+    )
+
+
+def keep(new: str, home: Path | None = None) -> str:
+    """Store a seed; returns its public key."""
+    writing.write_files(_seed_files([new], home))
+    return keys.public(new)
+
+
+def _key_path(public: str) -> Path:
+    return Path("keys", public[:1], public[1:3], f"{public}.nk")
+
+
+def _seed_files(seeds: Iterable[str], home: Path | None) -> dict[Path, str]:
+    return {(home or root()) / "keys" / _key_path(keys.public(new)): new for new in seeds}
+
+
+def label(name: str) -> str:
+    """What `nsc` writes into the folder of an operator."""
+    return json.dumps({"managed": False, "name": name, "kind": "operator", "version": "1"})
+
+
+def write(path: Path, content: str | bytes) -> None:
+    """Atomically write a file that only its owner can read. Raises CommandError."""
+    writing.write_files({path: content})
+
+
+def parse(token: str, kind: str, source: object) -> claims.Claims:
+    """Return the claims in the JWT of an operator, account or user. Raises CommandError naming `source`."""
+    try:
+        content = claims.read(token)
+    except CommandError as error:
+        raise CommandError(f"{source} cannot be used. {error.what}", error.hint) from None
+    if problem := shape.problem(content, kind):
+        raise CommandError(f"{source} is not a valid {kind} JWT: {problem}.", "Restore it from a backup.")
+    return content
+
+
+def credentials_text(token: str, user_seed: str) -> str:
+    """Return the content of a credentials file."""
+    return (
+        f"-----BEGIN NATS USER JWT-----\n{token}\n------END NATS USER JWT------\n\n"
+        "************************* IMPORTANT *************************\n"
+        "NKEY Seed printed below can be used to sign and prove identity.\n"
+        "NKEYs are sensitive and should be treated as secrets.\n\n"
+        f"-----BEGIN USER NKEY SEED-----\n{user_seed}\n"
+        "------END USER NKEY SEED------\n\n"
+        "*************************************************************\n"
+    )
+
+
+T = TypeVar("T", bound="Holder")
+
+
+class Holder:
+    """An operator, account or user with its claims. `.nats` is what NATS adds to a JWT."""
+
+    kind = ""
+    _depth = 0  # folders between `home` and its file
+
+    def __init__(self, path: Path, said: claims.Claims | None = None) -> None:
+        self.path = path
+        self.claims = parse(self.token, self.kind, path) if said is None else said
+        self._new_seeds: dict[str, str] = {}  # by public key, until they are stored with the claims
+
+    @property
+    def name(self) -> str:
+        """Its name."""
+        return self.path.stem
+
+    @property
+    def home(self) -> Path:
+        """The folder that has its claims and its keys."""
+        return self.path.parents[self._depth]
+
+    @property
+    def subject(self) -> str:
+        """Its public key."""
+        return str(self.claims["sub"])
+
+    @property
+    def nats(self) -> dict[str, Any]:
+        """The part of the claims that NATS reads."""
+        part: dict[str, Any] = self.claims["nats"]
+        return part
+
+    @property
+    def token(self) -> str:
+        """The JWT as it is stored. Raises CommandError."""
+        try:
+            return decoded(read_bytes(self.path, MAX_JWT_SIZE)).strip()
+        except (OSError, ValueError) as error:
+            reason = (
+                "it is not text" if isinstance(error, UnicodeError) else getattr(error, "strerror", error)
+            )
+            raise CommandError(
+                f"{self.path} cannot be read: {reason}.", "Restore it from a backup."
+            ) from None
+
+    @property
+    def signing_keys(self) -> list[str]:
+        """The public keys of its signing keys, scoped or plain."""
+        return [key if isinstance(key, str) else key["key"] for key in self.nats.get("signing_keys") or []]
+
+    def section(self, name: str, empty: Any) -> Any:
+        """Return a list or object of the claims for editing; a missing or null one is set to `empty`."""
+        if self.nats.get(name) is None:
+            self.nats[name] = empty
+        return self.nats[name]
+
+    def new_key(self, kind: str) -> str:
+        """Generate a key pair and return its public key; `save` stores the seed."""
+        new = keys.fresh(kind)
+        self._new_seeds[keys.public(new)] = new
+        return keys.public(new)
+
+    def issuer(self) -> str:
+        """The public key that has signed it."""
+        return str(self.claims["iss"])
+
+    def _signers(self) -> list[str]:
+        """The public keys that may sign it next, best first. Raises CommandError if there is none."""
+        raise NotImplementedError
+
+    def _seed(self, public: str) -> str:
+        return self._new_seeds.get(public) or seed(public, self.home)
+
+    def _signing_seed(self) -> str:
+        """Return the seed of the best signer that is on this machine. Raises CommandError."""
+        errors = []
+        for public in self._signers():
+            try:
+                chosen = self._seed(public)
+            except CommandError as error:
+                errors.append(error)
+                continue
+            if self.claims.get("iss", public) != public:
+                reason = errors[0].what if errors else "Servers do not trust its former signer."
+                notices.warn(f"the {self.kind} {self.name} is now signed by {public}. {reason}")
+            return chosen
+        raise CommandError(f"The {self.kind} {self.name} cannot be signed. {errors[0].what}", errors[0].hint)
+
+    def _validate(self) -> None:
+        """Refuse new problems. Those that the stored version has only warn, so that it can be repaired."""
+        problems = Counter(validation.problems(self.claims, self.kind))
+        if not problems:
+            return
+        try:
+            known = Counter(validation.problems(claims.read(self.token), self.kind))
+        except CommandError:
+            known = Counter()
+        if new := problems - known:
+            raise CommandError(
+                f"The {self.kind} {self.name} would not be valid: {next(iter(new))[:400]}.",
+                "Nothing was signed or changed. Correct the command, or first remove what conflicts with it.",
+            )
+        notices.warn(
+            f"the {self.kind} {self.name} was not valid and still is not: {next(iter(problems))[:400]}."
+        )
+
+    def _sign(self, issued: int | None = None) -> str:
+        self._validate()
+        token = claims.signed(self.claims, self._signing_seed(), issued)
+        if len(token) > MAX_JWT_SIZE:
+            raise CommandError(f"The JWT of {self.name} would be larger than 1 MB.", "Put less into it.")
+        return token
+
+    def save(self, issued: int | None = None) -> None:
+        """Validate, sign and store the claims and any new seeds. Raises CommandError and changes nothing."""
+        self._store(self._sign(issued), {})
+
+    def _store(self, token: str, more: writing.Files) -> None:
+        def committed() -> bool:
+            return os.path.isfile(self.path) and self.token == token
+
+        with writing.with_seeds(_seed_files(self._new_seeds.values(), self.home), committed):
+            writing.write_files({self.path: token, **more})
+        self._new_seeds.clear()
+
+    def tagged(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
+        """Add and remove tags. New ones are stored in lower case."""
+        if not add and not remove:
+            return
+        gone = {tag.strip().lower() for tag in remove}
+        tags = [*(self.nats.pop("tags", None) or []), *(tag.strip().lower() for tag in add)]
+        if kept := [tag for tag in dict.fromkeys(tags) if tag and tag.lower() not in gone]:
+            self.nats["tags"] = kept
+
+
+def checked(name: str, kind: str) -> str:
+    """The name, which becomes that of a file. Raises CommandError for one that cannot."""
+    if (
+        not name.strip()
+        or name.startswith(".")
+        or not name.isprintable()
+        or set(name) & set("/\\")
+        or len(name) > 100
+        or len(name.encode()) > 250
+    ):
+        raise CommandError(f"{name[:60]!r} cannot be the name of {kind}.", "Use a short word.")
+    return name
+
+
+class Operator(Holder):
+    """The signer of accounts."""
+
+    kind = "operator"
+    _depth = 2
+
+    @staticmethod
+    def paths(home: Path | None = None) -> dict[str, Path]:
+        """The JWT files of all operators by name, damaged ones included."""
+        return _jwts_in_folders((home or root()) / "stores")
+
+    @classmethod
+    def all(cls, home: Path | None = None) -> list[Operator]:
+        """The operators that can be read."""
+        return cls.in_folder((home or root()) / "stores")
+
+    @classmethod
+    def in_folder(cls, stores: Path) -> list[Operator]:
+        """As `all`, for a folder of operators that need not be called `stores`."""
+        return _readable(_jwts_in_folders(stores), cls)
+
+    @classmethod
+    def draft(cls, name: str, home: Path | None = None) -> Operator:
+        """Return a new operator that `create` has yet to store. Raises CommandError for a taken name."""
+        operator = cls(_free_folder(name, home) / f"{name}.jwt", claims.operator(name, ""))
+        operator.claims["sub"] = operator.new_key("operator")
+        return operator
+
+    def create(self, system: str = "SYSTEM") -> None:
+        """Store a draft together with a new system account, in one step. Raises CommandError."""
+        account = self.draft_account(system)
+        self.nats["system_account"] = account.subject
+        files = {account.path.relative_to(self.path.parent): account._sign()}
+        seeds = [*self._new_seeds.values(), *account._new_seeds.values()]
+        self.install(self.name, self._sign(), seeds, files, self.home)
+        self._new_seeds.clear()
+
+    @classmethod
+    def new(cls, name: str, home: Path | None = None, *, system: str = "SYSTEM") -> Operator:
+        """Store a new operator with its system account. Raises CommandError for a name that is taken."""
+        operator = cls.draft(name, home)
+        operator.create(system)
+        return operator
+
+    @classmethod
+    def install(
+        cls, name: str, token: str, seeds: Iterable[str], files: writing.Files, home: Path
+    ) -> Operator:
+        """Store a signed operator, `seeds` and `files` in its folder in one step. Raises CommandError."""
+        folder = _free_folder(name, home)
+        own = {Path(f"{name}.jwt"): token, Path(".nsc"): label(name)}
+        writing.create_folder(folder, {**files, **own}, _seed_files(seeds, home))
+        return cls(folder / f"{name}.jwt")
+
+    @property
+    def strict(self) -> bool:
+        """Whether servers accept only accounts and users that are signed with signing keys."""
+        return bool(self.nats.get("strict_signing_key_usage"))
+
+    @property
+    def trusted_keys(self) -> list[str]:
+        """The public keys whose accounts servers accept."""
+        return [*([] if self.strict else [self.subject]), *self.signing_keys]
+
+    def _signers(self) -> list[str]:
+        return [self.subject]
+
+    def account_paths(self) -> dict[str, Path]:
+        """The JWT files of its accounts by name, damaged ones included."""
+        return _jwts_in_folders(self.path.parent / "accounts")
+
+    def accounts(self) -> list[Account]:
+        """Its accounts that can be read, by name."""
+        return _readable(self.account_paths(), lambda path: Account(path, operator=self))
+
+    def account(self, name: str) -> Account:
+        """The account of that name or public key. Raises CommandError when it is missing or damaged."""
+        missing = f"The operator {self.name} has no account"
+        return _lookup(self.account_paths(), name, lambda path: Account(path, operator=self), missing)
+
+    def draft_account(self, name: str, key: str = "") -> Account:
+        """Return a new account that `save` has yet to store, signed with `key` if that is given.
+
+        Raises CommandError for a name that is taken, or a key that servers would not trust.
+        """
+        path = self.path.parent / "accounts" / checked(name, "an account") / f"{name}.jwt"
+        if os.path.exists(path):
+            raise CommandError(f"There is an account {name} already.", "Take another name.")
+        if key and key not in self.trusted_keys:
+            raise CommandError(
+                f"The operator {self.name} has no signing key {key[:60]!r}.",
+                "See: %nats auth operator keys ls",
+            )
+        account = Account(path, claims.account(name, ""), operator=self)
+        account.claims["sub"] = account.new_key("account")
+        account._required_signer = key
+        if self.strict:  # without one it could have no users
+            account.nats["signing_keys"] = [account.new_key("account")]
+        return account
+
+    def add(self, name: str) -> Account:
+        """Store a new account. Raises CommandError for a name that is taken."""
+        account = self.draft_account(name)
+        account.save()
+        return account
+
+
+class Account(Holder):
+    """The signer of users, which share one subject space."""
+
+    kind = "account"
+    _depth = 4
+    _required_signer = ""
+
+    def __init__(self, path: Path, said: claims.Claims | None = None, *, operator: Operator) -> None:
+        super().__init__(path, said)
+        self.operator = operator
+
+    def _seed(self, public: str) -> str:
+        return self.operator._new_seeds.get(public) or super()._seed(public)
+
+    def _signers(self) -> list[str]:
+        if self._required_signer:
+            return [self._required_signer]
+        if not self.operator.trusted_keys:
+            raise CommandError(
+                f"The operator {self.operator.name} requires signing keys, and has none.",
+                f"Add one: {command('%nats auth operator keys add', self.operator.name)}",
+            )
+        return sorted(self.operator.trusted_keys, key=lambda key: key != self.claims.get("iss"))
+
+    @property
+    def roles(self) -> list[dict[str, Any]]:
+        """Its scoped signing keys: role, key, and the template of what its users may do."""
+        return [key for key in self.nats.get("signing_keys") or [] if isinstance(key, dict)]
+
+    @property
+    def plain_keys(self) -> list[str]:
+        """Its signing keys without a role, whose users carry their own permissions."""
+        return [key for key in self.nats.get("signing_keys") or [] if isinstance(key, str)]
+
+    def role(self, name: str) -> dict[str, Any]:
+        """The scoped signing key of that role or public key. Raises CommandError when it is not one."""
+        matches = [role for role in self.roles if name in (role.get("role"), role["key"])]
+        if len(matches) != 1:
+            count = f"{len(matches)} keys" if matches else "no key"
+            names = [*(role.get("role") or role["key"] for role in self.roles), *self.plain_keys]
+            raise CommandError(
+                f"The account {self.name} has {count} for the role {name[:60]}.",
+                available([role["key"] for role in matches] or names),
+            )
+        return matches[0]
+
+    def _user_paths(self) -> dict[str, Path]:
+        files = sorted((self.path.parent / "users").glob("*.jwt"))
+        return {path.stem: path for path in files if not path.name.startswith(".") and os.path.isfile(path)}
+
+    def users(self) -> list[User]:
+        """Its users that can be read, by name."""
+        return _readable(self._user_paths(), lambda path: User(path, account=self))
+
+    def user(self, name: str) -> User:
+        """The user of that name or public key. Raises CommandError when it is missing or damaged."""
+        missing = f"The account {self.name} has no user"
+        return _lookup(self._user_paths(), name, lambda path: User(path, account=self), missing)
+
+    def add(self, name: str, role: str = "") -> User:
+        """Return a new user that `save` has yet to store. `role` is a role or a public key to sign with.
+
+        Raises CommandError for a name that is taken, or a key that servers would not trust.
+        """
+        path = self.path.parent / "users" / f"{checked(name, 'a user')}.jwt"
+        if os.path.exists(path):
+            raise CommandError(f"There is a user {name} already.", "Take another name.")
+        if role == self.subject and self.operator.strict:
+            raise CommandError(
+                f"The operator {self.operator.name} requires signing keys; that is the account's own key.",
+                f"See: {command('%nats auth account keys ls', self.name)}",
+            )
+        scoped = bool(role) and role not in (self.subject, *self.plain_keys)
+        user = User(path, claims.user(name, "", scoped=scoped), account=self)
+        user.claims["sub"] = user.new_key("user")
+        if role:
+            user.claims["iss"] = user._required_signer = self.role(role)["key"] if scoped else role
+        return user
+
+
+class User(Holder):
+    """A client's identity."""
+
+    kind = "user"
+    _depth = 5
+    _required_signer = ""
+
+    def __init__(self, path: Path, said: claims.Claims | None = None, *, account: Account) -> None:
+        super().__init__(path, said)
+        self.account = account
+
+    @property
+    def role(self) -> dict[str, Any] | None:
+        """The scoped signing key that has signed it, if one has."""
+        return next((role for role in self.account.roles if role["key"] == self.claims.get("iss")), None)
+
+    @property
+    def scoped(self) -> bool:
+        """Whether its role says what it may do."""
+        return self.role is not None
+
+    def _signers(self) -> list[str]:
+        account, before = self.account, self.claims.get("iss")
+        if self._required_signer or self.scoped:
+            return [self.issuer()]
+        if before not in (None, account.subject, *account.plain_keys):
+            # Another key would let the user in again, and without the limits of its former role.
+            notices.warn(f"servers refuse {self.name}: its signing key is no longer one of {account.name}.")
+            return [self.issuer()]
+        unscoped = [*([] if account.operator.strict else [account.subject]), *account.plain_keys]
+        if not unscoped:
+            raise CommandError(
+                f"The operator {account.operator.name} requires signing keys, and the account {account.name} "
+                "has none without a role.",
+                f"Sign with a role (--key ROLE): {command('%nats auth account keys ls', account.name)}",
+            )
+        return sorted(unscoped, key=lambda key: key != before)
+
+    def _sign(self, issued: int | None = None) -> str:
+        if keys.public(self._signing_seed()) != self.account.subject:
+            self.nats["issuer_account"] = self.account.subject
+        elif self.claims.get("iss") != self.account.subject:
+            self.nats.pop("issuer_account", None)
+        revocations = self.account.nats.get("revocations") or {}
+        if max(revocations.get(self.subject, 0), revocations.get("*", 0)) >= (
+            self.claims.get("iat") or 1 << 62
+        ):
+            notices.warn(
+                f"{self.name} was revoked; a revocation does not cover a JWT that is signed after it."
+            )
+        return super()._sign(issued)
+
+    def save_with_credentials(self, path: Path) -> None:
+        """As `save`, and write a credentials file; if that cannot be written, nothing is stored."""
+        token = self._sign()
+        self._store(token, {path: credentials_text(token, self._seed(self.subject))})
+
+    def credentials(self, lasting: float = 0.0) -> str:
+        """The text of a file that logs in; valid for so many seconds, 0 for ever."""
+        token = self.token
+        if lasting:
+            expiring = {**self.claims, "nats": dict(self.nats), "exp": int(time.time() + lasting)}
+            token = User(self.path, expiring, account=self.account)._sign()
+        return credentials_text(token, self._seed(self.subject))
+
+    def remove(self) -> None:
+        """Delete its claims and its seed."""
+        self.path.unlink(missing_ok=True)
+        (self.home / "keys" / _key_path(self.subject)).unlink(missing_ok=True)
+
+
+def _free_folder(name: str, home: Path | None) -> Path:
+    folder = (home or root()) / "stores" / checked(name, "an operator")
+    if os.path.exists(folder) and (not folder.is_dir() or any(folder.iterdir())):
+        raise CommandError(
+            f"There is an operator {name} already.", "Take another name, or remove its folder."
+        )
+    return folder
+
+
+def _jwts_in_folders(parent: Path) -> dict[str, Path]:
+    folders = sorted(parent.iterdir()) if os.path.isdir(parent) else []
+    paths = {folder.name: folder / f"{folder.name}.jwt" for folder in folders}
+    return {name: path for name, path in paths.items() if os.path.isfile(path)}
+
+
+def _readable(paths: dict[str, Path], load: Callable[[Path], T]) -> list[T]:
+    holders = []
+    for path in paths.values():
+        try:
+            holders.append(load(path))
+        except CommandError as error:
+            notices.warn(f"a file was skipped: {error.what}")
+    return holders
+
+
+def _lookup(paths: dict[str, Path], name: str, load: Callable[[Path], T], missing: str) -> T:
+    if name in paths:
+        return load(paths[name])
+    for holder in _readable(paths, load):
+        if holder.subject == name:
+            return holder
+    raise CommandError(f"{missing} {name[:60]}.", available(paths))

@@ -1,0 +1,287 @@
+"""The blocking rules of `Validate` in NATS's jwt library: a server refuses claims that break one."""
+
+from __future__ import annotations
+
+import ipaddress
+import itertools
+import re
+import zoneinfo
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from urllib.parse import urlsplit
+
+from natslab.auth import claims, keys, shape
+from natslab.auth.claims import Claims
+from natslab.errors import CommandError
+
+#: The limits of JetStream, which an account has either directly or once for each tier.
+JETSTREAM_LIMITS = (
+    "mem_storage", "disk_storage", "streams", "consumer", "max_ack_pending", "mem_max_stream_bytes",
+    "disk_max_stream_bytes", "max_bytes_required",
+)  # fmt: skip
+_MAX_INFO = 8 * 1024  # bytes
+_REFERENCE = re.compile(r"\$([-+]?[0-9]{1,18})")
+_TIME = re.compile(r"([01]?[0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.,][0-9]+)?")
+
+Problems = Iterator[str]
+
+
+def problems(signed: Claims, kind: str) -> list[str]:
+    """Return one clause for each rule that the claims of an operator, account or user break."""
+    if malformed := shape.problem(signed, kind):
+        return [malformed]
+    if kind == "account":
+        return list(_account(signed["nats"], signed["sub"]))
+    return list(_operator(signed["nats"]) if kind == "operator" else _user(signed["nats"]))
+
+
+def _operator(operator: Claims) -> Problems:
+    if (url := operator.get("account_server_url")) and not _url(url)[0]:
+        yield f"the account server {url!r} is not a URL with a scheme"
+    for url in filter(None, operator.get("operator_service_urls") or []):
+        scheme, _, extra = _url(url)
+        if scheme not in ("nats", "tls", "ws", "wss"):
+            yield f"the service URL {url!r} does not begin with nats://, tls://, ws:// or wss://"
+        elif extra:
+            yield f"the service URL {url!r} has credentials or a path"
+    yield from _keys(operator.get("signing_keys") or [], "operator")
+    yield from _keys(filter(None, [operator.get("system_account")]), "account")
+    if (version := operator.get("assert_server_version")) and not re.fullmatch(r"\d+\.\d+\.\d+", version):
+        yield f"the asserted server version {version!r} is not of the form 2.10.0"
+
+
+def _url(text: str) -> tuple[str, str, bool]:
+    """Return scheme, host and whether there are credentials or a path; all empty for a malformed URL."""
+    try:
+        parts = urlsplit(text)
+        _ = parts.port
+    except ValueError:
+        return "", "", False
+    if " " in parts.netloc or text != text.strip() or not text.isprintable():
+        return "", "", False
+    return parts.scheme, parts.hostname or "", "@" in parts.netloc or bool(parts.path)
+
+
+def _keys(values: Iterable[str], kind: str) -> Problems:
+    return (f"{key[:60]!r} is not a public {kind} key" for key in values if not keys.is_public(key, kind))
+
+
+def _user(user: Claims) -> Problems:
+    yield from _permissions(user)
+    networks = user.get("src") or []
+    for network in networks.split(",") if isinstance(networks, str) else networks:
+        if not _is_cidr(network.strip()):
+            yield f"the source network {network!r} is not in CIDR notation"
+    for span, edge in itertools.product(user.get("times") or [], ("start", "end")):
+        if not _TIME.fullmatch(span.get(edge) or ""):
+            yield f"the {edge} of a time range is not of the form 15:04:05"
+    if (zone := user.get("times_location")) and zone != "Local" and not _is_time_zone(zone):
+        yield f"{zone!r} is not an IANA time zone such as Europe/Rome"
+    yield from _keys(filter(None, [user.get("issuer_account")]), "account")
+
+
+def _is_cidr(text: str) -> bool:
+    try:
+        ipaddress.ip_network(text, strict=False)
+    except ValueError:
+        return False
+    return text.partition("/")[2].isdigit()
+
+
+def _is_time_zone(name: str) -> bool:
+    try:
+        zoneinfo.ZoneInfo(name)
+    except (LookupError, ValueError, OSError):
+        return not zoneinfo.available_timezones()  # without a database, the server has to judge
+    return True
+
+
+def _permissions(permissions: Claims) -> Problems:
+    for direction, rule in itertools.product(("pub", "sub"), ("allow", "deny")):
+        for entry in (permissions.get(direction) or {}).get(rule) or []:
+            words = entry.split(" ")  # a subscribe permission may name a queue group
+            if len(words) > (2 if direction == "sub" else 1):
+                yield f"the permission {entry!r} has too many spaces"
+            else:
+                yield from itertools.chain.from_iterable(map(_subject, words))
+
+
+def _subject(subject: str, *, wildcards: bool = True) -> Problems:
+    if " " in subject or "" in subject.split("."):
+        yield f"the subject {subject!r} has a space or an empty token"
+    if not wildcards and _has_wildcards(subject):
+        yield f"the subject {subject!r} may not have wildcards there"
+
+
+def _has_wildcards(subject: str) -> bool:
+    tokens = subject.split(".")
+    return "*" in tokens or tokens[-1] == ">"
+
+
+def _contains(outer: str, inner: str) -> bool:
+    """As jwt's IsContainedIn, for which `a.*` contains `a.>`, unlike for `subjects.covers`."""
+    wide, narrow = outer.split("."), inner.split(".")
+    if wide[-1] == ">" and len(narrow) >= len(wide):
+        wide, narrow = wide[:-1], narrow[: len(wide) - 1]
+    return len(wide) == len(narrow) and all(a in ("*", b) for a, b in zip(wide, narrow, strict=True))
+
+
+def _overlaps(subjects: list[str]) -> Iterator[tuple[str, str]]:
+    """Yield (outer, inner) for each subject that lies within another one."""
+    counts = Counter(subjects)
+    yield from ((subject, subject) for subject, count in counts.items() if count > 1)
+    for outer in filter(_has_wildcards, counts):
+        yield from ((outer, inner) for inner in counts if inner != outer and _contains(outer, inner))
+
+
+def _account(account: Claims, public_key: str) -> Problems:
+    exports, imports = account.get("exports") or [], account.get("imports") or []
+    for export in exports:
+        yield from _export(export)
+    for kind in ("service", "stream"):
+        for outer, inner in _overlaps([entry["subject"] for entry in exports if entry["type"] == kind]):
+            yield f"the {kind} export {inner!r} lies within the export {outer!r}"
+    services: dict[str, list[str]] = {}
+    for entry in imports:
+        yield from _import(entry, public_key)
+        if entry["type"] == "service":
+            local = entry.get("to") or _without_references(entry.get("local_subject") or "")
+            services.setdefault(entry["account"], []).append(local or entry["subject"])
+    for subjects in services.values():
+        for outer, inner in _overlaps(subjects):
+            yield f"the service import {inner!r} lies within the import {outer!r} from the same account"
+    yield from _limits(account.get("limits") or {}, exports, imports)
+    yield from _permissions(account.get("default_permissions") or {})
+    yield from _mappings(account.get("mappings") or {})
+    yield from _callout(account.get("authorization") or {})
+    if (trace := account.get("trace")) is not None:
+        yield from _subject(trace.get("dest") or "", wildcards=False)
+        if not 0 <= (trace.get("sampling") or 0) <= 100:
+            yield "the sampling of traces is not between 1 and 100"
+    signing = account.get("signing_keys") or []
+    yield from _keys((key if isinstance(key, str) else key["key"] for key in signing), "account")
+    yield from _info(account)
+    if account.get("cluster_traffic") not in (None, "", "system", "owner"):
+        yield "its cluster traffic is neither system nor owner"
+
+
+def _limits(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Problems:
+    if tiers := limits.get("tiered_limits"):
+        if any(map(limits.get, JETSTREAM_LIMITS)):
+            yield "it has both tiered and untiered JetStream limits"
+        if "" in tiers:
+            yield "a JetStream tier has no name"
+    for name, entries in (("exports", exports), ("imports", imports)):
+        limit = limits.get(name) or 0
+        # One problem for each entry beyond the limit, so that removing one counts as an improvement.
+        if limit != -1:
+            yield from [f"it has more {name} than its limit of {limit}"] * max(0, len(entries) - limit)
+    if limits.get("exports") != -1 and not limits.get("wildcards"):
+        for subject in filter(_has_wildcards, (export["subject"] for export in exports)):
+            yield f"the export {subject!r} has a wildcard, which its limits do not allow"
+
+
+def _export(export: Claims) -> Problems:
+    subject, kind = export["subject"], export["type"]
+    yield from _subject(subject)
+    yield from _info(export)
+    if kind == "stream":
+        for field in ("response_type", "response_threshold", "allow_trace", "service_latency"):
+            if export.get(field):
+                yield f"the stream export {subject!r} has {field}, which only a service may have"
+    elif kind != "service":
+        yield f"the export {subject!r} is neither a stream nor a service"
+    elif export.get("response_type") not in (None, "", "Singleton", "Stream", "Chunked"):
+        yield f"the export {subject!r} has an unknown response type"
+    if (export.get("response_threshold") or 0) < 0:
+        yield f"the export {subject!r} has a negative response threshold"
+    if (latency := export.get("service_latency")) is not None:
+        yield from _subject(latency.get("results") or "", wildcards=False)
+        if str(latency.get("sampling") or 0).lower() not in ("headers", *map(str, range(101))):
+            yield f"the latency sampling of {subject!r} is not between 1 and 100"
+    position = export.get("account_token_position")
+    if position and subject.split(".")[position - 1 : position] != ["*"]:
+        yield f"token {position} of the export {subject!r} is not a *, as an account token has to be"
+
+
+def _import(entry: Claims, public_key: str) -> Problems:
+    subject, kind = entry["subject"], entry["type"]
+    yield from _subject(subject)
+    if kind not in ("stream", "service"):
+        yield f"the import {subject!r} is neither a stream nor a service"
+    if not entry["account"]:
+        yield f"the import {subject!r} names no account"
+    if entry.get("allow_trace") and kind == "service":
+        yield f"the service import {subject!r} is traceable, which only a stream import can be"
+    if entry.get("share") and kind != "service":
+        yield f"the stream import {subject!r} shares connection information, which only a service can"
+    if local := entry.get("local_subject"):
+        yield from _renaming(subject, local)
+        if entry.get("to"):
+            yield f"the import {subject!r} has both a local subject and the older field `to`"
+    if entry.get("token") and not _is_activated(entry, public_key):
+        yield f"the activation token of the import {subject!r} does not fit it"
+
+
+def _without_references(subject: str) -> str:
+    return ".".join("*" if _REFERENCE.fullmatch(token) else token for token in subject.split("."))
+
+
+def _renaming(subject: str, local: str) -> Problems:
+    yield from _subject(local)
+    remote_tokens, tokens = subject.split("."), local.split(".")
+    stars = remote_tokens.count("*")
+    references = [int(match[1]) for token in tokens if (match := _REFERENCE.fullmatch(token))]
+    if (tokens[-1] == ">") != (remote_tokens[-1] == ">"):
+        yield f"only one of {subject!r} and its local subject {local!r} ends in >"
+    if tokens.count("*") + len(references) != stars or max(references, default=0) > stars:
+        yield f"the local subject {local!r} needs one * or $N for each * in {subject!r}"
+
+
+def _is_activated(entry: Claims, public_key: str) -> bool:
+    try:
+        activation = claims.read(entry["token"])
+    except claims.OldVersion:
+        return True  # its fields have other names, so the server has to judge
+    except CommandError:
+        return False
+    details = activation.get("nats")
+    subject = (entry["type"] == "service" and entry.get("to")) or entry["subject"]
+    return (
+        isinstance(details, dict)
+        and entry["account"] in (activation["iss"], details.get("issuer_account"))
+        and activation.get("sub") == public_key
+        and details.get("kind") == entry["type"]
+        and _contains(str(details.get("subject")), subject)
+    )
+
+
+def _mappings(mappings: Claims) -> Problems:
+    for source, targets in mappings.items():
+        yield from _subject(source)
+        totals: Counter[str] = Counter()
+        for target in targets:
+            yield from _subject(target["subject"])
+            totals[target.get("cluster") or ""] += target.get("weight") or 100
+            if (target.get("weight") or 0) < 0:
+                yield f"the mapping of {source!r} has a negative weight"
+        for cluster in (cluster for cluster, total in totals.items() if total > 100):
+            where = f"in the cluster {cluster!r}" if cluster else "in all"
+            yield f"the mapping of {source!r} leads to more than 100 % {where}"
+
+
+def _callout(callout: Claims) -> Problems:
+    users, accounts = callout.get("auth_users") or [], callout.get("allowed_accounts") or []
+    if accounts and not users:
+        yield "its auth callout has allowed accounts but no users"
+    yield from _keys(users, "user")
+    yield from _keys([] if accounts == ["*"] else accounts, "account")
+    yield from _keys(filter(None, [callout.get("xkey")]), "curve")
+
+
+def _info(info: Claims) -> Problems:
+    for field in ("description", "info_url"):
+        if len((info.get(field) or "").encode(errors="replace")) > _MAX_INFO:
+            yield f"a {field} is longer than {_MAX_INFO:,} bytes"
+    if (url := info.get("info_url")) and not all(_url(url)[:2]):
+        yield f"{url[:100]!r} is not a URL with a scheme and a host"

@@ -1,0 +1,332 @@
+"""The `natslab` command of a terminal: lab, run, test, doctor, nats."""
+
+from __future__ import annotations
+
+import io
+import os
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from natslab import __version__
+from natslab._util.escaping import escape_controls, escape_line
+from natslab.authoring import verbs as authoring
+from natslab.cli import lazy_imports
+from natslab.errors import Cancelled, CommandError, NatslabError, render
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem, ShellComplete
+
+_CELL = 120  # seconds a cell may take
+
+# JupyterLab's own way to set defaults that a person's settings win over.
+_SETTINGS = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False}}
+
+
+class Friendly(click.Group):
+    """Says what went wrong in a sentence and a hint, never with a traceback."""
+
+    def main(self, *args: Any, **kwargs: Any) -> Any:
+        """Run the program, or answer a shell that asks for completions."""
+        if "_NATSLAB_COMPLETE" in os.environ:
+            from natslab.cli import shell_scripts
+
+            shell_scripts.register()
+        return super().main(*args, **kwargs)
+
+    def invoke(self, ctx: click.Context) -> Any:
+        """Run the command; a natslab error ends it with code 1, an interrupt with 130."""
+        try:
+            return super().invoke(ctx)
+        except NatslabError as e:
+            for text in render(e):
+                click.echo(text, err=True)
+            ctx.exit(1)
+        except BrokenPipeError:
+            raise  # click ends quietly
+        except OSError as e:  # a full disk under a temporary folder, for example
+            where = f"{escape_line(str(e.filename))}: " if e.filename else ""
+            click.echo(f"{where}{e.strerror or e}.\nCheck the free disk space and permissions.", err=True)
+            ctx.exit(1)
+        except (Cancelled, KeyboardInterrupt):
+            ctx.exit(130)
+
+
+@click.group(cls=Friendly, context_settings={"help_option_names": ["-h", "--help"]})
+@click.version_option(__version__, prog_name="natslab")
+def main() -> None:
+    """Learn NATS by running it: real servers in a notebook, drawn live."""
+    lazy_imports.skip_iri_validation()
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(errors="replace")  # a log or an old terminal may lack a letter
+
+
+def _module(name: str, what: str, extra: str) -> None:
+    import importlib.util
+
+    if importlib.util.find_spec(name) is None:
+        raise CommandError(f"{what} is not installed.", f"Run: pip install 'natslab[{extra}]'")
+
+
+# --- lab -----------------------------------------------------------------------------------------
+
+
+@main.command(context_settings={"ignore_unknown_options": True})
+@click.option("--folder", type=click.Path(path_type=Path, file_okay=False), default=Path("natslab-lessons"),
+              show_default=True, help="Where your copies of the lessons are.")  # fmt: skip
+@click.option("--browser/--no-browser", default=True, help="Open a browser.")
+@click.argument("jupyter", nargs=-1, type=click.UNPROCESSED)
+def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
+    """Open JupyterLab on your copies of the lessons; further options go to JupyterLab."""
+    import json
+    import signal
+    import subprocess
+    import tempfile
+
+    from natslab._util.files import write_atomic
+    from natslab.learning.lessons import lay_out, listed, shipped
+
+    _module("jupyterlab", "JupyterLab", "lab")
+    folder = folder.expanduser().absolute()
+    problems: list[str] = []
+    for name in lay_out(shipped(), folder, problems):
+        click.echo(f"Kept as you left it: {name}")
+    for problem in problems:
+        click.echo(escape_line(problem), err=True)
+    command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
+               "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
+    if names := listed(folder):
+        command.append(f"--LabApp.default_url=/lab/tree/{names[0]}")
+    if not browser:
+        command.append("--no-browser")
+    if hasattr(os, "geteuid") and os.geteuid() == 0:
+        command.append("--allow-root")  # a container; the server still asks for its token
+    with tempfile.TemporaryDirectory(prefix="natslab-") as config:
+        defaults = Path(config) / "labconfig" / "default_setting_overrides.json"
+        defaults.parent.mkdir()
+        write_atomic(defaults, json.dumps(_SETTINGS))
+        path = os.pathsep.join(p for p in (config, os.environ.get("JUPYTER_CONFIG_PATH", "")) if p)
+        process = subprocess.Popen(
+            [*command, *jupyter], cwd=folder, env={**os.environ, "JUPYTER_CONFIG_PATH": path}
+        )
+        # JupyterLab asks back on Ctrl-C; it decides when it ends.
+        signal.signal(signal.SIGINT, signal.SIG_IGN)
+        signal.signal(signal.SIGTERM, lambda *_: process.terminate())
+        code = process.wait()
+    sys.exit(max(code, 0))
+
+
+for _command in authoring.COMMANDS:
+    main.add_command(_command)
+
+
+# --- run -----------------------------------------------------------------------------------------
+
+
+@main.command()
+@click.argument("notebook", type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
+@click.option("--timeout", type=int, default=_CELL, show_default=True, help="Seconds that a cell may take.")
+def run(notebook: Path, output: Path | None, timeout: int) -> None:
+    """Run a notebook from top to bottom and write it as one HTML page, pictures included.
+
+    A lesson may be named alone: natslab run 01-publish-subscribe.ipynb
+    """
+    from natslab.authoring import execute as books
+
+    path, output = _chosen(notebook, output)
+    done = books.run(path, output, timeout)
+    click.echo(f"{path.name}: {done.cells} cells in {done.took:.1f} s → {output}")
+
+
+@main.command()
+@click.argument("notebook", type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
+@click.option("--timeout", type=int, default=_CELL, show_default=True, help="Seconds that a cell may take.")
+@click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
+              help="How the page looks.")  # fmt: skip
+def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
+    """Run a notebook and write it as one HTML page whose pictures can be scrubbed, without kernel or network.
+
+    A lesson may be named alone: natslab export 01-publish-subscribe.ipynb
+    """
+    from natslab.authoring import execute as books
+
+    path, output = _chosen(notebook, output)
+    done = books.run(path, output, timeout, scrub=True, theme=theme)
+    click.echo(
+        f"{path.name}: {done.cells} cells in {done.took:.1f} s, {done.pictures} pictures to scrub → {output}"
+    )
+
+
+def _chosen(notebook: Path, output: Path | None) -> tuple[Path, Path]:
+    from natslab import frontend
+    from natslab.learning.lessons import find
+    from natslab.magics.waiting import Waiting
+
+    frontend.use(frontend.Frontend(show_progress=Waiting(None)))
+    path = find(notebook)
+    output = output or Path(path.with_suffix(".html").name)
+    if not output.parent.is_dir():
+        raise CommandError(
+            f"{output} cannot be written: there is no such folder.", "Name another: -o page.html"
+        )
+    return path, output
+
+
+# --- test ----------------------------------------------------------------------------------------
+
+
+@main.command()
+@click.argument("notebooks", nargs=-1, type=click.Path(path_type=Path))
+@click.option("--timeout", type=int, default=60, show_default=True, help="Seconds that a cell may take.")
+@click.option(
+    "--jobs",
+    type=click.IntRange(1, 16),
+    default=1,
+    show_default=True,
+    metavar="N",
+    help="Run so many notebooks at a time.",
+)
+@click.option(
+    "--junit",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Write the results as JUnit XML too.",
+)
+@click.option("--verbose", "-v", is_flag=True, help="A line for each cell.")
+@click.option("--retry", is_flag=True, help="Run what failed once more, alone.")
+def test(
+    notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool, retry: bool
+) -> None:
+    """Run notebooks as tests: every output must be what is stored. All lessons when none is named.
+
+    Of a notebook that stores no output at all, only the errors count. The tasks of your own lessons are
+    also tried with their gaps and their wrong solutions.
+    """
+    _module("nbval", "nbval", "ci")
+    from natslab.authoring.nbval_runner import run
+
+    sys.exit(run(notebooks, timeout, jobs, junit, verbose, retry))
+
+
+# --- after a lesson --------------------------------------------------------------------------------
+
+
+@main.command()
+@click.argument("folders", nargs=-1, required=True, type=click.Path(path_type=Path, readable=False))
+def progress(folders: tuple[Path, ...]) -> None:
+    """Show learners by bets and tasks, and which bets split the room; each has a folder of lessons."""
+    from natslab.commands.common.results import one_line
+    from natslab.commands.learning.roster_report import report
+    from natslab.learning import roster
+
+    found = roster.read(folders)
+    click.echo(escape_controls(report(found)))
+    for problem in found.partly_read + found.unread:
+        click.echo(one_line(problem, 999), err=True)
+    if found.unread:
+        raise CommandError("All else is shown above; ask for a copy.")
+
+
+@main.command()
+@click.argument("lessons", nargs=-1, type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), default=Path("summary.html"),
+              show_default=True, help="The sheet to write, .html or .md.")  # fmt: skip
+def summary(lessons: tuple[Path, ...], output: Path) -> None:
+    """Write the terminal tables of lessons on one sheet: of numbers, notebooks, a folder, or of all."""
+    from natslab._util.text import count_of
+    from natslab.learning.lessons import find, shipped
+    from natslab.learning.summary import write
+
+    chosen = []
+    for one in lessons or (shipped(),):
+        numbered = [path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(one).zfill(2)]
+        chosen += sorted(one.glob("[0-9][0-9]-*.ipynb")) if one.is_dir() else numbered or [find(one)]
+    problems: list[str] = []
+    click.echo(f"{count_of(write(chosen, output, problems), 'lesson')} → {output}")
+    authoring.fail_with(problems)
+
+
+# --- doctor and nats -------------------------------------------------------------------------------
+
+
+@main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def doctor(words: tuple[str, ...]) -> None:
+    """Check this machine; with a URL or context, say what needs attention in that NATS."""
+    if words:
+        from natslab.cli import nats_command
+
+        nats_command.main(["natslab", "doctor", *words])
+    from natslab.commands.common.results import rows_text
+    from natslab.commands.doctor import examine
+
+    checks = examine()
+    click.echo(rows_text(["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]))
+    missing = [c.name for c in checks if c.essential and not c.ok]
+    if missing:
+        raise NatslabError(f"Missing: {', '.join(missing)}.", "The table says what to do.")
+    click.echo("\nEverything natslab needs is there.")
+
+
+@main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def metrics(words: tuple[str, ...]) -> None:
+    """Show or serve the Prometheus metrics of a NATS; --rules shows the alerting rules."""
+    from natslab.cli import nats_command
+
+    nats_command.main(["natslab", "metrics", *words])
+
+
+@main.command("completion")
+@click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
+def print_completion_script(shell: str) -> None:
+    """Print what lets a shell complete verbs, flags and names: eval "$(natslab completion bash)"."""
+    click.echo(_completer(shell).source(), nl=False)
+
+
+def _completer(shell: str) -> ShellComplete:
+    from click.shell_completion import get_completion_class
+
+    from natslab.cli import shell_scripts
+
+    shell_scripts.register()
+    made = get_completion_class(shell)
+    assert made is not None
+    return made(main, {}, "natslab", "_NATSLAB_COMPLETE")
+
+
+class Line(click.Command):
+    """A line of the nats command line, whose words are for natslab to read, and to complete."""
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem[str]]:
+        """What may stand in the place of the last word."""
+        lazy_imports.install()
+        from natslab.cli.completion import candidates
+
+        # Of --flag=value click hands on only the value.
+        shell = os.environ["_NATSLAB_COMPLETE"].partition("_")[0]
+        _, typed = _completer(shell).get_completion_args()
+        return candidates(list(ctx.params["words"]), typed, splits_at_equals=shell == "bash")
+
+
+@main.command(
+    cls=Line,
+    context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False},
+    add_help_option=False,
+)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED,
+                shell_complete=lambda ctx, _, typed: ctx.command.shell_complete(ctx, typed))  # fmt: skip
+def nats(words: tuple[str, ...]) -> None:
+    """Run one line as %nats does; --server or NATS_URL says where, because a terminal has no lab.
+
+    A subscription goes on until Ctrl-C, --count or --wait.
+    """
+    lazy_imports.install()
+    from natslab.cli import nats_command
+
+    nats_command.main(list(words))

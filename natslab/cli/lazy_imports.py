@@ -1,0 +1,40 @@
+"""Import `nats.js` and aiohttp lazily to speed up CLI startup."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec, PathFinder
+from importlib.util import LazyLoader
+from types import ModuleType
+
+#: nats-py imports these at once. `nats.js` takes as long as the rest of it, and natslab's commands have their
+#: own JetStream client. aiohttp, if installed for WebSocket, takes longer still.
+LAZY_MODULES = {"nats.js", "aiohttp", "multidict"}
+
+
+class LazyFinder:
+    """Import finder that defers loading LAZY_MODULES until one of their attributes is used."""
+
+    @staticmethod
+    def find_spec(
+        name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """Return a spec with a lazy loader if `name` is one of LAZY_MODULES, else None."""
+        spec = PathFinder.find_spec(name, path, target) if name in LAZY_MODULES else None
+        if spec is not None and spec.loader is not None:
+            spec.loader = LazyLoader(spec.loader)
+        return spec
+
+
+def install() -> None:
+    """Add the finder to `sys.meta_path`; call this before nats-py is imported."""
+    sys.meta_path.insert(0, LazyFinder)
+
+
+def skip_iri_validation() -> None:
+    """Keep jsonschema from importing rfc3987_syntax, which takes seconds and checks nothing in a notebook.
+
+    This affects the whole process, so only natslab's own programs may call it.
+    """
+    sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]

@@ -1,0 +1,170 @@
+"""Connections to servers that the user names, with the credential and TLS rules of nats.go."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import dataclasses
+import ssl
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import urlparse
+
+import nats.errors
+from nats.aio.client import Srv
+
+from natslab.auth.logins.attempt import REFUSED, Attempt
+from natslab.auth.logins.refusal import LoginRefused, review
+from natslab.clients.address import Address
+from natslab.clients.connection import Plain
+from natslab.clients.socks import port_to
+from natslab.errors import ClientError
+
+_GREETING_WAIT = 0.5  # seconds; a full server sends its error right behind INFO
+
+
+@dataclass(frozen=True, repr=False)
+class Credentials:
+    """Credentials sent in CONNECT. `seed` belongs to `jwt` if that is set, else it is an nkey's."""
+
+    user: str = ""
+    password: str = ""
+    token: str = ""
+    jwt: str = ""
+    seed: str = ""
+
+    def with_userinfo(self, userinfo: tuple[str, str | None] | None) -> Credentials:
+        """Return the credentials for a URL: those in it replace all others except a JWT."""
+        if userinfo is None:
+            return self
+        name, password = userinfo
+        own = Credentials(token=name) if password is None else Credentials(name, password)
+        return dataclasses.replace(own, jwt=self.jwt, seed=self.seed) if self.jwt else own
+
+    def unsigned_fields(self) -> dict[str, str]:
+        """Return the fields of CONNECT that do not depend on the seed."""
+        fields = {"user": self.user, "pass": self.password, "auth_token": self.token, "jwt": self.jwt}
+        return {name: value for name, value in fields.items() if value}
+
+    def connect_fields(self, nonce: str) -> dict[str, str]:
+        """Return all authentication fields of CONNECT, with the server's `nonce` signed."""
+        fields = self.unsigned_fields()
+        if self.seed:
+            from natslab.auth import keys  # slow to import
+
+            signature = keys.sign(self.seed, nonce.encode())
+            fields["sig"] = base64.urlsafe_b64encode(signature).decode().rstrip("=")
+            if not self.jwt:
+                fields["nkey"] = keys.public(self.seed)
+        return fields
+
+
+class Guest(Plain):
+    """A connection that no lab traces. If `permit` is set, a forbidden publish is not even sent."""
+
+    permit: Callable[[str], Awaitable[None]] | None = None
+
+    def __init__(self, addresses: Sequence[Address], credentials: Credentials, proxy: str = "") -> None:
+        super().__init__()
+        self.proxy = proxy
+        self._addresses = addresses
+        self._credentials = credentials
+
+    async def publish(self, subject: str, *args: Any, **kwargs: Any) -> None:
+        """As nats-py's. Raises ClientError for a subject that is not allowed."""
+        if self.permit is not None:
+            await self.permit(subject)
+        await super().publish(subject, *args, **kwargs)
+
+    def _setup_server_pool(self, connect_url: Any) -> None:
+        # Advertised servers inherit `url_credentials` from the server that advertises them.
+        self._server_pool += [
+            Srv(urlparse(address.url), url_credentials=address.userinfo) for address in self._addresses
+        ]
+
+    def _authentication_fields(self) -> dict[str, str]:
+        userinfo = self._current_server.url_credentials if self._current_server else None
+        return self._credentials.with_userinfo(userinfo).connect_fields(self._server_info.get("nonce", ""))
+
+    async def _connect_to_server(self, s: Srv) -> None:
+        if self.proxy:  # for every attempt, so that failover does not bypass the proxy
+            if s.uri.scheme in ("ws", "wss") and self._tls_required:
+                raise ClientError(
+                    "A WebSocket with TLS (wss://) cannot be reached through a SOCKS proxy.",
+                    "Use the server's tls:// address, or leave out --socks-proxy.",
+                )
+            host, timeout = s.uri.hostname or "", self.options["connect_timeout"]
+            port = await port_to(self.proxy, host, s.uri.port or 4222, timeout)
+            s = Srv(s.uri._replace(netloc=f"127.0.0.1:{port}"))
+        await super()._connect_to_server(s)
+
+    async def _process_connect_init(self) -> None:
+        await super()._process_connect_init()
+        # Once a server has required TLS, no reconnect may send the credentials without it.
+        self._tls_required = self._tls_required or self._transport_encrypted
+
+
+class _GiveUp(Exception):
+    """Ends nats-py's own retries at the first error."""
+
+
+async def connect(
+    addresses: Sequence[Address], credentials: Credentials, *, timeout: float, proxy: str = "", **options: Any
+) -> Guest:
+    """Connect to the first address; the others are for failover. `options` are those of nats.connect.
+
+    Raises LoginRefused if the reason for a refusal is known, else the error of the first attempt.
+    """
+    client = Guest(addresses, credentials, proxy)
+    problems: list[Exception] = []
+    connecting = True
+
+    async def on_error(error: Exception) -> None:
+        if isinstance(error, nats.errors.SlowConsumerError):
+            client.dropped += 1
+        elif connecting:
+            problems.append(error)
+            raise _GiveUp
+        elif "authorization violation" in str(error).lower():  # each retry is an error in the server's log
+            client.options["max_reconnect_attempts"] = 1
+
+    options = {"allow_reconnect": False, "dont_randomize": True, "connect_timeout": timeout, **options}
+    try:
+        async with asyncio.timeout(timeout):
+            await client.connect(error_cb=on_error, **options)
+    except BaseException as error:
+        with contextlib.suppress(Exception):
+            await asyncio.shield(client.close())
+        if not isinstance(error, Exception):
+            raise
+        cause = problems[0] if problems else error  # later problems come from closing
+        refusal = client.refusal
+        if refusal is None and not proxy and _interrupted_handshake(client, cause):
+            refusal = await _refusal_in_greeting(addresses[0])
+        raise refusal or cause from None
+    connecting = False
+    return client
+
+
+def _interrupted_handshake(client: Guest, error: Exception) -> bool:
+    """Whether a TLS handshake met plain text or a closed connection, as it does at a full server."""
+    if client._transport_encrypted or isinstance(error, ConnectionRefusedError):
+        return False
+    plain_text = getattr(error, "reason", "") in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
+    return plain_text or isinstance(error, ConnectionError | ssl.SSLEOFError)
+
+
+async def _refusal_in_greeting(address: Address) -> LoginRefused | None:
+    """Connect without sending anything, and return the refusal that the server sends unasked, if any."""
+    if address.websocket:
+        return None
+    with contextlib.suppress(OSError, ValueError):
+        async with asyncio.timeout(_GREETING_WAIT):
+            reader, writer = await asyncio.open_connection(address.host, address.port)
+            with contextlib.closing(writer):
+                async for line in reader:
+                    if line.startswith(b"-ERR") and (answer := REFUSED.search(line.decode())):
+                        return review(Attempt({}, {}, answer=answer[0]))
+    return None

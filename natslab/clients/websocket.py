@@ -1,0 +1,129 @@
+"""A WebSocket to a server, opened as a web page would. By tornado, which every kernel has."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import dataclasses
+import json
+import re
+import ssl
+from pathlib import Path
+from typing import Any
+
+from tornado.httpclient import HTTPClientError, HTTPRequest
+from tornado.websocket import WebSocketClientConnection, WebSocketError, websocket_connect
+
+from natslab.auth.logins.attempt import CLOSED, REFUSED, Attempt
+from natslab.auth.logins.refusal import review
+from natslab.errors import ClientError, Timeout
+
+_WAIT = 5.0  # seconds
+
+
+async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) -> WebSocketClientConnection:
+    """The HTTP request that becomes a WebSocket. Raises ClientError."""
+    headers = {"Origin": origin} if origin else {}
+    request = HTTPRequest(url, headers=headers, ssl_options=tls, connect_timeout=_WAIT, request_timeout=_WAIT)
+    try:
+        return await websocket_connect(request)
+    except (HTTPClientError, WebSocketError, OSError, ValueError) as e:
+        if isinstance(e, HTTPClientError) and e.code == 403:
+            raise ClientError(
+                f"The server answered 403 Forbidden: the origin {origin} is not allowed.",
+                "Add it to allowed_origins of websocket, with its scheme and port.",
+            ) from None
+        raise ClientError(f"The WebSocket did not open: {e}.", "Is the server up? %natslab status") from None
+
+
+def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
+    """The CONNECT of the protocol, for a login as nats.connect takes it. A seed only signs the nonce."""
+    fields = {"user": "user", "password": "pass", "token": "auth_token"}
+    sent = {field: login[option] for option, field in fields.items() if login.get(option)}
+    file = login.get("user_credentials") or login.get("nkeys_seed")
+    if text := Path(file).read_text(encoding="utf-8") if file else login.get("nkeys_seed_str"):
+        from natslab.auth import keys
+
+        seed = keys.found_in(text, "The login")
+        jwt = re.search(r"^eyJ\S+", text, re.MULTILINE)
+        sent |= {"jwt": jwt[0]} if jwt else {"nkey": keys.public(seed)}
+        sent["sig"] = base64.urlsafe_b64encode(keys.sign(seed, nonce.encode())).decode().rstrip("=")
+    return "CONNECT " + json.dumps({"name": name, "verbose": False, **sent})
+
+
+class WebSocketClient:
+    """Speaks the NATS protocol by hand, line by line; for payloads that are one line of text."""
+
+    def __init__(self, socket: WebSocketClientConnection) -> None:
+        self._socket = socket
+        self._buffer = b""
+        self._came: list[str] = []
+        self.info: dict[str, Any] = {}
+
+    def __repr__(self) -> str:
+        return f"WebSocket to {self.info.get('server_name')}"
+
+    async def log_in(self, name: str, login: dict[str, Any]) -> None:
+        """Answer the server's INFO. Raises ClientError."""
+        self.info = json.loads((await self._line()).removeprefix("INFO"))
+        line = connect_line(name, login, self.info.get("nonce", ""))
+        attempt = Attempt(self.info, json.loads(line.removeprefix("CONNECT")), "WEBSOCKET")
+        try:
+            await self.send(line)
+        except ClientError as e:
+            said = REFUSED.search(e.what)
+            raise review(dataclasses.replace(attempt, answer=said[0] if said else CLOSED)) or e from None
+        review(attempt)
+
+    async def send(self, *lines: str) -> None:
+        """Send lines such as "SUB news 1", and wait until the server has read them.
+
+        Raises ClientError with the server's -ERR.
+        """
+        await self._write(*lines, "PING")
+        error = None
+        try:
+            while (line := await self._line()) != "PONG":
+                if line.startswith("MSG "):
+                    self._came += [line, await self._line(skip=int(line.rpartition(" ")[2]))]
+                elif line.startswith("-ERR"):
+                    error = ClientError(f"The server said {line}.", "Its log says more: %natslab log")
+                elif line == "PING":
+                    await self._write("PONG")
+        except ClientError as e:
+            error = error or e
+        if error:
+            raise error
+
+    async def received(self) -> list[str]:
+        """The lines of the messages that the server has sent since the last call."""
+        await self.send()
+        came, self._came = self._came, []
+        return came
+
+    async def close(self) -> None:
+        """End the connection."""
+        self._socket.close()
+
+    async def _write(self, *lines: str) -> None:
+        try:
+            await self._socket.write_message("".join(f"{line}\r\n" for line in lines).encode(), binary=True)
+        except WebSocketError:
+            raise _closed() from None
+
+    async def _line(self, skip: int = 0) -> str:
+        """Read up to the first line end after `skip` bytes: a payload may contain line ends itself."""
+        while (end := self._buffer.find(b"\r\n", skip)) < 0:  # a frame may end anywhere
+            try:
+                frame = await asyncio.wait_for(self._socket.read_message(), _WAIT)
+            except TimeoutError:
+                raise Timeout("The server does not answer.", "Has a PUB as many bytes as it says?") from None
+            if not isinstance(frame, bytes):
+                raise _closed()
+            self._buffer += frame
+        line, self._buffer = self._buffer[:end], self._buffer[end + 2 :]
+        return line.decode(errors="replace")
+
+
+def _closed() -> ClientError:
+    return ClientError("The WebSocket is closed.", "Open another: await lab.websocket.connect(NAME)")

@@ -1,0 +1,121 @@
+"""What goes wrong between a command and the broker, in sentences."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+
+import nats.errors
+
+from natslab.clients.tls_errors import handshake_error
+from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
+
+_PERMISSION = re.compile(r"permissions violation for (publish|subscription) to \"(.*?)\"", re.IGNORECASE)
+
+#: What a server says of claims that were good once.
+_NO_LONGER = re.compile(r"authentication (expired|revoked)", re.IGNORECASE)
+
+
+def said(error: BaseException | str) -> str:
+    """The broker's or system's own words, without prefix and final dot."""
+    text = str(error) or type(error).__name__
+    if isinstance(error, OSError) and error.filename is not None and error.strerror:
+        text = error.strerror  # the sentence names the file itself
+    return " ".join(text.removeprefix("nats: ").strip("'\"").split()).rstrip(".")
+
+
+def sentence(
+    error: BaseException, *, doing: str, where: str = "the server", timeout: float = 0.0
+) -> NatslabError:
+    """The natslab error for whatever a command ran into.
+
+    Parameters
+    ----------
+    error: what was raised.
+    doing: the verb, for the sentence.
+    where: which server, without credentials.
+    timeout: seconds that were waited.
+    """
+    if isinstance(error, NatslabError):
+        return error
+    if isinstance(error, nats.errors.NoRespondersError):
+        return NoResponders(
+            f"{doing}: nobody answers there.",
+            "Is a subscriber or a stream on that subject? %nats trace SUBJECT shows.",
+        )
+    if isinstance(error, nats.errors.MaxPayloadError):
+        return ClientError(
+            f"{doing}: the payload is larger than {where} takes.", "Send less, or raise max_payload."
+        )
+    if isinstance(error, nats.errors.AuthorizationError) or "authorization violation" in str(error).lower():
+        return ClientError(
+            f"{where} refused the login (authorization violation).",
+            "Check the user and password, token or credentials.",
+        )
+    if (over := _NO_LONGER.search(str(error))) is not None:
+        return ClientError(
+            f"{where} no longer accepts this login: it has {over[1].lower()}.",
+            "Take a new one, for example: %nats auth user credential FILE USER",
+        )
+    if (found := _PERMISSION.search(str(error))) is not None:
+        act = "publish to" if found[1].lower() == "publish" else "subscribe to"
+        return ClientError(
+            f"This user may not {act} {found[2]}.",
+            "%nats account info shows what it may; or use another user.",
+        )
+    if isinstance(
+        error, (nats.errors.ConnectionClosedError, nats.errors.StaleConnectionError, ConnectionResetError)
+    ):
+        if doing == "Connecting":  # the reset that follows a refusal may overtake its reason
+            return ClientError(
+                f"{where} closed the connection at once: it refused the login, or is going down.",
+                "Check user, password or credentials; %natslab status shows whether the server is up.",
+            )
+        return ClientError(
+            f"{doing}: the connection to {where} was closed.", "Is the server up? %natslab status shows."
+        )
+    if isinstance(error, nats.errors.OutboundBufferLimitError):
+        return ClientError(
+            f"{doing}: {where} is not connected and the client's buffer is full.",
+            "%natslab status shows the server.",
+        )
+    if isinstance(error, (nats.errors.TimeoutError, TimeoutError, asyncio.TimeoutError)):
+        waited = f" within {timeout:g} s" if timeout else ""
+        return Timeout(
+            f"{doing}: {where} did not answer{waited}.",
+            "Is it frozen or gone? %natslab status shows; --timeout waits longer.",
+        )
+    if isinstance(error, ConnectionRefusedError) or "connect call failed" in str(error).lower():
+        return ClientError(
+            f"Nothing listens at {where}: connection refused.",
+            "Start that server, or leave out --server to use the lab of this notebook.",
+        )
+    if isinstance(error, nats.errors.NoServersError):
+        return ClientError(f"No server could be reached at {where}.", "Check the address and the login.")
+    if (failed := handshake_error(error, where)) is not None:
+        return failed
+    if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
+        return ClientError(
+            f"{doing}: a text holds half of a character (a lone surrogate).", "Write the whole character."
+        )
+    if isinstance(error, UnicodeError):
+        return ClientError(f"{where} is not an address: {said(error)}.", "Write it as nats://HOST:PORT")
+    if isinstance(error, OSError):
+        why = error.strerror or said(error)
+        return ClientError(f"{where} cannot be reached: {why}.", "Check the address.")
+    if isinstance(error, nats.errors.Error):
+        return ClientError(
+            f"{doing}: {said(error)}.", f"{where} said so; %natslab log shows the server's side."
+        )
+    return ClientError(
+        f"{doing} failed: {type(error).__name__}: {said(error)}.",
+        "This is a fault of natslab; please report the line you typed.",
+    )
+
+
+def without_lab(error: NatslabError) -> None:
+    """Reword its advice for a NATS that is not ours."""
+    hint = re.sub(r"(;|, or) [^;,]*\bthe lab\b[^;]*$", ".", error.hint)
+    hint = re.sub(r"(^|[.?] )%natslab log", r"\1The server's log", hint)
+    error.hint = hint.replace("%natslab log", "the server's log")
+    error.args = (error.what, error.hint)

@@ -1,0 +1,100 @@
+"""Locations of credentials, as the nats CLI reads them: a path, or a file, env, data or nsc URI."""
+
+from __future__ import annotations
+
+import base64
+import os
+import re
+from pathlib import Path
+
+from natslab._util.files import MB, LimitError, decoded, read_bytes
+from natslab.errors import ClientError
+
+_URI = re.compile(r"(file|env|nsc|op)://(.*)|(data):([^,]*;\s*base64\b[^,]*,.*)", re.IGNORECASE | re.DOTALL)
+_VARIABLE = re.compile(r"\$(?:\{(\w+)\}|(\w+))", re.ASCII)
+
+
+def scheme_of(value: Path | str) -> str:
+    """Return the lower-case scheme of a location that is a URI, else ""."""
+    match = _URI.fullmatch(value) if isinstance(value, str) else None
+    return (match[1] or match[3]).lower() if match else ""
+
+
+def file_path(location: Path | str, flag: str) -> Path:
+    """Return the file that a path or file:// URI names, with `~` and variables expanded.
+
+    Raises ClientError, which names `flag`, for other URIs and for a file that does not exist.
+    """
+    scheme = scheme_of(location)
+    if scheme not in ("", "file"):
+        raise ClientError(f"--{flag} cannot be read from a {scheme}: URI.", "Name a file.")
+    path = _expanded(str(location)[len("file://") :] if scheme else str(location), flag)
+    if not os.path.isfile(path):
+        raise ClientError(f"There is no file {path[:300]!r} (--{flag}).", "Check the name of the file.")
+    return Path(path)
+
+
+def stored_path(path: Path) -> str:
+    """Return the path for a context: absolute, unless it begins with a variable such as $HOME."""
+    return str(path if _VARIABLE.match(str(path)) and not os.path.isfile(path) else path.absolute())
+
+
+def _expanded(path: str, flag: str) -> str:
+    if os.path.isfile(path):  # a name such as $SYS.creds
+        return path
+    expanded = _VARIABLE.sub(lambda match: os.environ.get(match[1] or match[2], ""), path)
+    expanded = os.path.expanduser(expanded) if expanded.isprintable() else expanded
+    unset = [match[0] for match in _VARIABLE.finditer(path) if not os.environ.get(match[1] or match[2])]
+    if unset and not os.path.isfile(expanded):
+        raise ClientError(
+            f"There is no file {path[:300]!r} (--{flag}): {unset[0][:60]} is not set.",
+            "Set the variable, or write the path in full.",
+        )
+    return expanded
+
+
+def read_file(path: Path) -> str:
+    """Return the text of a file of at most 1 MB. Raises ClientError."""
+    try:
+        return decoded(read_bytes(path, MB))
+    except (OSError, LimitError) as error:
+        reason = getattr(error, "strerror", None) or error
+        raise ClientError(f"{str(path)!r} cannot be read: {reason}.", "Check the file.") from None
+    except ValueError:
+        raise ClientError(f"{str(path)!r} is no text.", "Name the file that holds the login.") from None
+
+
+def read(location: Path | str, flag: str) -> str:
+    """Return the text at a location. Raises ClientError, which names `flag`."""
+    scheme, text = scheme_of(location), str(location)
+    if scheme == "env":
+        name = text.partition("://")[2]
+        if not (name.isprintable() and os.environ.get(name)):
+            raise ClientError(
+                f"--{flag} is read from the variable {name[:60]!r}, which is not set.",
+                "Set it in the environment.",
+            )
+        return os.environ[name]
+    if scheme == "data":
+        try:
+            return decoded(base64.b64decode("".join(text.partition(",")[2].split()), validate=True))
+        except ValueError:
+            raise ClientError(
+                f"The data: URI of --{flag} is damaged.", "Embed the file again: nats context add --embed"
+            ) from None
+    if scheme == "nsc":
+        from natslab.auth import profile  # slow to import
+
+        return profile.credentials(text)
+    if scheme == "op":
+        raise ClientError(
+            f"--{flag} names a 1Password secret (op://), which natslab does not read.",
+            "Put it into a variable with `op read` or `op run`, and write env://NAME.",
+        )
+    return read_file(file_path(location, flag))
+
+
+def secret(value: object, flag: str) -> str:
+    """Return a password, token, JWT or seed that is given literally or as a URI. Raises ClientError."""
+    text = str(value or "")
+    return read(text, flag).rstrip("\r\n") if scheme_of(text) else text

@@ -1,0 +1,114 @@
+"""Credentials from connection flags: passwords, tokens, nkey seeds, JWTs and credentials files."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from natslab._util import notices
+from natslab.clients.external import Credentials
+from natslab.commands.common import locations
+from natslab.errors import ClientError, CommandError, NatslabError
+
+#: Set beside `user` when it comes from a context, where a user without a password is not a token.
+LITERAL_USER = "literal_user"
+
+_DECORATED_JWT = re.compile(r"BEGIN [A-Z ]{0,20}JWT-{0,20}\s*([\w.=-]+?)\s*-{3,20}\s*END")
+_BARE_JWT = re.compile(r"(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+")
+_SEED = re.compile(r"\bS[A-Z][A-Z2-7]{56}\b")
+
+
+def jwt(path: Path) -> str:
+    """Return the user's JWT in a credentials file, or "" if it has none. Raises ClientError."""
+    return parts(locations.read_file(path))[0]
+
+
+def parts(text: str) -> tuple[str, str]:
+    """Return the JWT and the seed in the text of a credentials file; "" for one that is missing."""
+    decorated, bare, seed = _DECORATED_JWT.search(text), _BARE_JWT.search(text), _SEED.search(text)
+    return decorated[1] if decorated else bare[0] if bare else "", seed[0] if seed else ""
+
+
+def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
+    """Choose and read credentials with the nats CLI's precedence: URL, user, creds, nkey, jwt.
+
+    `in_url`: every server URL contains credentials. A token accompanies the others, and a JWT accompanies
+    a user, as auth callouts need. Each flag that is not used causes a warning.
+
+    Raises NatslabError.
+    """
+    given = {
+        name for name in ("user", "password", "token", "creds", "nkey", "jwt", "seed") if flags.get(name)
+    }
+    fields = {} if in_url else _password_or_token(flags)
+    used = set() if in_url else {"token", *(("user", "password") if "user" in given else ())}
+    has_user = in_url or "user" in fields
+    kinds = ("creds", "jwt") if has_user else ("creds", "nkey", "jwt")
+    if kind := next((kind for kind in kinds if kind in given), None):
+        used |= {"jwt", "seed"} if kind == "jwt" else {kind}
+        try:
+            fields |= _keys(kind, flags)
+        except NatslabError as error:
+            if not has_user:
+                raise
+            notices.warn(f"--{kind} is not used. {error.what}")
+    if not fields and not in_url:
+        if "password" in given:
+            raise CommandError("--password is given without --user.", "Name the user too.")
+        if "seed" in given:
+            raise CommandError("--seed is given without --jwt.", "Add --jwt; for an nkey use --nkey FILE.")
+    for name in sorted(given - used):
+        winner = "the credentials in the URL" if in_url else "other credentials"
+        notices.warn(f"--{name} is not used, because {winner} take precedence.")
+    return Credentials(**fields)
+
+
+def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
+    fields = {}
+    if flags.get("user") and (flags.get("password") or flags.get(LITERAL_USER)):
+        fields = {"user": str(flags["user"]), "password": locations.secret(flags.get("password"), "password")}
+    # As in the CLI, --user without a password is a token.
+    if token := flags.get("token") or (None if fields else flags.get("user")):
+        fields["token"] = locations.secret(token, "token")
+    return fields
+
+
+def _keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
+    """Read the JWT and seed that --creds, --nkey or --jwt with --seed provide."""
+    if kind == "jwt":
+        token = parts(locations.secret(flags["jwt"], "jwt"))[0]
+        if not token:
+            raise ClientError(
+                "--jwt is not a JWT.", "Give the JWT itself (eyJ…), or its file as file://PATH."
+            )
+        if not flags.get("seed"):
+            return {"jwt": token}  # a bearer token
+        return {"jwt": token, "seed": _user_seed(locations.secret(flags["seed"], "seed"), "--seed")}
+    value = flags[kind]
+    literal = isinstance(value, str) and "\n" in value and not locations.scheme_of(value)  # from Python
+    text = value if literal else locations.read(value, kind)
+    embedded = literal or locations.scheme_of(value) == "data"
+    source = f"The text given as --{kind}" if embedded else repr(str(value)[:300])
+    if kind == "nkey":
+        return {"seed": _user_seed(text, source)}
+    token, seed = parts(text)
+    if not token or not seed:
+        raise ClientError(
+            f"{source} is not a credentials file.",
+            "It holds a user JWT and an nkey seed, each between BEGIN and END lines.",
+        )
+    return {"jwt": token, "seed": _user_seed(seed, source)}
+
+
+def _user_seed(text: str, source: str) -> str:
+    from natslab.auth import keys  # slow to import
+
+    match = _SEED.search(text)
+    if match is None:
+        raise ClientError(f"{source} holds no nkey seed.", "A seed has 58 letters and begins with SU.")
+    if (kind := keys.kind_of(match[0])) != "user":
+        problem = f"the seed of a key of the kind {kind}" if kind else "a damaged seed"
+        raise ClientError(f"{source} holds {problem}.", "A user's seed has 58 letters and begins with SU.")
+    return match[0]

@@ -1,0 +1,243 @@
+"""Contexts: where to connect and as whom, by a name; kept in the files of the nats command line.
+
+One JSON file each in `nats/context` of the person's configuration; two more say which one is selected,
+and which one was before.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from natslab._util.files import MB, LimitError, decoded, read_bytes, read_json, rewriting
+from natslab._util.text import available
+from natslab._util.xdg import xdg_home
+from natslab.clients.address import parse_addresses, without_credentials
+from natslab.commands.common.flags import ENVIRONMENT
+from natslab.commands.common.login_files import LITERAL_USER
+from natslab.commands.common.results import one_line
+from natslab.errors import ClientError, CommandError
+
+DEFAULT_URL = "nats://127.0.0.1:4222"
+OF_LAB = "natslab_folder"  # the field that tells a lab's own context from a person's
+EMBEDDED = "data:;base64,"
+
+#: The file's field for each flag; its empty value is "", for a switch False.
+FIELDS = {
+    "server_url": "url", "socks_proxy": "socks_proxy", "token": "token", "user": "user",
+    "password": "password", "creds": "creds", "nkey": "nkey", "tlscert": "cert", "tlskey": "key",
+    "tlsca": "ca", "js_domain": "jetstream_domain", "js_api_prefix": "jetstream_api_prefix",
+    "js_event_prefix": "jetstream_event_prefix", "inbox_prefix": "inbox_prefix", "jwt": "user_jwt",
+    "seed": "user_seed", "colors": "color_scheme", "tlsfirst": "tls_first",
+}  # fmt: skip
+#: The flags that say who connects, by the kind of login.
+LOGINS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
+#: The flags that would be ignored beside credentials in a URL. A JWT is sent along with those.
+SHADOWED_BY_URL = frozenset({"user", "token", "nkey"})
+FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
+#: What a file of the CLI has besides.
+_MORE = {
+    "description": "", "nsc": "", "windows_cert_store": "", "windows_cert_match_by": "",
+    "windows_cert_match": "", "windows_ca_certs_match": None,
+}  # fmt: skip
+
+
+def _folder() -> Path:
+    return xdg_home("CONFIG") / "nats"
+
+
+def path_of(name: str) -> Path:
+    """The file of that context. Raises CommandError for what cannot be a name."""
+    if not name or ".." in name or not name.isprintable() or any(c in name for c in "/\\") or len(name) > 100:
+        raise CommandError(f"{one_line(name, 60)!r} cannot be the name of a context.", "Use a short word.")
+    return _folder() / "context" / f"{name}.json"
+
+
+def names() -> list[str]:
+    """All contexts."""
+    return sorted(p.stem for p in (_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size)
+
+
+def is_file(name: str) -> bool:
+    """Whether `name` is the path of a context's .json file, which the CLI accepts in place of a name."""
+    return name.endswith(".json") and os.path.isfile(os.path.expanduser(name))
+
+
+def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
+    """Return the fields of a context. With `or_file`, `name` may be the path of its file.
+
+    Raises CommandError if it is missing or damaged.
+    """
+    by_file = or_file and (is_file(name) or (name.endswith(".json") and "/" in name))
+    path = Path(os.path.expanduser(name)) if by_file else path_of(name)
+    remedy = "Fix the file, or remove the context and add it again."
+    try:
+        content = read_json(path, MB)
+    except FileNotFoundError:
+        known = names()
+        hint = available(known) if known else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
+        raise CommandError(f"There is no context {one_line(name, 200)}.", hint) from None
+    except OSError as e:
+        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Look who may read it.") from None
+    except LimitError as e:
+        raise CommandError(f"{path} cannot be read: {e}.", remedy) from None
+    except ValueError:
+        content = None
+    if not isinstance(content, dict):
+        raise CommandError(f"{path} is not a valid JSON object.", remedy)
+    # Go matches the names of fields in any case.
+    types = {**dict.fromkeys((*FIELDS.values(), "description", "nsc"), str), "tls_first": bool}
+    fields = {(key.lower() if key.lower() in types else key): value for key, value in content.items()}
+    for field, expected in types.items():
+        if fields.get(field) is not None and not isinstance(fields[field], expected):
+            kind = "true or false" if expected is bool else "a string in quotes"
+            raise CommandError(f"In {path}, {field} must be {kind}.", remedy)
+    return fields
+
+
+def save(name: str, facts: dict[str, Any]) -> Path:
+    """Write the context, readable only by its owner. Raises CommandError."""
+    # What a person has changed is theirs, and outlives a lab.
+    _write({path_of(name): text_of({field: value for field, value in facts.items() if field != OF_LAB})})
+    return path_of(name)
+
+
+def text_of(facts: dict[str, Any]) -> str:
+    """The file of a context, with all fields that the CLI writes."""
+    empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
+    return json.dumps({**_MORE, **empty, **facts})
+
+
+def remove(name: str) -> None:
+    """Take the context away."""
+    path_of(name).unlink(missing_ok=True)
+
+
+def selected() -> str:
+    """The context that a terminal uses when a line names none; "" when there is none."""
+    return _said("context.txt")
+
+
+def previous() -> str:
+    """The one that was selected before."""
+    return _said("previous-context.txt")
+
+
+def select(name: str) -> None:
+    """Select the context, or with "" none."""
+    files = {_folder() / "context.txt": name} if name else {}
+    if before := selected():
+        files[_folder() / "previous-context.txt"] = before
+    _write(files)
+    if not name:
+        (_folder() / "context.txt").unlink(missing_ok=True)
+
+
+def _said(file: str) -> str:
+    try:
+        return decoded(read_bytes(_folder() / file, MB)).strip()
+    except (OSError, ValueError):
+        return ""
+
+
+def _write(files: Mapping[Path, str]) -> None:
+    """Write all files in full before the first one replaces its old version."""
+    try:
+        with contextlib.ExitStack() as pending:
+            for path, text in files.items():
+                path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+                out = pending.enter_context(rewriting(path, 0o600))
+                out.write(text.encode())
+                out.flush()
+    except OSError as e:
+        raise CommandError(
+            f"{path} cannot be written: {e.strerror}.", "Check the free space and who may write there."
+        ) from None
+
+
+def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the `defaults` that still apply beside `flags`.
+
+    Flags override single values, as in the CLI. In addition, a user, credentials file, nkey or JWT among
+    them replaces one of another kind, and a user, token or nkey replaces the credentials in the default URL.
+    The CLI's fixed precedence might prefer the default, and so connect as somebody else.
+    """
+    overridden = {flag for flag, value in flags.items() if value}
+    if overridden & SHADOWED_BY_URL and "server_url" in defaults:
+        defaults = {**defaults, "server_url": without_credentials(defaults["server_url"])}
+    user = flags.get("user")
+    if user and not flags.get("password") and user != defaults.get("user", user):
+        overridden.add("password")  # it belongs to another user
+    is_token = user and not (flags.get("password") or defaults.get("password"))
+    if overridden & {"creds", "nkey", "jwt"} or (user and not is_token):
+        overridden |= {
+            flag for kind in LOGINS if kind != ("token",) and kind[0] not in overridden for flag in kind
+        }
+    if is_token:
+        overridden.add("token")
+    if "@" in str(flags.get("server_url") or ""):
+        overridden |= {"user", "password", "token", "nkey"}
+    if "domain" in overridden:
+        overridden.add("js_domain")
+    return {flag: value for flag, value in defaults.items() if flag not in overridden}
+
+
+def from_variables(variables: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """As `inherited`, for the values of the CLI's variables; NATS_PASSWORD also serves a user in `flags`."""
+    return inherited({k: v for k, v in variables.items() if not (k == "user" and flags.get("user"))}, flags)
+
+
+def flags_of(name: str, said: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
+    """Return what a context, given by name or file, adds to the flags in `said`. Raises NatslabError.
+
+    With `environment`, the CLI's variables supply credentials that the context lacks. Paths and URIs stay as
+    they are written; they are read when connecting.
+    """
+    fields = load(name, or_file=True)
+    if fields.get("windows_cert_store"):
+        raise CommandError(
+            f"The context {one_line(name, 60)} uses the Windows certificate store, which is not supported.",
+            "Export the certificate and key as PEM files, and name them in cert and key instead.",
+        )
+    stored = {flag: fields[field] for flag, field in FIELDS.items() if fields.get(field)}
+    if fields.get("nsc"):
+        uri = "nsc://" + re.sub("(?i)^nsc://", "", fields["nsc"])
+        stored.setdefault("creds", uri)
+        if "server_url" not in stored and not said.get("server_url"):
+            from natslab.auth import profile  # slow to import
+
+            stored["server_url"] = profile.service_urls(uri) or DEFAULT_URL
+    stored.setdefault("server_url", DEFAULT_URL)
+    environment = environment and (bool(said.get("server_url")) or _is_default_server(stored["server_url"]))
+    flags = inherited((_missing_from_environment(stored) if environment else {}) | stored, said)
+    if stored.get("user") and (flags.get("user") or said.get("user")) == stored["user"]:
+        flags[LITERAL_USER] = True
+    return flags
+
+
+def _is_default_server(urls: str) -> bool:
+    """Whether the environment's credentials may be meant for `urls`: NATS_URL is unset, or names them all."""
+    if not (default := os.environ.get("NATS_URL")):
+        return True
+    try:
+        own, listed = ({(server.host, server.port) for server in parse_addresses(u)} for u in (urls, default))
+    except ClientError:
+        return False
+    return own <= listed
+
+
+def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:
+    """Return the credentials and TLS files that a context leaves to the CLI's environment variables."""
+    kinds = [kind for kind in LOGINS if stored.keys() & {*kind}]
+    wanted = [flag for kind in kinds or ([] if "@" in stored["server_url"] else LOGINS) for flag in kind]
+    if "user" in stored and (os.environ.get("NATS_USER") or stored["user"]) != stored["user"]:
+        wanted.remove("password")  # it belongs to another user
+    has_tls_setting = stored.keys() & {"tlsca", "tlscert", "tlsfirst"}
+    if has_tls_setting or re.search("(?i)(tls|wss)://", stored["server_url"]):
+        wanted += ["tlsca", "tlscert", "tlskey"]
+    return {flag: value for flag in wanted if (value := os.environ.get(ENVIRONMENT[f"--{flag}"]))}

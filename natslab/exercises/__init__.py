@@ -1,0 +1,1 @@
+"""Prepared systems to practise on: the troubleshooting clinic and a small web shop."""

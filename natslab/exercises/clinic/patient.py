@@ -1,0 +1,108 @@
+"""A patient: the lab of a seed, with its programs running and one disease."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from random import Random
+
+from natslab._util.text import available
+from natslab.clients.subject import check_subject
+from natslab.errors import CommandError, LabError, NatslabError
+from natslab.exercises.clinic.diseases import Plan, disease_of
+from natslab.exercises.clinic.programs import PAUSE
+from natslab.exercises.clinic.teams import Team
+from natslab.lab import Lab
+from natslab.loop import run
+from natslab.session import current_session
+
+_WINDOW = 1.0  # seconds that an examination gets at least
+
+
+class _Clinic:
+    """Holds a session's current patient."""
+
+    patient: Patient | None = None
+
+
+class Patient:
+    """Runs until its lab goes down, or the next patient comes. Raises LabError when another lab is up."""
+
+    def __init__(self, seed: int) -> None:
+        session = current_session()
+        self._clinic = session.state(_Clinic)
+        if self._clinic.patient is not None:
+            self._clinic.patient.lab.down()
+        if session.lab is not None:
+            raise LabError("A patient is a lab of its own, and yours is up.", "Stop it first: %natslab down")
+        self.seed, self.disease = seed, disease_of(seed)
+        self._plan = plan = Plan(Random(seed))
+        self.case = self.disease(plan)
+        self.programs = {program.name: program for team in plan.teams for program in team.programs}
+        self.lab: Lab = plan.start()
+        self._unlisten = session.on_target_change(self._discharge)
+        self._clinic.patient = self
+        try:
+            if plan.conf:
+                self.lab.configure(plan.conf)
+            run(self._start())
+        except BaseException:
+            self.lab.down()
+            raise
+
+    @classmethod
+    def present(cls) -> Patient:
+        """The patient of this kernel. Raises LabError when there is none."""
+        if (patient := current_session().state(_Clinic).patient) is None:
+            raise LabError("There is no patient.", "Call one in: %natslab clinic admit")
+        return patient
+
+    async def _start(self) -> None:
+        for team in self._plan.teams:
+            await team.install(self.lab)
+        if down := self._plan.down:  # a power cut: a leader that lived on would act as one for some seconds
+            servers = self.lab.fleet.servers.values()
+            await asyncio.gather(*(server.kill() for server in servers))
+            await asyncio.gather(*(server.start() for server in servers if server.name not in down))
+        for program in self.programs.values():
+            await program.start(self.lab)
+
+    def _discharge(self) -> None:
+        if not self.lab.running:
+            self._unlisten()
+            self._clinic.patient = None
+            for program in self.programs.values():
+                run(program.stop())
+
+    def deploy(self, name: str, settings: dict[str, str], *, rollback: bool = False) -> None:
+        """Restart a program with these settings. Raises CommandError; then nothing has changed."""
+        if (program := self.programs.get(name)) is None:
+            raise CommandError(f"The patient has no program {name[:60]!r}.", "See: %natslab clinic programs")
+        for key, value in settings.items():
+            if key not in program.settings:
+                raise CommandError(f"{name} has no setting {key}.", available(program.settings))
+            if value or key == "subject":
+                check_subject(value, wildcards=key == "subject" and "queue" in program.settings)
+        run(program.stop())
+        program.settings |= settings
+        if rollback:
+            program.bug = ""
+        run(program.start(self.lab))
+
+    async def symptoms(self, patience: float) -> list[str]:
+        """What is still wrong after so many seconds, with the neighbours too; nothing once it is cured."""
+        end = time.monotonic() + patience
+        found = await asyncio.gather(*(self._examine(team, end) for team in self._plan.teams))
+        if not any(found) and any(server.state != "up" for server in self.lab.fleet.servers.values()):
+            return ["everything works, but not every server does"]
+        return list(filter(None, found))
+
+    async def _examine(self, team: Team, end: float) -> str:
+        while True:
+            try:
+                symptom = await team.symptom(self.lab, max(end, time.monotonic() + _WINDOW))
+            except NatslabError as e:
+                symptom = e.what[0].lower() + e.what[1:].rstrip(".")
+            if not symptom or time.monotonic() > end:
+                return symptom
+            await asyncio.sleep(3 * PAUSE)

@@ -1,0 +1,160 @@
+"""A patient's applications: real clients, with settings to deploy and maybe a bug to roll back."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, ClassVar, Literal
+
+import nats.errors
+from nats.aio.client import Client
+from nats.aio.msg import Msg
+
+from natslab.clients.workload import Workload, ignore
+from natslab.errors import NatslabError
+
+if TYPE_CHECKING:
+    from natslab.lab import Lab
+
+PAUSE = 0.1  # seconds between two messages
+_TIMEOUT = 0.5  # seconds
+_LEAKED = 500  # subscriptions at which a leaking program starts over, so that a forgotten patient stays small
+
+
+@dataclass(repr=False)
+class Program:
+    """Connects, works, and connects again when it must. Lives on natslab's loop."""
+
+    role: ClassVar[str]
+    pause: ClassVar[float] = PAUSE
+
+    name: str
+    user: str
+    settings: dict[str, str]
+    server: str | None = None
+    bug: Literal["", "hangs", "reconnects", "leaks", "no ack", "same id"] = ""
+    done: int = 0  # pieces of work
+    log: str = ""  # its last error
+    busy: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _client: Client | None = None
+    _workload: Workload = field(default_factory=lambda: Workload(PAUSE))
+
+    async def start(self, lab: Lab) -> None:
+        """Run until `stop`."""
+        self._lab, self.log = lab, ""
+        with contextlib.suppress(NatslabError, nats.errors.Error):  # `attempt` will log it
+            await self._connected()
+        self._workload.repeat(self._turn, self.pause)
+
+    async def stop(self) -> None:
+        """End work and connection."""
+        await self._workload.stop()
+        if self._client is not None:
+            with contextlib.suppress(OSError):
+                await self._client.close()
+
+    async def attempt(self) -> bool:
+        """One piece of work; whether it succeeded."""
+        try:
+            await self._work(await self._connected())
+        except (NatslabError, nats.errors.Error, OSError, ValueError) as e:
+            self.log = e.what if isinstance(e, NatslabError) else str(e) or type(e).__name__
+            return False
+        return True
+
+    async def _turn(self) -> None:
+        async with self.busy:
+            succeeded = await self.attempt()
+        if not succeeded:
+            await asyncio.sleep(PAUSE)
+
+    async def _connected(self) -> Client:
+        if self._client is None or self._client.is_closed:
+            fleet = self._lab.fleet
+            known = self.user in fleet.accounts.users
+            login = fleet.login(self.user if known else "app", self.server)
+            if not known:
+                login |= {"user": self.user, "password": "unknown"}
+            self._client = await self._lab.hub.connect(
+                self.name, login, allow_reconnect=False, error_cb=ignore
+            )
+            await self._subscribe(self._client)
+            await self._client.flush()
+        return self._client
+
+    async def _subscribe(self, client: Client) -> None:
+        pass
+
+    async def _work(self, client: Client) -> None:
+        pass
+
+
+class Requester(Program):
+    """Sends requests to `subject`."""
+
+    role = "asks"
+
+    async def _work(self, client: Client) -> None:
+        await client.request(self.settings["subject"], b"1", timeout=_TIMEOUT)
+        self.done += 1
+        if self.bug == "leaks":
+            await client.subscribe(client.new_inbox(), cb=ignore)
+        if self.bug == "reconnects" or (self.bug == "leaks" and not self.done % _LEAKED):
+            await client.close()
+
+
+class Responder(Program):
+    """Answers on `subject`, in the queue group `queue`."""
+
+    role = "answers"
+
+    async def _subscribe(self, client: Client) -> None:
+        async def answer(request: Msg) -> None:
+            if request.reply and self.bug != "hangs":
+                await client.publish(request.reply, b"ok")
+
+        await client.subscribe(self.settings["subject"], self.settings["queue"], answer)
+
+
+class Publisher(Program):
+    """Stores numbers on `subject`, each with a message id."""
+
+    role = "writes"
+
+    async def _work(self, client: Client) -> None:
+        headers = {"Nats-Msg-Id": f"{self.name}-{0 if self.bug == 'same id' else self.done}"}
+        await client.jetstream().publish(
+            self.settings["subject"], b"%d" % self.done, _TIMEOUT, headers=headers
+        )
+        self.done += 1
+
+
+class Worker(Program):
+    """Pulls from `consumer` of `stream` in `domain`, and naks what is no number."""
+
+    role = "works"
+    pause = 0.0
+    seconds = 0.0  # that a message takes; it works on several at once
+
+    async def _subscribe(self, client: Client) -> None:
+        js = client.jetstream(domain=self.settings["domain"] or None)
+        self._pulls = await js.pull_subscribe_bind(self.settings["consumer"], self.settings["stream"])
+        self._open: set[asyncio.Task[None]] = set()
+
+    async def _work(self, client: Client) -> None:
+        with contextlib.suppress(TimeoutError):  # nothing came
+            for msg in await self._pulls.fetch(1, timeout=1):
+                if not msg.data.isdigit():
+                    await msg.nak()
+                    raise ValueError("not a number")
+                if self.bug != "no ack":
+                    task = asyncio.create_task(self._handle(msg))
+                    self._open.add(task)
+                    task.add_done_callback(self._open.discard)
+
+    async def _handle(self, msg: Msg) -> None:
+        await asyncio.sleep(self.seconds)
+        with contextlib.suppress(nats.errors.Error):
+            await msg.ack()
+            self.done += 1

@@ -1,0 +1,148 @@
+"""A NATS to practise `attach` on: a plain server that is no lab, with the programs and troubles of a shop."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import secrets
+from pathlib import Path
+from typing import ClassVar
+
+import nats
+import nats.errors
+from nats.aio.client import Client
+from nats.aio.msg import Msg
+
+from natslab._util.text import available
+from natslab.auth.read_only import READ_ONLY
+from natslab.clients.subject import check_subject
+from natslab.clients.workload import Workload, ignore
+from natslab.errors import CommandError, ServerError
+from natslab.loop import run
+from natslab.servers.config.quoting import quote
+from natslab.servers.process.standalone import StandaloneServer
+
+_ACK_WAIT = 0.5  # seconds
+_PAUSE = 0.1  # seconds between two messages of a program
+_START = 30.0  # seconds
+_EXPORTS = 15
+
+
+class Shop:
+    """Runs from when it is made until `close`, the next Shop, or the end of this process.
+
+    Its users are app and viewer in the account SHOP, admin and watcher in the system account.
+    Raises ServerError when it does not start.
+    """
+
+    _last: ClassVar[Shop | None] = None
+
+    def __init__(self) -> None:
+        if Shop._last is not None:  # its cell is run again
+            Shop._last.close()
+        Shop._last = self
+        self.reserved = 0  # requests that the inventory has answered
+        self._asks_on = "shop.resreve.tea"
+        self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}
+        self._server = StandaloneServer()
+        self._undo = contextlib.AsyncExitStack()
+        self._workload = Workload(_PAUSE)
+        run(self._open())
+
+    def __repr__(self) -> str:
+        return "a shop to practise on"
+
+    def url(self, user: str) -> str:
+        """The address with the login of that user. Raises CommandError when there is none."""
+        if user not in self._passwords:
+            raise CommandError(f"The shop has no user {user!r}.", available(list(self._passwords)))
+        return f"nats://{user}:{self._passwords[user]}@{self._server.address}"
+
+    def configure_checkout(self, subject: str) -> None:
+        """From now on the checkout sends its requests there. Raises NatslabError for what is no subject."""
+        check_subject(subject)
+        self._asks_on = subject
+
+    def close(self) -> None:
+        """End programs and server, and remove what it stored."""
+        run(self._undo.aclose())
+
+    async def _open(self) -> None:
+        async with self._undo:
+            try:
+                async with asyncio.timeout(_START):
+                    await self._serve()
+                    await asyncio.gather(self._orders(), self._full_streams(), self._requests())
+            except (TimeoutError, nats.errors.Error) as e:
+                raise ServerError("The shop did not start.", "Check this machine: %natslab doctor") from e
+            finally:
+                self._undo.push_async_callback(self._workload.stop)
+            self._undo = self._undo.pop_all()
+
+    async def _serve(self) -> None:
+        self._undo.push_async_callback(self._server.stop)
+        if not await self._server.start(self._configuration):
+            raise nats.errors.NoServersError
+
+    def _configuration(self, folder: Path) -> str:
+        secret = {user: quote(password) for user, password in self._passwords.items()}
+        watcher, viewer = READ_ONLY.split("# in your account")
+        return f"""
+            server_name: shop-1
+            listen: "127.0.0.1:-1"
+            jetstream {{store_dir: {quote(str(folder))}
+              max_mem: 64MB, max_file: 256MB}}
+            system_account: SYS
+            accounts {{
+              SYS {{users: [{{user: admin, password: {secret["admin"]}}}
+                {watcher.replace("CHANGE_ME", secret["watcher"])}]}}
+              SHOP {{jetstream: true, users: [{{user: app, password: {secret["app"]}}}
+                {viewer.replace("CHANGE_ME", secret["viewer"])}]}}
+            }}"""
+
+    async def _connect(self, name: str) -> Client:
+        client = await nats.connect(self.url("app"), name=name, allow_reconnect=False, error_cb=ignore)
+        self._undo.push_async_callback(client.close)
+        return client
+
+    async def _orders(self) -> None:
+        """Two workers hold three orders each: billing hangs, packing has the time."""
+        js = (await self._connect("web")).jetstream()
+        await js.add_stream(name="ORDERS", subjects=["shop.orders"], max_msgs=10_000)
+        for n in range(1, 21):
+            await js.publish("shop.orders", f"order {n}".encode())
+        for name, wait in (("billing", _ACK_WAIT), ("packing", 24 * 3600)):
+            js = (await self._connect(name)).jetstream()
+            await js.add_consumer("ORDERS", durable_name=name, ack_wait=wait, max_ack_pending=3)
+            await (await js.pull_subscribe_bind(name, "ORDERS")).fetch(3)
+        await asyncio.sleep(2.2 * _ACK_WAIT)  # from then on billing is overdue
+
+    async def _full_streams(self) -> None:
+        """LOGS makes room; EXPORTS refuses, and its writer tries again."""
+        logs, exports = [(await self._connect(name)).jetstream() for name in ("logger", "exporter")]
+        await logs.add_stream(name="LOGS", subjects=["shop.logs"], max_msgs=10)
+        await exports.add_stream(name="EXPORTS", subjects=["shop.exports"], max_msgs=10, discard="new")
+        left = [f"export {n + 1}" for n in range(_EXPORTS)]
+
+        async def export() -> None:
+            if left:
+                await exports.publish("shop.exports", left[0].encode(), headers={"Nats-Msg-Id": left[0]})
+                del left[0]
+
+        for _ in range(10):
+            await export()
+            await logs.publish("shop.logs", b"starting")
+        self._workload.repeat(export)
+        self._workload.repeat(lambda: logs.publish("shop.logs", b"all is well"))
+
+    async def _requests(self) -> None:
+        """The inventory hears nothing by a typo, the pager because there is no alarm."""
+
+        async def reserve(request: Msg) -> None:
+            self.reserved += 1
+            await request.respond(b"reserved")
+
+        await (await self._connect("inventory")).subscribe("shop.reserve.*", cb=reserve)
+        await (await self._connect("pager")).subscribe("shop.alarm", cb=ignore)
+        checkout = await self._connect("checkout")
+        self._workload.repeat(lambda: checkout.request(self._asks_on, b"1", timeout=_PAUSE))

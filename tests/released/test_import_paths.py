@@ -1,0 +1,55 @@
+"""Every module of commit 5f1054a can still be imported, and gives the same objects as its current path."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import natslab
+from natslab.session import DEFAULT_SESSION
+
+MODULES = Path(__file__).parents[1] / "data" / "released" / "5f1054a" / "modules.txt"
+
+# In a new process, so that the former path is the first to be imported.
+CHECK = """
+import collections, importlib, sys
+names = sys.stdin.read().split()
+for name in names:
+    module = importlib.import_module(name)
+    assert module is sys.modules[module.__name__] and module.__spec__.name == module.__name__, name
+    package, _, last = name.rpartition(".")
+    if package:
+        exec(f"from {package} import {last}", {})
+modules = {id(module): module for name, module in sys.modules.items() if name.startswith("natslab")}
+loads = collections.Counter(module.__file__ for module in modules.values())
+assert max(loads.values()) == 1, loads.most_common(3)
+print(len(names))
+"""
+
+
+def test_every_released_module_is_importable_and_loaded_once():
+    names = MODULES.read_text()
+    result = subprocess.run([sys.executable, "-c", CHECK], input=names, text=True, capture_output=True)
+    assert result.stdout.split() == [str(len(names.split()))], result.stderr
+
+
+def test_a_moved_package_gives_the_same_class():
+    from natslab.servers.clients.client import Client as FormerClient
+
+    from natslab.clients.client import Client
+
+    assert FormerClient is Client
+
+
+def test_a_module_that_never_existed_is_not_found():
+    with pytest.raises(ModuleNotFoundError):
+        import natslab.servers.clients.never  # noqa: F401
+
+
+def test_labs_follows_the_default_session():
+    labs = natslab.labs
+    assert (labs.lab, labs.attached, labs.opened, labs.remote(), labs.chosen()) == (None,) * 5
+    with natslab.Lab.up() as lab:
+        assert labs.lab is labs.current() is labs.target() is labs.shown() is DEFAULT_SESSION.lab is lab
+    assert not hasattr(labs, "never")
