@@ -817,7 +817,8 @@ class Lab:
         from natslab.playback.html_page import export
 
         self.settle()
-        return export(path, self.tape, list(self._views.values()), self.view, views)
+        opened = [view.player for view in self._views.values()]
+        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views)
 
 
 def open(path: str | Path) -> Recording:

@@ -626,7 +626,7 @@ class Client(Connection):
             Context,  # nats-py's half of JetStream takes long to load
         )
 
-        return Context(self, **options)
+        return Context(self, self.tell_stored, self.tell_refused, **options)
 
     async def store(
         self,

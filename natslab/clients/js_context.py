@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable
+from typing import Any
 
 import msgspec
 import nats.errors
 import nats.js
+from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.js.api import PubAck as NatsPubAck
 from nats.js.errors import APIError, NoStreamResponseError
@@ -16,9 +18,6 @@ from natslab._util.files import load_json
 from natslab.clients.in_flight import PendingRequest, asking
 from natslab.clients.js_publish import DECODER, PubAck
 
-if TYPE_CHECKING:
-    from natslab.clients.client import Client
-
 
 class Context(nats.js.JetStreamContext):
     """JetStream as nats-py has it, of a lab's client.
@@ -26,9 +25,15 @@ class Context(nats.js.JetStreamContext):
     Its publishes are identified by what the stream answers instead of a trace; the answers are told.
     """
 
-    def __init__(self, client: Client, **options: Any) -> None:
+    def __init__(
+        self,
+        client: Client,
+        on_stored: Callable[[PendingRequest, str, int, PubAck], None],
+        on_refused: Callable[[PendingRequest, str, int, str], None],
+        **options: Any,
+    ) -> None:
         super().__init__(client, **options)
-        self._client = client
+        self._on_stored, self._on_refused = on_stored, on_refused
 
     async def publish(
         self,
@@ -49,7 +54,7 @@ class Context(nats.js.JetStreamContext):
         ask = PendingRequest(stored=True)
         token = asking.set(ask)
         try:
-            answer = await self._client.request(
+            answer = await self._nc.request(
                 subject, payload, self._timeout if timeout is None else timeout, headers=said or None
             )
         except nats.errors.NoRespondersError:
@@ -59,7 +64,7 @@ class Context(nats.js.JetStreamContext):
         try:
             ack = _acknowledged(answer.data)
         except APIError as e:
-            self._client.tell_refused(ask, e.stream or "", e.err_code or 0, e.description or "")
+            self._on_refused(ask, e.stream or "", e.err_code or 0, e.description or "")
             raise
         self._tell(ask, subject, len(payload), ack)
         return ack
@@ -82,9 +87,7 @@ class Context(nats.js.JetStreamContext):
             if error is None:
                 self._tell(ask, subject, len(payload), done.result())
             elif isinstance(error, APIError):
-                self._client.tell_refused(
-                    ask, error.stream or "", error.err_code or 0, error.description or ""
-                )
+                self._on_refused(ask, error.stream or "", error.err_code or 0, error.description or "")
 
         future.add_done_callback(answered)
         return future
@@ -104,7 +107,7 @@ class Context(nats.js.JetStreamContext):
 
     def _tell(self, ask: PendingRequest, subject: str, size: int, ack: NatsPubAck) -> None:
         said = PubAck(ack.stream, ack.seq, bool(ack.duplicate), ack.domain or "", ack.val or "")
-        self._client.tell_stored(ask, subject, size, said)
+        self._on_stored(ask, subject, size, said)
 
 
 def _acknowledged(data: bytes) -> NatsPubAck:

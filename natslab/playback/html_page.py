@@ -16,7 +16,7 @@ import os
 from collections.abc import Callable, Iterable
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -29,9 +29,6 @@ from natslab.playback.scene_diff import Deltas
 from natslab.playback.timeline import Track
 from natslab.tape.event import Mark, Server
 from natslab.tape.tape import Tape
-
-if TYPE_CHECKING:
-    from natslab.playback.view import View
 
 MOST = 300  # pictures of one view
 LOOKED_AT = 400  # events at which it is found out how much changes
@@ -322,25 +319,24 @@ def page(title: str, lead: str, figures: list[str], carried: dict[str, Any]) -> 
 def export(
     path: str | Path,
     tape: Tape,
-    opened: list[View],
-    view: Callable[..., View],
+    opened: list[Player],
+    player_of: Callable[..., Player],
     chosen: list[str | tuple[str, ...]] | None,
 ) -> Path:
     """Write a page of these views of one tape; those that were `opened` where none are `chosen`.
 
     Raises LabError when there is nothing to show or the page cannot be written.
     """
-    views = opened
+    players = opened
     if chosen is not None:
-        views = [view(*([one] if isinstance(one, str) else one)) for one in chosen]
-    if not views:
+        players = [player_of(*([one] if isinstance(one, str) else one)) for one in chosen]
+    if not players:
         raise LabError("No view was opened.", "Name some, for example: %natslab export page.html routing")
     target = Path(path)
     try:
         with rewriting(target) as out:
             sheet, figures = Sheet(), []
-            for one in views:
-                player = one.player
+            for player in players:
                 still = to_svg(player.scene(mode="paused"), patterns=True)
                 words = html.escape(" ".join(s for s in player.describe() if s))
                 figures.append(f"<noscript>{still}<p>{words}</p></noscript>{place(**sheet.add(player))}")

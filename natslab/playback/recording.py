@@ -55,7 +55,8 @@ class Recording:
         """
         from natslab.playback.html_page import export
 
-        return export(path, self.tape, list(self._views.values()), self.view, views)
+        opened = [view.player for view in self._views.values()]
+        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views)
 
     def _ipython_display_(self) -> None:
         """As a cell's result: the views that were shown last while it was recorded."""

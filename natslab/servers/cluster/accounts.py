@@ -21,7 +21,8 @@ from natslab.servers.config import tenancy
 from natslab.servers.config.server import LAB, LEARNER, SYS, Account, Export, Import, Limits, User
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.operator import LabOperator
+    from natslab.servers.cluster.server_group import ServerGroup
 
 
 class Accounts:
@@ -31,8 +32,9 @@ class Accounts:
     not take it. Then all is as it was.
     """
 
-    def __init__(self, fleet: Fleet, first: Iterable[Account]) -> None:
+    def __init__(self, fleet: ServerGroup, first: Iterable[Account]) -> None:
         self._fleet = fleet
+        self.operator: LabOperator | None = None  # signs the accounts in operator mode; the fleet sets it
         self._busy = asyncio.Lock()
         self.credentials = Credentials(fleet.topology.auth, fleet.folder)
         self.changed: Listeners[[]] = Listeners()
@@ -228,21 +230,28 @@ class Accounts:
     @contextlib.asynccontextmanager
     async def _changing(self) -> AsyncIterator[dict[str, Account]]:
         async with self._busy:
-            rollout.check(self._fleet)
+            rollout.check(self._fleet, self.operator)
             new = dict(self._all)
             yield new
             tenancy.check_imports(new)
             # An interrupt must not leave the servers in disagreement.
             await asyncio.shield(asyncio.ensure_future(self._apply(new)))
 
+    async def _roll_out(self, before: dict[str, Account]) -> None:
+        """Give the current accounts to the servers, which have `before`. Raises ServerError."""
+        if self.operator is None:
+            await rollout.reload(self._fleet, len(self.tenants))
+        else:
+            await rollout.push(self._fleet, self.operator, tenancy.watched(before), self.served)
+
     async def _apply(self, new: dict[str, Account]) -> None:
         old, self._all = self._all, new
         try:
-            await rollout.apply(self._fleet, tenancy.watched(old))
+            await self._roll_out(old)
         except Exception:
             self._all = old
             with contextlib.suppress(Exception):
-                await rollout.apply(self._fleet, tenancy.watched(new))
+                await self._roll_out(new)
             raise
         finally:
             for name in self.credentials.logins.keys() - self.users.keys():

@@ -34,7 +34,7 @@ async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
     before = accounts.aliases
     if roles == before:
         return
-    rollout.check(fleet)
+    rollout.check(fleet, fleet.operator)
     await accounts.serve_aliases(before | roles)
     connections = [*fleet.own.clients, *clients]
     moved = []

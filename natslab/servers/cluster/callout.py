@@ -32,7 +32,8 @@ from natslab.servers.config.server import TRACES, Account, Config, User
 from natslab.servers.config.tenancy import may_trace
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.accounts import Accounts
+    from natslab.servers.cluster.server_group import ServerGroup
 
 Decide: TypeAlias = Callable[[AuthRequest], Grant | Awaitable[Grant | None] | None]
 
@@ -45,10 +46,11 @@ class Callout:
     Until `use` gives it another function, it lets those into the account A who show a token of `issue`.
     """
 
-    def __init__(self, fleet: Fleet) -> None:
+    def __init__(self, fleet: ServerGroup, accounts: Accounts) -> None:
         self.running = True
         self.decisions: deque[Decision] = deque(maxlen=_KEPT)
         self._fleet = fleet
+        self._accounts = accounts
         self._seed = keys.fresh("account")
         self.login = {"user": config.USER, "password": redaction.keep(secrets.token_hex(16))}
         self._decide: Decide = self._by_token
@@ -109,11 +111,11 @@ class Callout:
             return None
         rule, responds = decision.permissions["publish"], decision.permissions["allow_responses"]
         user = User(decision.user, "", rule.get("allow", ()), rule["deny"], allow_responses=responds)
-        return may_trace(user) and decision.account in self._fleet.accounts.tenants, decision.account
+        return may_trace(user) and decision.account in self._accounts.tenants, decision.account
 
     def configured(self, server: Config) -> Config:
         """The same server, asking this service. Raises LabError when the lab has given its names away."""
-        accounts = self._fleet.accounts
+        accounts = self._accounts
         if config.ACCOUNT in accounts.tenants or config.USER in accounts.users:
             raise LabError(
                 f"The account {config.ACCOUNT} and the user {config.USER} are reserved by the auth callout.",

@@ -17,14 +17,14 @@ from natslab.servers.cluster.readiness import meta, running
 from natslab.servers.config.topology import MOST
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
 _ANSWER = 0.3  # seconds; asked while the leader changes, nobody answers
 _GONE = 10.0  # seconds until the others have taken a server out of their group; measured below 0.1
 
 
-async def add(fleet: Fleet, name: str | None = None, cluster: str | None = None) -> Server:
+async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None = None) -> Server:
     """Start one more server: of that cluster (the first), or another leafnode; returns it when it is in.
 
     Raises LabError when it has no place, ServerError when it does not start; then all is as it was.
@@ -61,7 +61,7 @@ async def add(fleet: Fleet, name: str | None = None, cluster: str | None = None)
     return server
 
 
-async def _undo(fleet: Fleet, name: str) -> None:
+async def _undo(fleet: ServerGroup, name: str) -> None:
     server = fleet.servers.pop(name, None)
     if server is not None and server.pid:
         with contextlib.suppress(LabError):
@@ -69,7 +69,7 @@ async def _undo(fleet: Fleet, name: str) -> None:
     await fleet.wiring.remove(name)
 
 
-async def remove(fleet: Fleet, name: str, *, force: bool = False) -> list[str]:
+async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[str]:
     """Take a server away for good; returns the streams that have fewer replicas than they should.
 
     Its group of JetStream servers forgets it first, so that it is no vote that is missing. Raises LabError
@@ -98,7 +98,7 @@ async def remove(fleet: Fleet, name: str, *, force: bool = False) -> list[str]:
     return short
 
 
-async def discard(fleet: Fleet, name: str) -> None:
+async def discard(fleet: ServerGroup, name: str) -> None:
     """Take a server that the meta group has forgotten out of the lab, with its wires and its folder."""
     server = fleet.server(name)
     fleet.topology = fleet.topology.without(name)
@@ -112,7 +112,7 @@ async def discard(fleet: Fleet, name: str) -> None:
     await _tell_the_others(fleet, but=name)
 
 
-async def _leave(fleet: Fleet, server: Server) -> None:
+async def _leave(fleet: ServerGroup, server: Server) -> None:
     """Take it out of JetStream's meta group. Raises LabError when that has no leader who could do it."""
     await _decided(fleet, _no_leader(server.name))
     clustered = [one for members in fleet.topology.clusters.values() for one in members]
@@ -133,7 +133,7 @@ async def _leave(fleet: Fleet, server: Server) -> None:
         await forget(fleet, server.name, left)
 
 
-async def _streams_of(fleet: Fleet, name: str) -> tuple[list[str], list[str]]:
+async def _streams_of(fleet: ServerGroup, name: str) -> tuple[list[str], list[str]]:
     """Streams that only this server has, and those that then have a replica less than they should."""
     lost, short = set(), set()
     # All replicas of a stream are in one cluster.
@@ -153,7 +153,7 @@ async def _streams_of(fleet: Fleet, name: str) -> tuple[list[str], list[str]]:
     return sorted(lost), sorted(short)
 
 
-async def forget(fleet: Fleet, name: str, left: list[str]) -> None:
+async def forget(fleet: ServerGroup, name: str, left: list[str]) -> None:
     """Peer-remove a server from the meta group, by way of those `left`. Raises LabError."""
     end = time.monotonic() + _GONE
     while time.monotonic() < end:
@@ -173,7 +173,7 @@ async def forget(fleet: Fleet, name: str, left: list[str]) -> None:
     raise _no_leader(name)
 
 
-async def _decided(fleet: Fleet, otherwise: LabError) -> None:
+async def _decided(fleet: ServerGroup, otherwise: LabError) -> None:
     """Raise `otherwise` when no majority of JetStream's servers is up and joined."""
     clustered = [one for members in fleet.topology.clusters.values() for one in members]
     together = reached(middle(fleet), states(fleet), wires(fleet)) & set(clustered)
@@ -189,7 +189,7 @@ def _no_leader(name: str, act: str = "be removed", do: str = "do it") -> LabErro
     )
 
 
-async def _replaced(fleet: Fleet, short: set[str]) -> None:
+async def _replaced(fleet: ServerGroup, short: set[str]) -> None:
     """Wait until other servers have what the streams need; those in `short` get less than they want."""
     end = time.monotonic() + _GONE
     while time.monotonic() < end:
@@ -198,7 +198,7 @@ async def _replaced(fleet: Fleet, short: set[str]) -> None:
         await asyncio.sleep(0.05)
 
 
-async def _lagging(fleet: Fleet, short: set[str]) -> set[str]:
+async def _lagging(fleet: ServerGroup, short: set[str]) -> set[str]:
     """Streams without a leader, or with a replica that is missing or behind."""
     seen, whole = set(), set()
     for one in running(fleet, list(fleet.servers)):
@@ -213,7 +213,7 @@ async def _lagging(fleet: Fleet, short: set[str]) -> set[str]:
     return seen - whole
 
 
-async def _reported(fleet: Fleet, server: str) -> list[dict[str, Any]]:
+async def _reported(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
     """The streams that a server reports; none when it does not answer."""
     try:
         return await fleet.streams(server, config=True)
@@ -221,7 +221,7 @@ async def _reported(fleet: Fleet, server: str) -> list[dict[str, Any]]:
         return []
 
 
-async def _tell_the_others(fleet: Fleet, but: str) -> None:
+async def _tell_the_others(fleet: ServerGroup, but: str) -> None:
     """Give every server the routes that lead to the others now; those that cannot be told have them later.
 
     A configuration that a person wrote is left alone, and so is what a running server cannot change.

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.server_group import ServerGroup
 
 #: Servers in these states take part in nothing.
 ASLEEP = ("down", "frozen", "starting", "removed")
@@ -60,7 +60,7 @@ def reached(here: str, states: Mapping[str, str], wires: Iterable[Wire]) -> set[
     }
 
 
-def wires(fleet: Fleet) -> list[Wire]:
+def wires(fleet: ServerGroup) -> list[Wire]:
     """The lab's wires; in a lab of leafnodes between all that are no cluster, because each is apart."""
     found = [Wire(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
     if fleet.topology.hubs:
@@ -71,12 +71,12 @@ def wires(fleet: Fleet) -> list[Wire]:
     return found
 
 
-def states(fleet: Fleet) -> dict[str, str]:
+def states(fleet: ServerGroup) -> dict[str, str]:
     """The lab's servers in their order, but for those that were taken away, and their states."""
     return {name: server.state for name, server in fleet.servers.items() if server.state != "removed"}
 
 
-def middle(fleet: Fleet) -> str:
+def middle(fleet: ServerGroup) -> str:
     """The server that reaches most others: of a partition one on the larger side; the first of equals."""
     known, between = states(fleet), wires(fleet)
     return max(known, key=lambda name: len(reached(name, known, between)), default="")

@@ -17,7 +17,7 @@ from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import middle, reached, states, wires
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.server_group import ServerGroup
 
 STEP = 0.01  # seconds between two looks, while nobody else has anything to do
 _INTRODUCED = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
@@ -26,7 +26,7 @@ _REPEAT = 0.2  # seconds
 PATIENCE = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
 
 
-async def ready(fleet: Fleet, waits: Callable[[str], None], patience: float = PATIENCE) -> None:
+async def ready(fleet: ServerGroup, waits: Callable[[str], None], patience: float = PATIENCE) -> None:
     """Wait until JetStream's meta group has every server of the clusters, and every leafnode its hub.
 
     Servers that are down, or cut off from most others, are not waited for. `waits` is told what
@@ -53,12 +53,12 @@ async def ready(fleet: Fleet, waits: Callable[[str], None], patience: float = PA
         await asyncio.sleep(STEP)
 
 
-def running(fleet: Fleet, names: list[str]) -> list[str]:
+def running(fleet: ServerGroup, names: list[str]) -> list[str]:
     """Those of the servers that can answer."""
     return [name for name in names if fleet.servers[name].state in ("up", "lame duck")]
 
 
-async def meta(fleet: Fleet, name: str) -> dict[str, Any]:
+async def meta(fleet: ServerGroup, name: str) -> dict[str, Any]:
     """What a server says of JetStream's meta group (its jsz); empty when it says nothing."""
     with contextlib.suppress(ServerError):
         said: dict[str, Any] = (await fleet.ask(name, "jsz")).get("meta_cluster") or {}
@@ -66,14 +66,14 @@ async def meta(fleet: Fleet, name: str) -> dict[str, Any]:
     return {}
 
 
-def _reachable_members(fleet: Fleet) -> list[str]:
+def _reachable_members(fleet: ServerGroup) -> list[str]:
     """The running cluster members that are not cut off from most others."""
     clustered = [name for names in fleet.topology.clusters.values() for name in names]
     together = reached(middle(fleet), states(fleet), wires(fleet))
     return [name for name in running(fleet, clustered) if name in together]
 
 
-async def _missing_of_meta(fleet: Fleet) -> str:
+async def _missing_of_meta(fleet: ServerGroup) -> str:
     names = _reachable_members(fleet)
     if sum(map(len, fleet.topology.clusters.values())) < 2 or not names:
         return ""  # one alone waits for a second in vain
@@ -98,7 +98,7 @@ async def _missing_of_meta(fleet: Fleet) -> str:
     return ""
 
 
-async def _wait_for_routes(fleet: Fleet) -> None:
+async def _wait_for_routes(fleet: ServerGroup) -> None:
     """Wait a few seconds at most for the routes between cluster members, which a configuration may prevent.
 
     The meta group needs only the routes of its leader. Two servers that dial each other at once can close
@@ -112,7 +112,7 @@ async def _wait_for_routes(fleet: Fleet) -> None:
                 await asyncio.sleep(STEP)
 
 
-async def _lacks_route(fleet: Fleet, a: str, b: str) -> bool:
+async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
     """Whether one of two servers reports no route to the other, although no fault is set on their link."""
     link = fleet.wiring.find(a, b)
     if link is not None and link.state != "open":
@@ -125,7 +125,7 @@ async def _lacks_route(fleet: Fleet, a: str, b: str) -> bool:
     return False
 
 
-async def _introduced(fleet: Fleet) -> None:
+async def _introduced(fleet: ServerGroup) -> None:
     """Let every server tell the others how much room it has, and wait until the meta leader has heard it.
 
     They do by themselves, now and then; until then the leader gives a server that has just come nothing
@@ -161,13 +161,13 @@ async def _introduced(fleet: Fleet) -> None:
 _NO_LEADER = "no server leads JetStream's meta group yet"
 
 
-async def _is_healthy(fleet: Fleet, name: str) -> bool:
+async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
     with contextlib.suppress(ServerError):
         return bool((await fleet.ask(name, "healthz")).get("status") == "ok")
     return False
 
 
-async def _missing_of_leafs(fleet: Fleet) -> str:
+async def _missing_of_leafs(fleet: ServerGroup) -> str:
     leafs = running(fleet, list(fleet.topology.hubs))
     late = []
     for name in leafs:
@@ -177,7 +177,7 @@ async def _missing_of_leafs(fleet: Fleet) -> str:
     return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
 
 
-async def _exchanged_interest(fleet: Fleet, leaf: str, hubs: list[str]) -> bool:
+async def _exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:
     """Whether a leafnode is connected, and both ends have the other's subscriptions.
 
     These follow the connection by a round trip; until then a request across it finds no responders.

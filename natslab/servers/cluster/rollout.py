@@ -14,34 +14,35 @@ from natslab.errors import ServerError
 from natslab.servers.config.server import Account
 
 if TYPE_CHECKING:
-    from natslab.servers.cluster.fleet import Fleet
+    from natslab.servers.cluster.operator import LabOperator
+    from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
 _JOINED = 3.0  # seconds in which a leafnode has connected a new account
 
 
-def running(fleet: Fleet) -> list[Server]:
+def running(fleet: ServerGroup) -> list[Server]:
     """The servers that can be told now."""
     return [server for server in fleet.servers.values() if server.state == "up"]
 
 
-def check(fleet: Fleet) -> None:
+def check(fleet: ServerGroup, operator: LabOperator | None) -> None:
     """Raise ServerError when a server would miss a change. One that is down gets it when it starts."""
     for server in fleet.servers.values():
-        if server.state not in ("up", "down") or (fleet.operator and not running(fleet)):
+        if server.state not in ("up", "down") or (operator and not running(fleet)):
             verb = "thaw" if server.state == "frozen" else "restart"
             raise ServerError(
                 f"Server {server.name} is {server.state} and would miss the change.",
                 f"First: %natslab {verb} {server.name}",
             )
-        if server.own_text and not fleet.operator:
+        if server.own_text and not operator:
             raise ServerError(
                 f"Server {server.name} runs a configuration that you wrote, which this would replace.",
                 "Make the change there, with %%natslab reload.",
             )
 
 
-async def check_quotas(fleet: Fleet, accounts: Sequence[Account]) -> None:
+async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
     """Raise ServerError for more than a server outside a cluster has.
 
     It would take the reload without an error, and leave accounts without JetStream (measured).
@@ -60,13 +61,11 @@ async def check_quotas(fleet: Fleet, accounts: Sequence[Account]) -> None:
                 )
 
 
-async def apply(fleet: Fleet, before: Sequence[Account]) -> None:
-    """Give every server the accounts that the lab has now. Raises ServerError."""
-    if fleet.operator is None:
-        await _reload(fleet)
-        return
-    now = fleet.accounts.served
-    for subject, token in fleet.operator.update(before, now):
+async def push(
+    fleet: ServerGroup, operator: LabOperator, before: Sequence[Account], now: Sequence[Account]
+) -> None:
+    """Sign the changed accounts, push them, and disconnect changed users. Raises ServerError."""
+    for subject, token in operator.update(before, now):
         for server in running(fleet):
             await _request(fleet, server, subject, token)
     # Permissions are in the user's JWT, which a client shows when it connects.
@@ -76,7 +75,8 @@ async def apply(fleet: Fleet, before: Sequence[Account]) -> None:
             await _kick(fleet, server, user.name)
 
 
-async def _reload(fleet: Fleet) -> None:
+async def reload(fleet: ServerGroup, account_count: int) -> None:
+    """Reload each server whose accounts differ, and wait until leafnodes have a connection per account."""
     for name, wanted in fleet.configs().items():
         server = fleet.servers[name]
         config = dataclasses.replace(server.config, accounts=wanted.accounts, remote=wanted.remote)
@@ -87,15 +87,15 @@ async def _reload(fleet: Fleet) -> None:
             await server.reload(config)
             with contextlib.suppress(TimeoutError):  # it goes on trying
                 async with asyncio.timeout(_JOINED):
-                    while joined and await _leafs(fleet, name) < len(fleet.accounts.tenants):
+                    while joined and await _leafs(fleet, name) < account_count:
                         await asyncio.sleep(0.01)
 
 
-async def _leafs(fleet: Fleet, name: str) -> int:
+async def _leafs(fleet: ServerGroup, name: str) -> int:
     return len((await fleet.ask(name, "leafz")).get("leafs") or [])
 
 
-async def _kick(fleet: Fleet, server: Server, user: str) -> None:
+async def _kick(fleet: ServerGroup, server: Server, user: str) -> None:
     for one in (await fleet.ask(server.name, "connz", auth=True)).get("connections") or []:
         if one.get("authorized_user") == user:
             with contextlib.suppress(ServerError):  # it has gone by itself
@@ -103,7 +103,7 @@ async def _kick(fleet: Fleet, server: Server, user: str) -> None:
                 await _request(fleet, server, f"$SYS.REQ.SERVER.{server.id}.KICK", body)
 
 
-async def _request(fleet: Fleet, server: Server, subject: str, body: str) -> None:
+async def _request(fleet: ServerGroup, server: Server, subject: str, body: str) -> None:
     answer = await fleet.own.request(await fleet.system(server.name), subject, body.encode(), server.name)
     if error := answer.get("error"):
         said = error.get("description", error)
