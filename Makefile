@@ -74,7 +74,7 @@ soak: $(STAMP)  ## the long versions of the tests
 bench: $(STAMP)  ## every benchmark against its aim; see docs/benchmarks.md
 	$(BIN)/python -m tests.benchmarks
 
-docs: $(STAMP)  ## docs/commands.md from the declarations of the verbs
+docs: $(STAMP)  ## generate docs/commands.md and the command index
 	$(BIN)/python -m natslab.commands.reference
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change

@@ -114,11 +114,12 @@ def test_the_page_of_commands_is_of_these_commands() -> None:
     assert text_of(ROOT / "docs" / "commands.md") == reference.page(), "`make docs` writes it anew"
 
 
-def test_the_program_runs(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])
+def test_the_programs_run(number: int, output: str, tmp_path: Path) -> None:
     script = tmp_path / "example.py"
-    script.write_text(blocks(ROOT / "docs" / "python-and-terminal.md", "python")[0], encoding="utf-8")
+    script.write_text(blocks(ROOT / "docs" / "python-and-terminal.md", "python")[number], encoding="utf-8")
     done = subprocess.run([sys.executable, script], capture_output=True, text=True, timeout=60, cwd=ROOT)
-    assert (done.stdout, done.returncode) == ("nobody\n", 0), done.stderr
+    assert (done.stdout, done.returncode) == (output, 0), done.stderr
 
 
 def test_what_a_terminal_reads_of_its_environment_is_listed() -> None:
