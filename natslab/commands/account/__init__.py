@@ -1,1 +1,1 @@
-"""`nats account report|backup|restore|tls`: all that belongs to the account of a line."""
+"""`nats account report|backup|restore|tls`: commands that cover the whole account of the connection."""

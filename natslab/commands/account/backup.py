@@ -1,4 +1,4 @@
-"""`nats account backup` and `restore`: all streams of an account as folders, and back."""
+"""`nats account backup` and `restore`: save all streams of an account to folders and restore them."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ async def backup(
     context: Context, target: Path, check: bool, consumers: bool, force: bool, critical_warnings: bool
 ) -> Listing:
     """Write all streams into a folder, each into one of its own; streams in memory are left out."""
-    silent: list[str] = []
+    unavailable: list[str] = []
     async with context.jetstream() as api:
-        streams = await list_streams(api, None, silent)
-        if silent and not force:
+        streams = await list_streams(api, None, unavailable)
+        if unavailable and not force:
             raise ClientError(
-                f"{listed(silent)} cannot be asked now: nobody leads.",
+                f"{listed(unavailable)} cannot be asked now: nobody leads.",
                 f"Without them: {command('%nats account backup', target, flags='-f')}",
             )
         if not streams:
@@ -52,24 +52,28 @@ async def backup(
             f"This writes {count_of(len(streams), 'stream')} with {size(total)} to {target}.",
             command("%nats account backup", target, flags="-f"),
         )
-        left = [s["config"]["name"] for s in streams if s["config"]["storage"] == "memory"]
+        in_memory = [s["config"]["name"] for s in streams if s["config"]["storage"] == "memory"]
         body = {"no_consumers": not consumers, "jsck": check}
-        done, failed = [], []
+        backups, errors = [], []
         for stream in streams:
             name = stream["config"]["name"]
-            if name in left or name in silent:
+            if name in in_memory or name in unavailable:
                 continue
             try:
-                done.append((await written(api, name, target / name, body)).facts)
+                backups.append((await written(api, name, target / name, body)).facts)
             except NatslabError as e:
-                failed.append(e.what)
-    rows = [[d["stream"], f"{d['messages']:,}", size(d["state"]["bytes"])] for d in done]
-    made = Listing(f"Written to {target}", _COLUMNS, rows, [{"name": d["stream"], **d} for d in done])
-    if left:
-        made.warn(f"{listed(left)} {'is' if len(left) == 1 else 'are'} in memory, and not in the backup.")
-    made.warn(*failed)
-    made.exits(int(bool(failed or (left and critical_warnings))))
-    return made
+                errors.append(e.what)
+    rows = [[saved["stream"], f"{saved['messages']:,}", size(saved["state"]["bytes"])] for saved in backups]
+    result = Listing(
+        f"Written to {target}", _COLUMNS, rows, [{"name": saved["stream"], **saved} for saved in backups]
+    )
+    if in_memory:
+        result.warn(
+            f"{listed(in_memory)} {'is' if len(in_memory) == 1 else 'are'} in memory, and not in the backup."
+        )
+    result.warn(*errors)
+    result.exits(int(bool(errors or (in_memory and critical_warnings))))
+    return result
 
 
 @ACCOUNT.verb(
@@ -87,32 +91,36 @@ async def restore(context: Context, directory: Path, cluster: str | None, tag: t
     A stream whose backup is damaged is reported, and the others are restored.
     """
     failures: list[NatslabError] = []
-    names = _streams_in(directory, failures)
+    folders = _streams_in(directory, failures)
     async with context.jetstream() as api:
-        there = [name for name in await api.pages("STREAM.NAMES", "streams") if name in names]
-        if there:
+        taken = [name for name in await api.pages("STREAM.NAMES", "streams") if name in folders]
+        if taken:
             raise CommandError(
-                f"{listed(there)} {'is' if len(there) == 1 else 'are'} there already; nothing was restored.",
+                f"{listed(taken)} {'is' if len(taken) == 1 else 'are'} there already; nothing was restored.",
                 f"Restore one alone: {command('%js stream restore', directory / 'NAME')}",
             )
-        made = []
-        for path in names.values():
+        streams = []
+        for path in folders.values():
             try:
-                made.append(await restored(api, path, {}, cluster, tag))
+                streams.append(await restored(api, path, {}, cluster, tag))
             except NatslabError as e:
                 failures.append(e)
-    if not made:
+    if not streams:
         raise failures[0]
-    rows = [[one.name, f"{one.state.messages:,}", size(one.state.bytes)] for one in made]
-    result = Listing(f"Restored from {directory}", _COLUMNS, rows, [one.facts for one in made])
-    for one in made:
-        result.warn(*(f"{one.name}: {note}" for note in one.notes))
+    rows = [[stream.name, f"{stream.state.messages:,}", size(stream.state.bytes)] for stream in streams]
+    result = Listing(f"Restored from {directory}", _COLUMNS, rows, [stream.facts for stream in streams])
+    for stream in streams:
+        result.warn(*(f"{stream.name}: {note}" for note in stream.notes))
     context.problems += [failure.what for failure in failures]
     return result
 
 
 def _streams_in(directory: Path, failures: list[NatslabError]) -> dict[str, Path]:
-    """Map each stream of a backup to its folder; damaged ones go to `failures`. Raises CommandError."""
+    """Return the backup folder of each stream in `directory`, by stream name.
+
+    Errors for damaged or duplicate backups are appended to `failures`. Raises CommandError if no backup is
+    usable.
+    """
     hint = "A backup is a folder that %nats account backup wrote."
     if not directory.is_dir():
         raise CommandError(f"There is no folder {directory}.", hint)

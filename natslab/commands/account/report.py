@@ -1,4 +1,4 @@
-"""`nats account report`: what the servers say of the account that a line runs in; any user may ask."""
+"""`nats account report`: server reports on the caller's own account; no system user is needed."""
 
 from __future__ import annotations
 
@@ -26,14 +26,16 @@ REPORT = ACCOUNT.group(
 
 
 class _Account(Servers):
-    """The servers, asked by a user about its own account."""
+    """Sends monitoring requests about the caller's own account, on `$SYS.REQ.ACCOUNT.PING`."""
 
-    async def raw(self, what: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
-        """What they answer."""
-        line = self.line
-        expect = 0 if line.elsewhere else len(states_of(line)) - len(absent(line))
-        async with line.client() as client:
-            return await ask_all(line, client, what, body or {}, expect, line.timeout, "ACCOUNT")
+    async def raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
+        """Request a monitoring endpoint such as CONNZ from all servers and return the replies, errors
+        included.
+        """
+        context = self.line
+        expected = 0 if context.elsewhere else len(states_of(context)) - len(absent(context))
+        async with context.client() as client:
+            return await ask_all(context, client, endpoint, body or {}, expected, context.timeout, "ACCOUNT")
 
 
 @REPORT.verb(
@@ -58,14 +60,14 @@ class _Account(Servers):
 @full
 async def connections(
     context: Context, sort: str, top: int, reverse: bool, state: str, closed_reason: str | None, full: bool,
-    **said: Any,
+    **filters: Any,
 ) -> Report:  # fmt: skip
     """Show the connections of this account."""
     servers = _Account(context)
-    answers, found, hidden = await connections_of(servers, said, False, state, closed_reason)
-    made = connection_report(found, sort, top, reverse, full, state != "open", "sort" in context.given)
-    made.notes += [*hidden, *servers.silent(answers)]
-    return made
+    replies, conns, notes = await connections_of(servers, filters, False, state, closed_reason)
+    report = connection_report(conns, sort, top, reverse, full, state != "open", "sort" in context.given)
+    report.notes += [*notes, *servers.silent(replies)]
+    return report
 
 
 _STEADY = {"Connections": "conns", "Leafnodes": "leafnodes", "Slow Consumers": "slow_consumers"}
@@ -87,23 +89,24 @@ _COUNTS = {
 async def statistics(context: Context, full: bool) -> Report:
     """Show what this account does on each server."""
     servers = _Account(context)
-    answers = await servers.ask("STATZ", {"include_unused": True})
-    facts = [(answer, (answer.facts.get("account_statz") or [{}])[0]) for answer in answers]
+    replies = await servers.ask("STATZ", {"include_unused": True})
+    by_server = [(reply, (reply.facts.get("account_statz") or [{}])[0]) for reply in replies]
     columns = _STEADY | (_COUNTS if full else {})
     rows = [
-        [answer.name, answer.cluster, *(_cell(said, where) for where in columns.values())]
-        for answer, said in facts
+        [reply.name, reply.cluster, *(_cell(stats, path) for path in columns.values())]
+        for reply, stats in by_server
     ]
-    made = Report(
+    report = Report(
         [Part("Server Statistics", ["Server", "Cluster", *columns], rows)],
-        [{"server": answer.server, "statistics": said} for answer, said in facts],
+        [{"server": reply.server, "statistics": stats} for reply, stats in by_server],
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report
 
 
-def _cell(said: Mapping[str, Any], where: str) -> str:
-    value: Any = said
-    for key in where.split("."):
+def _cell(stats: Mapping[str, Any], path: str) -> str:
+    """Format the value at a dotted path such as `sent.bytes` as a size or a count; a missing one is 0."""
+    value: Any = stats
+    for key in path.split("."):
         value = (value or {}).get(key)
-    return size(int(value or 0)) if where.endswith("bytes") else f"{int(value or 0):,}"
+    return size(int(value or 0)) if path.endswith("bytes") else f"{int(value or 0):,}"

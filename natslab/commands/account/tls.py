@@ -1,4 +1,4 @@
-"""`nats account tls`: the certificates with which a server shows who it is."""
+"""`nats account tls`: show the server's certificate chain."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from natslab.commands.common.results import one_line
 from natslab.commands.core.account import ACCOUNT
 from natslab.errors import ClientError
 
-_PEM = 1  # how the certificate is written out
+_PEM = 1  # the encoding argument of Certificate.public_bytes
 
 
 @ACCOUNT.verb(
@@ -37,36 +37,37 @@ async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Fa
             )
         chain = connection._sslobj.get_verified_chain() or []
     now = datetime.now(UTC)
-    facts, sections, late = [], {}, []
-    for number, one in enumerate(chain, 1):
-        said = one.get_info()
-        name = _name(said["subject"])
-        ends = datetime.fromtimestamp(ssl.cert_time_to_seconds(said["notAfter"]), UTC)
-        facts.append(
+    certs, sections, warnings = [], {}, []
+    for number, cert in enumerate(chain, 1):
+        info = cert.get_info()
+        name = _name(info["subject"])
+        expires = datetime.fromtimestamp(ssl.cert_time_to_seconds(info["notAfter"]), UTC)
+        certs.append(
             {
                 "subject": name,
-                "issuer": _name(said["issuer"]),
-                "expires": ends.isoformat(),
-                "names": [value for _, value in said.get("subjectAltName", ())],
-                "serial": said["serialNumber"],
-                **({"pem": one.public_bytes(_PEM)} if pem else {}),
+                "issuer": _name(info["issuer"]),
+                "expires": expires.isoformat(),
+                "names": [value for _, value in info.get("subjectAltName", ())],
+                "serial": info["serialNumber"],
+                **({"pem": cert.public_bytes(_PEM)} if pem else {}),
             }
         )
-        if expire_warn and ends < now + timedelta(seconds=expire_warn):
-            late.append(f"{name} ends on {ends:%Y-%m-%d}.")
+        if expire_warn and expires < now + timedelta(seconds=expire_warn):
+            warnings.append(f"{name} ends on {expires:%Y-%m-%d}.")
         sections[f"Certificate {number}"] = [
             ("Subject", one_line(name)),
-            ("Issuer", one_line(facts[-1]["issuer"])),
-            ("Expiration", f"{ends:%Y-%m-%d %H:%M} UTC"),
-            ("Names", one_line(", ".join(facts[-1]["names"]) or "-")),
+            ("Issuer", one_line(certs[-1]["issuer"])),
+            ("Expiration", f"{expires:%Y-%m-%d %H:%M} UTC"),
+            ("Names", one_line(", ".join(certs[-1]["names"]) or "-")),
         ]
-    made = Facts(sections, {"chain": facts})
-    made.warn(*late)
-    made.exits(int(bool(late)))
-    return made
+    result = Facts(sections, {"chain": certs})
+    result.warn(*warnings)
+    result.exits(int(bool(warnings)))
+    return result
 
 
 def _name(parts: tuple[tuple[tuple[str, str], ...], ...]) -> str:
+    """Format a certificate's subject or issuer as a distinguished name, such as `CN=app, O=Acme`."""
     return ", ".join(f"{_SHORT.get(key, key)}={value}" for part in parts for key, value in part)
 
 
