@@ -1,4 +1,4 @@
-"""`nats audit`: what all servers say, kept in a file and looked through for trouble."""
+"""`nats audit`: save the monitoring data of all servers to an archive and check it for problems."""
 
 from natslab.commands.common.registry import NATS
 

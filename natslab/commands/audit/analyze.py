@@ -1,4 +1,4 @@
-"""`nats audit analyze` and `checks`: trouble in an archive, and what is looked for."""
+"""`nats audit analyze` and `checks`: run the audit checks on an archive, and list them."""
 
 from __future__ import annotations
 
@@ -19,28 +19,31 @@ from natslab.commands.common.results import Result, Rows, one_line
 from natslab.errors import CommandError
 from natslab.servers.process.disk import write
 
-_OUTCOMES = ("PASS", "WARN", "FAIL", "SKIP")  # in the order of the command line's numbers
+_OUTCOMES = ("PASS", "WARN", "FAIL", "SKIP")  # the index is the nats CLI's numeric outcome
 
 
 class Analysis(Result):
-    """What was found: iterating gives each check, with `outcome` and `examples`."""
+    """The result of `audit analyze`; iterating yields a dict per check, with `outcome` and `examples`.
 
-    def __init__(self, facts: dict[str, Any], most: int, markdown: bool) -> None:
+    `facts` is the whole analysis, and `most` the maximum number of findings shown per check.
+    """
+
+    def __init__(self, analysis: dict[str, Any], max_examples: int, markdown: bool) -> None:
         super().__init__()
-        self.facts = facts
-        self.most = most
+        self.facts = analysis
+        self.most = max_examples
         self.markdown = markdown
 
     def __iter__(self) -> Any:
         return iter(self.facts["checks"])
 
     def text(self) -> str:
-        """A line for each check, and what it found."""
+        """Return each check's outcome with its first findings, then the totals per outcome."""
         lines = ["# NATS Audit Report", ""] if self.markdown else []
-        for one in self.facts["checks"]:
-            check, examples = one["check"], one["examples"].get("examples") or []
-            head = f"[{one['outcome_string']}] [{check['code']}] {check['description']}"
-            lines += [f"## {head}" if self.markdown else head]
+        for result in self.facts["checks"]:
+            check, examples = result["check"], result["examples"].get("examples") or []
+            heading = f"[{result['outcome_string']}] [{check['code']}] {check['description']}"
+            lines += [f"## {heading}" if self.markdown else heading]
             lines += [f"{'* ' if self.markdown else '    '}{one_line(e)}" for e in examples[: self.most]]
             if len(examples) > self.most:
                 lines.append(f"    … {len(examples) - self.most:,} more")
@@ -48,7 +51,7 @@ class Analysis(Result):
         return "\n".join([*lines, "", counts])
 
     def json(self) -> Any:
-        """All of it, as the command line has it."""
+        """Return the whole analysis in the nats CLI's JSON format."""
         return self.facts
 
 
@@ -73,25 +76,26 @@ def analyze(
         )
     if save is not None and save.exists() and not force:
         raise CommandError(f"{save} is there already.", "Write over it: -f")
-    left_out = {code.upper() for code in several(skip)}
-    if unknown := left_out - {check.code for check in CHECKS}:
+    skipped = {code.upper() for code in several(skip)}
+    if unknown := skipped - {check.code for check in CHECKS}:
         raise CommandError(
             f"There is no check {one_line(min(unknown), 40)}.", "See them all: %nats audit checks"
         )
     problems = context.problems
-    facts = _loaded(load) if load is not None else _analysed(Capture(archive or Path()), left_out, problems)
+    analysis = _loaded(load) if load is not None else _analysed(Capture(archive or Path()), skipped, problems)
     if save is not None:
-        write(save, json.dumps(facts, indent=2) + "\n")
-    return Analysis(facts, max_examples, markdown)
+        write(save, json.dumps(analysis, indent=2) + "\n")
+    return Analysis(analysis, max_examples, markdown)
 
 
 def _loaded(path: Path) -> dict[str, Any]:
+    """Return the analysis saved in a JSON file. Raises CommandError if it is unreadable or invalid."""
     hint = "Make one: %nats audit analyze ARCHIVE --save FILE"
     try:
-        facts = read_json(path)
-        if facts["type"] == "io.nats.audit.v1.analysis" and isinstance(facts["checks"], list):
-            Analysis(facts, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
-            return dict(facts)
+        analysis = read_json(path)
+        if analysis["type"] == "io.nats.audit.v1.analysis" and isinstance(analysis["checks"], list):
+            Analysis(analysis, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
+            return dict(analysis)
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the name of the file.") from None
     except LimitError as e:
@@ -101,16 +105,19 @@ def _loaded(path: Path) -> dict[str, Any]:
     raise CommandError(f"{path} is no saved analysis.", hint)
 
 
-def _analysed(archive: Capture, left_out: set[str], problems: list[str]) -> dict[str, Any]:
-    """Run the checks, and add a sentence to `problems` for each answer or check that had to be skipped."""
-    results = [_result(check, archive, problems) for check in CHECKS if check.code not in left_out]
-    about = archive.about
+def _analysed(archive: Capture, skipped: set[str], problems: list[str]) -> dict[str, Any]:
+    """Run all checks whose code is not in `skipped` and return the analysis in the nats CLI's JSON format.
+
+    Appends a message to `problems` for each reply or check that could not be evaluated.
+    """
+    results = [_result(check, archive, problems) for check in CHECKS if check.code not in skipped]
+    metadata = archive.about
     problems += archive.problems
     return {
         "type": "io.nats.audit.v1.analysis",
-        "time": about.get("capture_timestamp", ""),
-        "metadata": about,
-        "skipped_checks": sorted(left_out),
+        "time": metadata.get("capture_timestamp", ""),
+        "metadata": metadata,
+        "skipped_checks": sorted(skipped),
         "skipped_suites": [],
         "checks": results,
         "outcomes": {name: sum(r["outcome_string"] == name for r in results) for name in _OUTCOMES},
@@ -118,16 +125,21 @@ def _analysed(archive: Capture, left_out: set[str], problems: list[str]) -> dict
 
 
 def _result(check: Check, archive: Capture, problems: list[str]) -> dict[str, Any]:
+    """Run one check and return its entry for the analysis: the check, its outcome and its findings.
+
+    The outcome is SKIP if the archive has no data for it, or malformed data, which is also noted in
+    `problems`.
+    """
     try:
-        found = list(check.look(archive, check.limits))
-        worst = {how for how, _ in found}
-        outcome = FAIL if FAIL in worst else WARN if worst else "PASS"
+        findings = list(check.look(archive, check.limits))
+        severities = {severity for severity, _ in findings}
+        outcome = FAIL if FAIL in severities else WARN if severities else "PASS"
     except NoData:
-        found, outcome = [], "SKIP"
+        findings, outcome = [], "SKIP"
     except (LookupError, TypeError, AttributeError, ValueError):
         problems.append(f"{check.code} was skipped: an answer in {archive.path} lacks what it needs.")
-        found, outcome = [], "SKIP"
-    examples = {"examples": [what for _, what in found]} if found else {}
+        findings, outcome = [], "SKIP"
+    examples = {"examples": [message for _, message in findings]} if findings else {}
     return {
         "check": check.facts(),
         "outcome": _OUTCOMES.index(outcome),
@@ -141,11 +153,13 @@ def checks(context: Context) -> Rows:
     """List what `audit analyze` looks for."""
     rows = [
         [
-            c.suite,
-            c.code,
-            c.description,
-            ", ".join(f"{k} ({v:g}{c.units})" for k, v in sorted(c.limits.items())),
+            check.suite,
+            check.code,
+            check.description,
+            ", ".join(f"{k} ({v:g}{check.units})" for k, v in sorted(check.limits.items())),
         ]
-        for c in CHECKS
+        for check in CHECKS
     ]
-    return Rows("Audit Checks", ["Suite", "Code", "Description", "Limits"], rows, [c.facts() for c in CHECKS])
+    return Rows(
+        "Audit Checks", ["Suite", "Code", "Description", "Limits"], rows, [check.facts() for check in CHECKS]
+    )

@@ -1,4 +1,4 @@
-"""`nats audit gather`: asks every server everything, and writes the answers into an archive."""
+"""`nats audit gather`: request all monitoring endpoints of all servers and archive the replies."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from natslab.commands.common.info import Facts
 from natslab.commands.server.ask import ALL, Answer, Servers, polled
 from natslab.errors import ClientError
 
-_MOST = 100_000  # connections, subscriptions of one server
-#: What is asked for in more detail than usual.
+_MOST = 100_000  # connections or subscriptions per server
+#: The request options of each endpoint with --details.
 _DETAILS: dict[str, dict[str, Any]] = {
     "CONNZ": {"subscriptions": True, "subscriptions_detail": True, "auth": True, "limit": _MOST},
     "GATEWAYZ": {"accounts": True, "subscriptions": True, "subscriptions_detail": True},
@@ -28,7 +28,7 @@ _DETAILS: dict[str, dict[str, Any]] = {
     "ROUTEZ": {"subscriptions": True, "subscriptions_detail": True},
     "SUBSZ": {"subscriptions": True, "limit": _MOST},
 }
-#: How each names the account that it is about.
+#: The request key that selects an account, for endpoints where it may differ from "account".
 _ACCOUNT = {"CONNZ": "acc", "SUBSZ": "account"}
 _STREAMS = {"streams": True, "config": True, "raft": True}
 _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
@@ -41,7 +41,7 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
     example="%nats audit gather --output servers.zip",
     records="",
     why=f"{ALL} What they say goes into a zip file; nothing changes.",
-    wire=lambda _: [line for what in capture.OF_SERVERS for line in polled(what)],
+    wire=lambda _: [line for endpoint in capture.OF_SERVERS for line in polled(endpoint)],
 )
 @flag("--output", "-o", type=FILE, help="write this file")
 @switch("--progress", default=True, help="accepted: nothing moves in a cell")
@@ -57,60 +57,63 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
     servers, archive = Servers(context, cluster=cluster), capture.Writer()
-    known = await servers.ask("VARZ")
+    varz = await servers.ask("VARZ")
     body: dict[str, Any]
     if flags["server_endpoints"]:
-        for what, kind in capture.OF_SERVERS.items():
-            body = _DETAILS.get(what, {}) if flags["details"] else {}
-            _keep(archive, kind, known if what == "VARZ" else await _said(servers, what, body))
+        for endpoint, kind in capture.OF_SERVERS.items():
+            body = _DETAILS.get(endpoint, {}) if flags["details"] else {}
+            _keep(archive, kind, varz if endpoint == "VARZ" else await _said(servers, endpoint, body))
     if flags["server_profiles"]:
         for name in _PROFILES:
-            for one in await _said(servers, "PROFILEZ", {"name": name}):
-                if profile := one.facts.get("profile"):
-                    archive.add_profile(name, base64.b64decode(profile), cluster=one.cluster, server=one.name)
-    told = await _said(servers, "ACCOUNTZ")
-    accounts = sorted({str(name) for one in told for name in one.facts.get("accounts") or []})
+            for reply in await _said(servers, "PROFILEZ", {"name": name}):
+                if profile := reply.facts.get("profile"):
+                    archive.add_profile(
+                        name, base64.b64decode(profile), cluster=reply.cluster, server=reply.name
+                    )
+    accountz = await _said(servers, "ACCOUNTZ")
+    accounts = sorted({str(name) for reply in accountz for name in reply.facts.get("accounts") or []})
     streams = set()
     for account in accounts:
         if flags["account_endpoints"]:
-            for what, kind in capture.OF_ACCOUNTS.items():
-                body = {_ACCOUNT.get(what, "account"): account}
-                _keep(archive, kind, await _said(servers, what, body), account=account)
+            for endpoint, kind in capture.OF_ACCOUNTS.items():
+                body = {_ACCOUNT.get(endpoint, "account"): account}
+                _keep(archive, kind, await _said(servers, endpoint, body), account=account)
         if flags["streams"]:
             body = {**_STREAMS, "account": account, "consumer": flags["consumers"]}
-            for answer in await _said(servers, "JSZ", body):
-                details = answer.facts.get("account_details") or []
+            for reply in await _said(servers, "JSZ", body):
+                details = reply.facts.get("account_details") or []
                 for stream in details[0].get("stream_detail") or [] if len(details) == 1 else []:
-                    domain = str(answer.server.get("domain") or "")
-                    streams.add((domain, answer.cluster or answer.name, account, stream["name"]))
-                    where = {"cluster": answer.cluster, "server": answer.name, "domain": domain}
-                    archive.add(capture.STREAM, stream, account=account, stream=stream["name"], **where)
-    about = {
+                    domain = str(reply.server.get("domain") or "")
+                    streams.add((domain, reply.cluster or reply.name, account, stream["name"]))
+                    tags = {"cluster": reply.cluster, "server": reply.name, "domain": domain}
+                    archive.add(capture.STREAM, stream, account=account, stream=stream["name"], **tags)
+    metadata = {
         "capture_timestamp": now.isoformat().replace("+00:00", "Z"),
-        "connected_server_name": known[0].name,
-        "connected_server_version": known[0].server.get("ver", ""),
+        "connected_server_name": varz[0].name,
+        "connected_server_version": varz[0].server.get("ver", ""),
         "connect_url": "",
         "user_name": "",
         "version": "natslab",
     }
-    archive.write(output, about)
-    counts = {"servers": len(known), "accounts": len(accounts), "streams": len(streams)}
+    archive.write(output, metadata)
+    counts = {"servers": len(varz), "accounts": len(accounts), "streams": len(streams)}
     pairs = [(name.capitalize(), f"{n:,}") for name, n in counts.items()]
-    made = Facts(
-        {f"{count_of(len(known), 'server')} told what they know": pairs}, {"file": str(output), **counts}
+    result = Facts(
+        {f"{count_of(len(varz), 'server')} told what they know": pairs}, {"file": str(output), **counts}
     )
-    made.notes += [*servers.silent(known), f"look through it: %nats audit analyze {quoted(output)}"]
-    return made
+    result.notes += [*servers.silent(varz), f"look through it: %nats audit analyze {quoted(output)}"]
+    return result
 
 
-async def _said(servers: Servers, what: str, body: dict[str, Any] | None = None) -> Sequence[Answer]:
-    """What they answer; nothing where none knows of it."""
+async def _said(servers: Servers, endpoint: str, body: dict[str, Any] | None = None) -> Sequence[Answer]:
+    """Request a monitoring endpoint from the servers and return the replies, or [] on a ClientError."""
     try:
-        return await servers.ask(what, body)
+        return await servers.ask(endpoint, body)
     except ClientError:
         return []
 
 
-def _keep(archive: capture.Writer, kind: str, answers: Sequence[Answer], account: str = "") -> None:
-    for one in answers:
-        archive.add(kind, one.json(), cluster=one.cluster, server=one.name, account=account)
+def _keep(archive: capture.Writer, kind: str, replies: Sequence[Answer], account: str = "") -> None:
+    """Add each reply to the archive under `kind`, tagged with its cluster, its server and `account`."""
+    for reply in replies:
+        archive.add(kind, reply.json(), cluster=reply.cluster, server=reply.name, account=account)
