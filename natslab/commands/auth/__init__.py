@@ -1,4 +1,4 @@
-"""`nats auth`: operators, accounts and users by signed claims, in the folders that `nsc` reads."""
+"""`nats auth`: manage operators, accounts and users as signed JWTs, in the folder layout of `nsc`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`nats auth account`: whose users hear only each other, and what they may use."""
+"""`nats auth account`: create, edit, show, push and query accounts and their limits."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ ACCOUNT = AUTH.group("account", "a", "acct", "act", help="Accounts: their users 
 
 _GIB = 1 << 30
 _MANY = Number(-1)
-#: The field of the claims for each flag.
+#: The field in the claims' limits that each flag sets.
 _FIELDS = {
     "connections": "conn", "exports": "exports", "imports": "imports", "leafnodes": "leaf",
     "payload": "payload", "subscriptions": "subs", "js_consumers": "consumer", "js_disk": "disk_storage",
@@ -83,46 +83,51 @@ _LIMITS = together(
 @_LIMITS
 @switch("--defaults", help="accepted; nothing is asked here")
 def add(
-    context: Context, account: str | None, operator: str | None, key: str | None, defaults: bool, **said: Any
+    context: Context, account: str | None, operator: str | None, key: str | None, defaults: bool, **flags: Any
 ) -> Shown:
     """Make an account. A server knows it once it is pushed."""
     if account is None:
         raise CommandError("What is it called?", "%nats auth account add TEAM")
-    made = operator_of(operator).draft_account(account, key or "")
-    _set(made, said, frozenset(said))
-    _warn_of_unused(made, context.given)
-    made.save()
-    return _shown(made)
+    draft = operator_of(operator).draft_account(account, key or "")
+    _set(draft, flags, frozenset(flags))
+    _warn_of_unused(draft, context.given)
+    draft.save()
+    return _shown(draft)
 
 
 @ACCOUNT.verb("edit", "update", example="%nats auth account edit TEAM --connections 5", records="")
 @OF_ACCOUNT
 @OPERATOR
 @_LIMITS
-def edit(context: Context, account: str | None, operator: str | None, **said: Any) -> Shown:
+def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> Shown:
     """Change the limits that the line names; the others stay. A server knows it once it is pushed."""
-    changed = account_of(operator, account)
-    had_jetstream = _has_jetstream(changed)
-    _set(changed, said, context.given)
+    target = account_of(operator, account)
+    had_jetstream = _has_jetstream(target)
+    _set(target, flags, context.given)
     if not had_jetstream:
-        _warn_of_unused(changed, context.given)
-    changed.save()
-    return _shown(changed)
+        _warn_of_unused(target, context.given)
+    target.save()
+    return _shown(target)
 
 
-def _set(account: Account, said: dict[str, Any], given: frozenset[str]) -> None:
+def _set(account: Account, flags: dict[str, Any], given: frozenset[str]) -> None:
+    """Write the limit flags named in `given`, and the expiry, traffic and tags, into the account's claims.
+
+    The account is not saved. Enabling JetStream without storage limits grants 1 GiB each of disk and memory.
+    Raises CommandError if the JetStream tier is unknown or ambiguous.
+    """
     changes = {
-        field: said[name] for name, field in _FIELDS.items() if name in given and said[name] is not None
+        field: flags[name] for name, field in _FIELDS.items() if name in given and flags[name] is not None
     }
     jetstream = {field: changes.pop(field) for field in JETSTREAM_LIMITS if field in changes}
     if "bearer" in given:
-        changes["disallow_bearer"] = not said["bearer"]
+        changes["disallow_bearer"] = not flags["bearer"]
     if changes:
         account.section("limits", {}).update(changes)
-    tier = f"R{said['js_tier']}" if said["js_tier"] else ""
-    if tier and _has_jetstream(account) and not (said["jetstream"] or _has_storage(jetstream)):
+    tier = f"R{flags['js_tier']}" if flags["js_tier"] else ""
+    if tier and _has_jetstream(account) and not (flags["jetstream"] or _has_storage(jetstream)):
         _require_tier(account, tier)
-    if "jetstream" in given and not said["jetstream"]:
+    if "jetstream" in given and not flags["jetstream"]:
         _disable_jetstream(account.nats.get("limits") or {}, tier)
     elif "jetstream" in given and (tier or not _has_jetstream(account)):
         limits = _jetstream_limits(account, tier)
@@ -131,16 +136,17 @@ def _set(account: Account, said: dict[str, Any], given: frozenset[str]) -> None:
         limits |= jetstream
     elif jetstream and _has_jetstream(account):
         _jetstream_limits(account, tier).update(jetstream)
-    if said["expiry"]:
-        account.claims["exp"] = int(time.time() + said["expiry"])
-    elif said["expiry"] == 0:
+    if flags["expiry"]:
+        account.claims["exp"] = int(time.time() + flags["expiry"])
+    elif flags["expiry"] == 0:
         account.claims.pop("exp", None)
-    if said["js_cluster_traffic"]:
-        account.nats["cluster_traffic"] = said["js_cluster_traffic"]
-    account.tagged(said["tags"])
+    if flags["js_cluster_traffic"]:
+        account.nats["cluster_traffic"] = flags["js_cluster_traffic"]
+    account.tagged(flags["tags"])
 
 
 def _warn_of_unused(account: Account, given: frozenset[str]) -> None:
+    """Emit a warning if a `--js-*` limit flag was given for an account without JetStream."""
     unused = sorted(name for name in given & _FIELDS.keys() if name.startswith("js_"))
     if unused and not _has_jetstream(account):
         option = f"--{unused[0].replace('_', '-')}"
@@ -148,17 +154,23 @@ def _warn_of_unused(account: Account, given: frozenset[str]) -> None:
 
 
 def _tiers(account: Account) -> dict[str, dict[str, Any]]:
+    """Return the account's tiered JetStream limits by tier name, such as R3; empty if it has none."""
     return (account.nats.get("limits") or {}).get("tiered_limits") or {}
 
 
 def _require_tier(account: Account, tier: str) -> None:
+    """Raise CommandError if the account has no JetStream tier of that name."""
     if tier not in (tiers := _tiers(account)):
         hint = available(tiers) if tiers else "Its limits have no tiers: leave out --js-tier."
         raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
 
 def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
-    """Return the object with the limits of `tier`, of the only tier, or of an account without tiers."""
+    """Return the mutable dict in the account's claims that holds the JetStream limits of `tier`.
+
+    A missing tier is created. With an empty `tier`, return the only tier or the untiered limits; raises
+    CommandError if there are several tiers.
+    """
     limits: dict[str, Any] = account.section("limits", {})
     tiers = _tiers(account)
     if not tier and len(tiers) > 1:
@@ -173,6 +185,7 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
 
 
 def _disable_jetstream(limits: dict[str, Any], tier: str) -> None:
+    """Remove one JetStream tier from `limits` in place, or all JetStream limits if `tier` is empty."""
     if tier:
         (limits.get("tiered_limits") or {}).pop(tier, None)
         return
@@ -181,11 +194,12 @@ def _disable_jetstream(limits: dict[str, Any], tier: str) -> None:
 
 
 def _has_storage(limits: dict[str, Any]) -> bool:
+    """Return whether the limits allow any JetStream memory or disk storage."""
     return bool(limits.get("mem_storage") or limits.get("disk_storage"))
 
 
 def _has_jetstream(account: Account) -> bool:
-    """Where there are tiers, only they count."""
+    """Return whether the account may use JetStream storage. If it has tiers, only they count."""
     return any(map(_has_storage, _tiers(account).values() or [account.nats.get("limits") or {}]))
 
 
@@ -199,12 +213,14 @@ def info(context: Context, account: str | None, operator: str | None) -> Shown:
 
 
 def _shown(account: Account) -> Shown:
+    """Return the command result that shows an account's configuration and limits."""
     return Shown(account, f"Account {account.name}", _sections(account), [], account.claims)
 
 
 def _sections(account: Account) -> dict[str, Pairs]:
-    said, limits = account.nats, account.nats.get("limits") or {}
-    shared = [one["type"] for part in ("imports", "exports") for one in said.get(part) or []]
+    """Return an account's settings, limits and default permissions as (label, value) pairs by heading."""
+    nats, limits = account.nats, account.nats.get("limits") or {}
+    shared = [entry["type"] for part in ("imports", "exports") for entry in nats.get(part) or []]
     sections: dict[str, Pairs] = {
         "Configuration": [
             ("Name", account.name),
@@ -222,7 +238,7 @@ def _sections(account: Account) -> dict[str, Pairs]:
                 else "never",
             ),
             ("Users", str(len(account.users()))),
-            ("Revocations", str(len(said.get("revocations") or {}))),
+            ("Revocations", str(len(nats.get("revocations") or {}))),
             ("Imports and Exports", str(len(shared))),
         ],
         "Limits": [
@@ -236,18 +252,18 @@ def _sections(account: Account) -> dict[str, Pairs]:
         ],
     }
     if _has_jetstream(account):
-        sections["JetStream"] = [("Cluster Traffic", str(said.get("cluster_traffic") or "system"))]
-        for tier, own in sorted((_tiers(account) or {"": limits}).items()):
+        sections["JetStream"] = [("Cluster Traffic", str(nats.get("cluster_traffic") or "system"))]
+        for tier, js_limits in sorted((_tiers(account) or {"": limits}).items()):
             sections.setdefault(f"JetStream Tier {tier}" if tier else "JetStream", []).extend(
                 [
                     # For these two the server reads 0 as unlimited.
-                    ("Streams", limit(own.get("streams") or -1)),
-                    ("Consumers of a Stream", limit(own.get("consumer") or -1)),
-                    ("File Storage", limit(own.get("disk_storage"), as_size=True)),
-                    ("Memory Storage", limit(own.get("mem_storage"), as_size=True)),
+                    ("Streams", limit(js_limits.get("streams") or -1)),
+                    ("Consumers of a Stream", limit(js_limits.get("consumer") or -1)),
+                    ("File Storage", limit(js_limits.get("disk_storage"), as_size=True)),
+                    ("Memory Storage", limit(js_limits.get("mem_storage"), as_size=True)),
                 ]
             )
-    if defaults := common.rules(said.get("default_permissions") or {}):
+    if defaults := common.rules(nats.get("default_permissions") or {}):
         sections["Default Permissions"] = defaults
     return sections
 
@@ -258,25 +274,25 @@ def _sections(account: Account) -> dict[str, Pairs]:
 def accounts(context: Context, operator: str | None, names: bool) -> Listed | Names:
     """List the accounts of an operator."""
     owner = operator_of(operator)
-    found = owner.accounts()
+    members = owner.accounts()
     if names:
-        return Names([one.name for one in found], "There is no account.")
+        return Names([account.name for account in members], "There is no account.")
     rows = [
         [
-            one.name,
-            str(len(one.users())),
-            "yes" if _has_jetstream(one) else "",
-            "yes" if one.subject == owner.nats.get("system_account") else "",
+            account.name,
+            str(len(account.users())),
+            "yes" if _has_jetstream(account) else "",
+            "yes" if account.subject == owner.nats.get("system_account") else "",
         ]
-        for one in found
+        for account in members
     ]
     columns = ["Name", "Users", "JetStream", "System"]
     return Listed(
         "Accounts",
         columns,
         rows,
-        [o.subject for o in found],
-        [o.claims for o in found],
+        [account.subject for account in members],
+        [account.claims for account in members],
         "There is no account.",
     )
 
@@ -287,33 +303,37 @@ def accounts(context: Context, operator: str | None, names: bool) -> Listed | Na
 @switch("--show", help="show the JWT too")
 async def push(context: Context, account: str | None, operator: str | None, show: bool) -> Rows:
     """Tell the servers what is now signed about an account."""
-    pushed = account_of(operator, account)
-    subject = f"$SYS.REQ.ACCOUNT.{pushed.subject}.CLAIMS.UPDATE"
-    found = []
+    target = account_of(operator, account)
+    subject = f"$SYS.REQ.ACCOUNT.{target.subject}.CLAIMS.UPDATE"
+    replies = []
     try:
         async with context.system() as system:
             async for message, took in answers(
-                context, system, subject, pushed.token.encode(), {}, 1_000, 0.3, False
+                context, system, subject, target.token.encode(), {}, 1_000, 0.3, False
             ):
-                found.append(Answer(message.json(), took))
+                replies.append(Answer(message.json(), took))
     except NatslabError as e:
         raise _no_resolver(e) from None
     except ValueError:
-        found = []
-    # No reply, or that of a server which is not in operator mode or looks accounts up elsewhere.
-    if all(one.facts.get("message") == "jwt update skipped" for one in found):
+        replies = []
+    # No server replied, or only servers that are not in operator mode or use an external resolver.
+    if all(reply.facts.get("message") == "jwt update skipped" for reply in replies):
         raise _no_resolver(None)
-    rows = [[one.name, one.error or "updated"] for one in sorted(found, key=lambda one: one.name)]
-    title = f"The account {pushed.name} was pushed to {count_of(len(rows), 'server')}"
-    result = Rows(title, ["Server", "State"], rows, [one.json() for one in found])
-    if any(one.error for one in found):
+    rows = [[reply.name, reply.error or "updated"] for reply in sorted(replies, key=lambda reply: reply.name)]
+    title = f"The account {target.name} was pushed to {count_of(len(rows), 'server')}"
+    result = Rows(title, ["Server", "State"], rows, [reply.json() for reply in replies])
+    if any(reply.error for reply in replies):
         result.exits(1)
     if show:
-        result.notes.append(pushed.token)
+        result.notes.append(target.token)
     return result
 
 
 def _no_resolver(error: NatslabError | None) -> CommandError | NatslabError:
+    """Return an error saying that no server has a full resolver, if `error` is None or means no responders.
+
+    Any other `error` is returned unchanged.
+    """
     if error is not None and "respon" not in error.what and "subscribes" not in error.what:
         return error
     return CommandError(
@@ -328,24 +348,24 @@ def _no_resolver(error: NatslabError | None) -> CommandError | NatslabError:
 @OPERATOR
 async def query(context: Context, account: str, output: Path | None, operator: str | None) -> Shown:
     """Ask a server what it knows of an account."""
-    asked = operator_of(operator).account(account)
+    local = operator_of(operator).account(account)
     token = ""
     try:
         async with context.system() as system:
-            subject = f"$SYS.REQ.ACCOUNT.{asked.subject}.CLAIMS.LOOKUP"
+            subject = f"$SYS.REQ.ACCOUNT.{local.subject}.CLAIMS.LOOKUP"
             async for message, _ in answers(context, system, subject, b"", {}, 1, 0.3, False):
                 token = decoded(message.data)
     except NatslabError as e:
         raise _no_resolver(e) from None
     if not token:
         raise CommandError(
-            f"The servers do not know the account {asked.name}.",
-            f"%nats auth account push {quoted(asked.name)}",
+            f"The servers do not know the account {local.name}.",
+            f"%nats auth account push {quoted(local.name)}",
         )
-    known = Account(asked.path, store.parse(token, "account", "The server's reply"), operator=asked.operator)
+    remote = Account(local.path, store.parse(token, "account", "The server's reply"), operator=local.operator)
     if output is not None:
         store.write(output, token)
-    result = _shown(known)
-    if known.claims.get("jti") != asked.claims.get("jti"):
+    result = _shown(remote)
+    if remote.claims.get("jti") != local.claims.get("jti"):
         result.notes.append("what is signed here is another version of it.")
     return result

@@ -1,4 +1,4 @@
-"""What the verbs of `nats auth` share: whom a line is about, and how claims are shown."""
+"""Helpers for the `nats auth` commands: find the operator or account, and format claims."""
 
 from __future__ import annotations
 
@@ -29,28 +29,30 @@ NO_TAGS = many("--no-tags", help="take this tag away")
 
 
 def lab_operator() -> LabOperator | None:
-    """That of this kernel's lab, when it is in operator mode."""
+    """Return the operator of this session's lab, or None unless the target is a lab in operator mode."""
     session = current_session()
     return session.lab.fleet.operator if session.lab and session.remote is None else None
 
 
 def home() -> Path:
-    """The nsc folder that lines are about: that of a lab in operator mode, or else the person's own."""
-    return own.home if (own := lab_operator()) else store.root()
+    """Return the nsc folder that commands use: the lab's if it is in operator mode, else the user's."""
+    return operator.home if (operator := lab_operator()) else store.root()
 
 
 def _config() -> Path:
-    if own := lab_operator():
-        return own.home / "config.json"
+    """Return the path of the nats CLI's config.json, or of the lab's own if it is in operator mode."""
+    if operator := lab_operator():
+        return operator.home / "config.json"
     return xdg_home("CONFIG") / "nats" / "cli" / "config.json"
 
 
 def select(name: str) -> None:
-    """Use this operator when a line names none, as the nats command line will."""
+    """Save `name` in config.json as the default operator; the nats CLI reads the same setting."""
     store.write(_config(), json.dumps({**_settings(), "select_operator": name}))
 
 
 def _settings() -> dict[str, Any]:
+    """Return the contents of config.json, or an empty dict if it is missing or invalid."""
     with contextlib.suppress(OSError, ValueError):
         if isinstance(settings := read_json(_config(), MB), dict):
             return settings
@@ -58,25 +60,31 @@ def _settings() -> dict[str, Any]:
 
 
 def operator_of(name: str | None) -> Operator:
-    """The operator of that name, the selected one, or the only one. Raises CommandError."""
-    known = Operator.paths(home())  # with damaged ones, or a command would go to another operator
-    if not known:
+    """Return the operator called `name`; for None, the selected one, the lab's, or the only one.
+
+    Raises CommandError if it does not exist or the choice is ambiguous.
+    """
+    paths = Operator.paths(home())  # includes damaged ones, or a command could target another operator
+    if not paths:
         raise CommandError("There is no operator.", "Make one: %nats auth operator add LAB")
     if name is None:
-        own = lab_operator()
-        chosen = str(_settings().get("select_operator") or (own.name if own else ""))
-        name = chosen if chosen in known else next(iter(known)) if len(known) == 1 else None
+        managed = lab_operator()
+        selected = str(_settings().get("select_operator") or (managed.name if managed else ""))
+        name = selected if selected in paths else next(iter(paths)) if len(paths) == 1 else None
         if name is None:
             raise CommandError(
-                "Which operator?", f"{available(known)} Choose: %nats auth operator select NAME"
+                "Which operator?", f"{available(paths)} Choose: %nats auth operator select NAME"
             )
-    if name not in known:
-        raise CommandError(f"There is no operator {one_line(name, 60)}.", available(known))
-    return Operator(known[name])
+    if name not in paths:
+        raise CommandError(f"There is no operator {one_line(name, 60)}.", available(paths))
+    return Operator(paths[name])
 
 
 def account_of(operator: str | None, name: str | None) -> Account:
-    """The account of that name or key, or the only one besides the system's. Raises CommandError."""
+    """Return the operator's account with that name or public key; for None, its only non-system account.
+
+    Raises CommandError if it does not exist or the choice is ambiguous.
+    """
     owner = operator_of(operator)
     if name is not None:
         return owner.account(name)
@@ -84,116 +92,125 @@ def account_of(operator: str | None, name: str | None) -> Account:
     system = {
         account.name for account in owner.accounts() if account.subject == owner.nats.get("system_account")
     }
-    if len(own := names.keys() - system) != 1:
+    if len(candidates := names.keys() - system) != 1:
         raise CommandError("Which account?", available(names))
-    return owner.account(own.pop())
+    return owner.account(candidates.pop())
 
 
 def forced_flags(operator: str | None) -> str:
-    """Return the flags of a suggested removal. Without --operator it would go to the selected operator."""
+    """Return the flags for a suggested removal command: `-f`, preceded by `--operator NAME` if one is given.
+
+    Without --operator, the suggested command would target the selected operator.
+    """
     return "-f" if operator is None else f"--operator {quoted(operator)} -f"
 
 
 class Shown(Facts):
-    """Claims; a terminal shows the keys too, which are others each time they are made."""
+    """A result that shows claims. Public keys differ from run to run, so only a terminal shows them."""
 
     def __init__(
-        self, of: Holder | None, title: str, sections: dict[str, Pairs], keys: Pairs, facts: Any
+        self, of: Holder | None, title: str, sections: dict[str, Pairs], keys: Pairs, data: Any
     ) -> None:
-        super().__init__(sections, facts)
+        super().__init__(sections, data)
         self.heading = title
         self._keys = [*([("Subject", of.subject), ("Issuer", of.issuer())] if of else []), *keys]
 
     @property
     def title(self) -> str:
-        """What it is about."""
+        """The heading, such as `Account TEAM`."""
         return self.heading
 
     def terminal(self) -> str:
-        """The same with its keys."""
-        cell, self.sections = self.sections, {**self.sections, "Keys": self._keys}
+        """Return the text for a terminal, which has an extra Keys section."""
+        original, self.sections = self.sections, {**self.sections, "Keys": self._keys}
         try:
             return repr(self)
         finally:
-            self.sections = cell
+            self.sections = original
 
 
 class Listed(Rows):
-    """A table that has a column of keys in a terminal."""
+    """A table result that has an extra column of public keys in a terminal."""
 
     def __init__(
-        self, title: str, columns: list[str], rows: list[list[str]], keys: list[str], facts: Any, empty: str
+        self, title: str, columns: list[str], rows: list[list[str]], keys: list[str], data: Any, empty: str
     ):
-        super().__init__(title, columns, rows, facts, empty)
+        super().__init__(title, columns, rows, data, empty)
         self._keys = keys
 
     def terminal(self) -> str:
-        """With the keys."""
+        """Return the text for a terminal, with Key as the second column."""
         if not self.rows or self.shown_as_json:
             return repr(self)
         rows = [[row[0], key, *row[1:]] for row, key in zip(self.rows, self._keys, strict=True)]
         return f"{self.title}\n\n{rows_text([self.columns[0], 'Key', *self.columns[1:]], rows)}"
 
 
-def tags(of: Holder) -> Pairs:
-    """Its tags, when it has some."""
-    return [("Tags", ", ".join(of.nats["tags"]))] if of.nats.get("tags") else []
+def tags(holder: Holder) -> Pairs:
+    """Return a list with one ("Tags", comma-separated tags) pair, or [] if `holder` has no tags."""
+    return [("Tags", ", ".join(holder.nats["tags"]))] if holder.nats.get("tags") else []
 
 
 def limit(number: int | None, *, as_size: bool = False) -> str:
-    """Format a limit: -1 is unlimited, and a missing one is 0."""
+    """Format a limit as a count or a byte size; a negative one is "unlimited" and None is 0."""
     return "unlimited" if (number or 0) < 0 else size(number or 0) if as_size else figure(number or 0)
 
 
 def template(role: dict[str, Any]) -> dict[str, Any]:
-    """Return the permissions and limits of a role's users; here a missing limit means unlimited."""
+    """Return the permissions and limits of a role's users; limits that the role omits are unlimited."""
     return {**claims.permissions(), **(role.get("template") or {})}
 
 
-def rules(may: dict[str, Any]) -> Pairs:
-    """Return the publish, subscribe and response permissions; none if there are no restrictions."""
+def rules(perms: dict[str, Any]) -> Pairs:
+    """Return the publish, subscribe and response permissions as (label, value) pairs; [] if unrestricted."""
     pairs: Pairs = [
-        (f"{way} {rule.capitalize()}", ", ".join((may.get(part) or {}).get(rule, [])))
-        for part, way in (("pub", "Publish"), ("sub", "Subscribe"))
+        (f"{action} {rule.capitalize()}", ", ".join((perms.get(part) or {}).get(rule, [])))
+        for part, action in (("pub", "Publish"), ("sub", "Subscribe"))
         for rule in ("allow", "deny")
-        if (may.get(part) or {}).get(rule)
+        if (perms.get(part) or {}).get(rule)
     ]
-    if may.get("resp") is not None:
+    if perms.get("resp") is not None:
         pairs.append(("Publish Replies", "allowed"))
     return pairs
 
 
-def permissions(may: dict[str, Any], account: Account) -> dict[str, Pairs]:
-    """Return the limits and permissions of a user or role of `account`, as sections."""
+def permissions(perms: dict[str, Any], account: Account) -> dict[str, Pairs]:
+    """Return the limits and permissions of a user or role of `account`, as (label, value) pairs by heading.
+
+    If `perms` has no permissions, the account's default permissions are shown.
+    """
     # As in the server, the defaults apply only where there is no permission at all.
-    defaults = [] if rules(may) else rules(account.nats.get("default_permissions") or {})
+    defaults = [] if rules(perms) else rules(account.nats.get("default_permissions") or {})
     title = "Permissions (the account's defaults)" if defaults else "Permissions"
     return {
         "Limits": [
-            ("Bearer Token", "yes" if may.get("bearer_token") else "no"),
-            *([("Locale", str(may["times_location"]))] if may.get("times_location") else []),
-            ("Max Payload", limit(may.get("payload", 0), as_size=True)),
-            ("Max Data", limit(may.get("data", 0), as_size=True)),
-            ("Max Subscriptions", limit(may.get("subs", 0))),
+            ("Bearer Token", "yes" if perms.get("bearer_token") else "no"),
+            *([("Locale", str(perms["times_location"]))] if perms.get("times_location") else []),
+            ("Max Payload", limit(perms.get("payload", 0), as_size=True)),
+            ("Max Data", limit(perms.get("data", 0), as_size=True)),
+            ("Max Subscriptions", limit(perms.get("subs", 0))),
             *(
-                [("Connection Types", ", ".join(may["allowed_connection_types"]))]
-                if may.get("allowed_connection_types")
+                [("Connection Types", ", ".join(perms["allowed_connection_types"]))]
+                if perms.get("allowed_connection_types")
                 else []
             ),
         ],
-        title: rules(may) or defaults or [("Publish and Subscribe", "everything")],
+        title: rules(perms) or defaults or [("Publish and Subscribe", "everything")],
     }
 
 
-def allow(may: dict[str, Any], said: dict[str, Iterable[str]]) -> None:
-    """Set the rules that --pub-allow and its like say; an empty text takes a rule away."""
-    for flag_name, subjects in said.items():
+def allow(perms: dict[str, Any], flags: dict[str, Iterable[str]]) -> None:
+    """Replace the subject lists in `perms` with those of --pub-allow, --sub-deny and so on, in place.
+
+    A flag that was not given leaves its list unchanged; one given only as an empty string removes it.
+    """
+    for flag_name, subjects in flags.items():
         part, rule = flag_name.split("_")
         if subjects := list(subjects):
-            current = may[part] = may.get(part) or {}
+            current = perms[part] = perms.get(part) or {}
             current.pop(rule, None)
-            if kept := [one for one in subjects if one]:
-                current[rule] = kept
+            if non_empty := [subject for subject in subjects if subject]:
+                current[rule] = non_empty
 
 
 RULES = (

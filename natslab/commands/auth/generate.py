@@ -1,4 +1,4 @@
-"""`nats server generate|passwd`: the beginning of a server's configuration, and hashed passwords."""
+"""`nats server generate|passwd`: write a starter server configuration, and hash passwords."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from natslab.errors import CommandError
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.trust import Trust
 
-_LEAST = 10  # letters of a password, as the nats command line has it
+_LEAST = 10  # characters, as in the nats CLI
 
 
 @SERVER.verb("generate", "gen", example="%nats server generate ./srv", records="")
@@ -41,30 +41,32 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
         raise CommandError(f"There is {one_line(str(target), 200)} already.", "Take another name.")
     folder = target.absolute()
     name = re.sub(r"[^\w.-]+", "-", target.name)  # the server refuses spaces in its name
-    common = [
+    base = [
         f'listen: "127.0.0.1:{port}"',
         f"server_name: {quote(name or 'server')}",
     ]
     jetstream = f"jetstream {{ store_dir: {quote(str(folder / 'jetstream'))} }}"
     if operator is not None or Operator.all(home()):
         trusted = operator_of(operator)
-        lines = [*common, *trust(trusted, folder / "accounts")]
-        how = f"It trusts the operator {trusted.name}."
+        lines = [*base, *trust(trusted, folder / "accounts")]
+        summary = f"It trusts the operator {trusted.name}."
         if trusted.nats.get("system_account"):
-            lines.insert(len(common), jetstream)
+            lines.insert(len(base), jetstream)
         else:
-            how += " That has no system account, so JetStream is off and no account can be pushed."
+            summary += " That has no system account, so JetStream is off and no account can be pushed."
     else:
         password = secrets.token_hex(16)
-        lines = [*common, jetstream, f"authorization {{ user: app, password: {quote(password)} }}"]
-        how = "Its user is app; the password stands in the file."
+        lines = [*base, jetstream, f"authorization {{ user: app, password: {quote(password)} }}"]
+        summary = "Its user is app; the password stands in the file."
     store.write(folder / "server.conf", "\n".join(lines) + "\n")
-    return Text(f"{how}\nStart it: nats-server -c {one_line(shlex.quote(str(target / 'server.conf')), 400)}")
+    return Text(
+        f"{summary}\nStart it: nats-server -c {one_line(shlex.quote(str(target / 'server.conf')), 400)}"
+    )
 
 
 def trust(operator: Operator, folder: Path) -> list[str]:
-    """The lines with which a server trusts the operator, and keeps account claims in `folder`."""
-    accounts = {one.subject: one.token for one in operator.accounts()}
+    """Return the server config lines that trust `operator` and run a full resolver stored in `folder`."""
+    accounts = {account.subject: account.token for account in operator.accounts()}
     return Trust(operator.token, str(operator.nats.get("system_account", "")), accounts).lines(folder, "2m")
 
 
@@ -81,14 +83,14 @@ def trust(operator: Operator, folder: Path) -> list[str]:
 @switch("--generate", "-g", help="make up a password")
 def passwd(context: Context, password_: str | None, cost: int, generate: bool) -> Text:
     """Hash a password with bcrypt, as a server's configuration may hold it."""
-    import bcrypt  # slow to import, and for this alone
+    import bcrypt  # slow to import, and only needed here
 
     if password_ is None and not generate:
         raise CommandError("Which password?", "--pass TEXT, or --generate makes one up.")
-    chosen = password_ or secrets.token_urlsafe(16)
-    if len(chosen) < _LEAST:
-        raise CommandError(f"A password of {len(chosen)} letters is too short.", f"Take {_LEAST} at least.")
-    if len(chosen.encode()) > 72:
+    password = password_ or secrets.token_urlsafe(16)
+    if len(password) < _LEAST:
+        raise CommandError(f"A password of {len(password)} letters is too short.", f"Take {_LEAST} at least.")
+    if len(password.encode()) > 72:
         raise CommandError("bcrypt takes 72 bytes at most.", "Take a shorter password.")
-    hashed = bcrypt.hashpw(chosen.encode(), bcrypt.gensalt(cost, prefix=b"2a")).decode()
-    return Text(hashed if password_ else f"Generated password: {chosen}\n       bcrypt hash: {hashed}")
+    hashed = bcrypt.hashpw(password.encode(), bcrypt.gensalt(cost, prefix=b"2a")).decode()
+    return Text(hashed if password_ else f"Generated password: {password}\n       bcrypt hash: {hashed}")

@@ -1,4 +1,4 @@
-"""`nats auth account mappings`: subjects of an account that lead to others."""
+"""`nats auth account mappings`: manage the subject mappings in an account's claims."""
 
 from __future__ import annotations
 
@@ -25,18 +25,26 @@ _SOURCE = click.argument("source", required=False)
 
 
 def _rows(account: Account, only: str | None = None) -> Rows:
-    known = account.nats.get("mappings") or {}
-    if only is not None and only not in known:
-        raise CommandError(f"{one_line(only, 60)} is not mapped.", available(known))
-    shown = {source: known[source] for source in sorted(known) if only in (None, source)}
+    """Return a table of the account's subject mappings, or of those for the source subject `only`.
+
+    Raises CommandError if `only` is not mapped.
+    """
+    by_source = account.nats.get("mappings") or {}
+    if only is not None and only not in by_source:
+        raise CommandError(f"{one_line(only, 60)} is not mapped.", available(by_source))
+    selected = {source: by_source[source] for source in sorted(by_source) if only in (None, source)}
     rows = [
-        [source, str(one["subject"]), f"{one.get('weight') or 100} %", str(one.get("cluster", ""))]
-        for source, targets in shown.items()
-        for one in targets
+        [source, str(target["subject"]), f"{target.get('weight') or 100} %", str(target.get("cluster", ""))]
+        for source, targets in selected.items()
+        for target in targets
     ]
     title = f"Subject mappings of the account {account.name}"
     return Rows(
-        title, ["Source", "Target", "Weight", "Cluster"], rows, shown, f"The account {account.name} has none."
+        title,
+        ["Source", "Target", "Weight", "Cluster"],
+        rows,
+        selected,
+        f"The account {account.name} has none.",
     )
 
 
@@ -62,7 +70,7 @@ def add(
 ) -> Rows:
     """Let messages to one subject go to another, or so many percent of them."""
     owner = account_of(operator, account)
-    known = owner.section("mappings", {})
+    by_source = owner.section("mappings", {})
     if config is not None:
         changed = _read(config)
     elif source is None or target is None:
@@ -72,16 +80,18 @@ def add(
         )
     else:
         new = {"subject": target, "weight": weight, **({"cluster": cluster} if cluster else {})}
-        changed = {source: [*known.get(source, []), new]}
+        changed = {source: [*by_source.get(source, []), new]}
     for pattern, targets in changed.items():
         check_targets(pattern, [str(entry.get("subject", "")) for entry in targets])
-    known |= changed
+    by_source |= changed
     owner.save()
     return _rows(owner, source)
 
 
 def check_targets(source: str, targets: list[str]) -> None:
-    """Raise CommandError for a mapping that the jwt library accepts, but a server does not."""
+    """Raise CommandError for an invalid or duplicate target, which the jwt library accepts but servers
+    reject.
+    """
     for target, count in Counter(targets).items():
         Mapping(source, target)
         if count > 1:
@@ -91,13 +101,15 @@ def check_targets(source: str, targets: list[str]) -> None:
 
 
 def _read(path: Path) -> dict[str, list[dict[str, Any]]]:
+    """Return the targets of each source subject from a YAML or JSON file. Raises CommandError."""
     try:
-        said = load_yaml(decoded(read_bytes(path, MB)))
+        document = load_yaml(decoded(read_bytes(path, MB)))
         return {
             str(source): [
-                {k: one[k] for k in ("subject", "weight", "cluster") if one.get(k)} for one in targets
+                {k: target[k] for k in ("subject", "weight", "cluster") if target.get(k)}
+                for target in targets
             ]
-            for source, targets in said.items()
+            for source, targets in document.items()
         }
     except OSError as e:
         raise CommandError(
@@ -138,11 +150,12 @@ def info(context: Context, account: str | None, source: str | None, operator: st
 def rm(context: Context, account: str | None, source: str | None, operator: str | None) -> Text:
     """Remove where a subject leads."""
     owner = account_of(operator, account)
-    known = owner.nats.get("mappings") or {}
-    if source is None or source not in known:
+    by_source = owner.nats.get("mappings") or {}
+    if source is None or source not in by_source:
         raise CommandError(
-            "Which subject?" if source is None else f"{one_line(source, 60)} is not mapped.", available(known)
+            "Which subject?" if source is None else f"{one_line(source, 60)} is not mapped.",
+            available(by_source),
         )
-    del known[source]
+    del by_source[source]
     owner.save()
     return Text(f"{one_line(source, 60)} leads nowhere else now.")

@@ -1,4 +1,4 @@
-"""`nats auth nkey`: keys, signatures and sealed files."""
+"""`nats auth nkey`: generate NKeys, and sign, verify, encrypt and decrypt files with them."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _DATA = click.argument("file", type=FILE)
 
 
 class Secret(Text):
-    """A key: in a cell only where it went, since notebooks are shared."""
+    """A result whose secret appears only in a terminal; a notebook, which may be shared, shows a message."""
 
-    def __init__(self, words: str, secret: str) -> None:
-        super().__init__(words)
+    def __init__(self, message: str, secret: str) -> None:
+        super().__init__(message)
         self._secret = secret
 
     def terminal(self) -> str:
-        """The key itself."""
+        """Return the secret itself."""
         return self._secret
 
 
@@ -41,13 +41,13 @@ class Secret(Text):
 def gen(context: Context, type: str, public: bool, entropy: Path | None, output: Path | None) -> Text:
     """Make a key. The seed is secret; a cell writes it to a file and does not show it."""
     seed = keys.fresh("curve" if type == "x25519" else type)
-    said = "\n".join([seed, *([keys.public(seed)] if public else [])])
+    text = "\n".join([seed, *([keys.public(seed)] if public else [])])
     if output is not None:
-        store.write(output, said + "\n")
+        store.write(output, text + "\n")
         return Text(f"The seed is in {one_line(str(output), 200)}.")
     return Secret(
         f"A key was made and is shown in a terminal only: %nats auth nkey gen {type} --output FILE keeps it.",
-        said,
+        text,
     )
 
 
@@ -72,9 +72,9 @@ def sign(context: Context, file: Path, key: Path) -> Text:
 @_KEY
 def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
     """Check who signed a file; the key may be the public one."""
-    said = _text(signature).strip()
+    encoded = _text(signature).strip()
     try:
-        raw = base64.urlsafe_b64decode(said + "=" * (-len(said) % 4))
+        raw = base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4))
     except binascii.Error:
         raw = b""
     if not keys.verified(_key(key), _data(file), raw):
@@ -124,6 +124,7 @@ def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | 
 
 
 def _out(data: bytes, output: Path | None) -> Text:
+    """Write `data` to `output` and return a confirmation; if `output` is None, return the data as text."""
     if output is None:
         return Text(data.decode("utf-8", "replace"))
     store.write(output, data)
@@ -131,6 +132,7 @@ def _out(data: bytes, output: Path | None) -> Text:
 
 
 def _data(path: Path) -> bytes:
+    """Return the bytes of a file. Raises CommandError if it cannot be read."""
     try:
         return path.read_bytes()
     except OSError as e:
@@ -140,6 +142,7 @@ def _data(path: Path) -> bytes:
 
 
 def _text(path: Path) -> str:
+    """Return the contents of a file as text. Raises CommandError if it cannot be read."""
     try:
         return decoded(_data(path))
     except ValueError:
@@ -147,4 +150,5 @@ def _text(path: Path) -> str:
 
 
 def _key(path: Path) -> str:
+    """Return the NKey seed or public key that a file contains. Raises CommandError."""
     return keys.found_in(_text(path), one_line(str(path), 200))

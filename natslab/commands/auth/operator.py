@@ -1,4 +1,4 @@
-"""`nats auth operator`: who signs accounts."""
+"""`nats auth operator`: manage operators, which sign accounts, and their signing keys and backups."""
 
 from __future__ import annotations
 
@@ -49,13 +49,13 @@ def add(
     """Make an operator with its system account."""
     if name is None:
         raise CommandError("What is it called?", "%nats auth operator add LAB")
-    made = Operator.draft(name, common.home())
+    operator = Operator.draft(name, common.home())
     if signing_key:
-        made.nats["signing_keys"] = [made.new_key("operator")]
-    _set(made, service, account_server)
-    made.tagged(tags)
-    made.create()
-    return _shown(made)
+        operator.nats["signing_keys"] = [operator.new_key("operator")]
+    _set(operator, service, account_server)
+    operator.tagged(tags)
+    operator.create()
+    return _shown(operator)
 
 
 @OPERATOR.verb(
@@ -83,6 +83,10 @@ def edit(
 
 
 def _set(operator: Operator, service: tuple[str, ...], account_server: str | None) -> None:
+    """Set the given service URLs and account server URL in the operator's claims, without saving.
+
+    Raises CommandError for a URL without a scheme.
+    """
     for url in (*service, *([account_server] if account_server else [])):
         if "://" not in url:
             raise CommandError(f"{one_line(url, 100)!r} is no address.", "Write nats://HOST:PORT")
@@ -101,18 +105,21 @@ def info(context: Context, name: str | None) -> Shown:
 
 
 def _shown(operator: Operator) -> Shown:
-    said = operator.nats
+    """Return the command result that shows an operator's configuration and signing keys."""
+    nats = operator.nats
     accounts = operator.accounts()
-    system = next((one.name for one in accounts if one.subject == said.get("system_account")), "not set")
+    system = next(
+        (account.name for account in accounts if account.subject == nats.get("system_account")), "not set"
+    )
     pairs = [
         ("Name", operator.name),
         *common.tags(operator),
         *(
-            [("Service URLs", ", ".join(said["operator_service_urls"]))]
-            if said.get("operator_service_urls")
+            [("Service URLs", ", ".join(nats["operator_service_urls"]))]
+            if nats.get("operator_service_urls")
             else []
         ),
-        *([("Account Server", str(said["account_server_url"]))] if said.get("account_server_url") else []),
+        *([("Account Server", str(nats["account_server_url"]))] if nats.get("account_server_url") else []),
         ("Accounts", str(len(accounts))),
         ("System Account", system),
         ("Signing Keys", str(len(operator.signing_keys))),
@@ -126,23 +133,23 @@ def _shown(operator: Operator) -> Shown:
 @switch("--names", help="only the names")
 def operators(context: Context, names: bool) -> Listed | Names:
     """List the operators."""
-    found = Operator.all(common.home())
+    stored = Operator.all(common.home())
     if names:
-        return Names([one.name for one in found], "There is no operator.")
+        return Names([operator.name for operator in stored], "There is no operator.")
     return Listed(
         "Operators",
         ["Name", "Accounts", "Account Server", "Signing Keys"],
         [
             [
-                one.name,
-                str(len(one.accounts())),
-                str(one.nats.get("account_server_url") or ""),
-                str(len(one.signing_keys)),
+                operator.name,
+                str(len(operator.accounts())),
+                str(operator.nats.get("account_server_url") or ""),
+                str(len(operator.signing_keys)),
             ]
-            for one in found
+            for operator in stored
         ],
-        [one.subject for one in found],
-        [one.claims for one in found],
+        [operator.subject for operator in stored],
+        [operator.claims for operator in stored],
         "There is no operator. Make one: %nats auth operator add LAB",
     )
 
@@ -151,9 +158,9 @@ def operators(context: Context, names: bool) -> Listed | Names:
 @_NAME
 def select(context: Context, name: str | None) -> Text:
     """Use this operator when a line names none."""
-    chosen = operator_of(name)
-    common.select(chosen.name)
-    return Text(f"{chosen.name} is the operator of lines that name none.")
+    operator = operator_of(name)
+    common.select(operator.name)
+    return Text(f"{operator.name} is the operator of lines that name none.")
 
 
 @OPERATOR.verb("import", example="%nats auth operator import acme.jwt", records="")
@@ -164,13 +171,14 @@ def import_(context: Context, token: Path, key: tuple[Path, ...]) -> Shown:
     text = _read(token)
     jwt = (
         match[0] if (match := re.search(r"^eyJ\S+", text, re.MULTILINE)) else text.strip()
-    )  # may be decorated
+    )  # the JWT may have BEGIN and END lines
     name = store.parse(jwt, "operator", one_line(str(token), 200)).get("name") or token.stem
     seeds = [keys.found_in(_read(path), str(path)) for path in key]
     return _shown(Operator.install(name, jwt, seeds, {}, common.home()))
 
 
 def _read(path: Path, max_size: int = MB) -> str:
+    """Return the text of a file. Raises CommandError if it is unreadable or over `max_size` bytes."""
     try:
         return decoded(read_bytes(path, max_size))
     except LimitError as error:
@@ -181,7 +189,7 @@ def _read(path: Path, max_size: int = MB) -> str:
         raise CommandError(f"{one_line(str(path), 200)} cannot be read as text.", "Check the name.") from None
 
 
-# A backup has the shape that the nats command line gives it.
+# Backups use the same format as the nats CLI.
 
 
 @OPERATOR.verb("backup", example="%nats auth operator backup LAB lab.backup", records="")
@@ -191,11 +199,11 @@ def _read(path: Path, max_size: int = MB) -> str:
 def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     """Write an operator with all its accounts, users and secret keys to one file."""
     operator = operator_of(name)
-    with notices.collected_in(context.problems):  # a backup without a damaged JWT is incomplete
+    with notices.collected_in(context.problems):  # skipping a damaged JWT makes the backup incomplete
         tree = [(account, account.users()) for account in operator.accounts()]
     accounts = [{**_entry(account), "users": list(map(_entry, users))} for account, users in tree]
-    facts = {**_entry(operator), "accounts": accounts}
-    data = json.dumps(facts, indent=2)
+    document = {**_entry(operator), "accounts": accounts}
+    data = json.dumps(document, indent=2)
     if key is not None:
         seed = keys.found_in(_read(key), str(key))
         data = base64.b64encode(keys.seal(seed, data.encode(), keys.public(seed))).decode()
@@ -207,7 +215,10 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
 
 
 def _entry(holder: Holder) -> dict[str, Any]:
-    """Return the backup of one JWT, with those of its seeds that are on this machine."""
+    """Return the backup entry of an operator, account or user: its name, JWT and seeds.
+
+    Emits a warning for each seed that is not on this machine.
+    """
     seeds = {}
     for public in (holder.subject, *holder.signing_keys):
         try:
@@ -236,19 +247,23 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Shown
         except ValueError:
             text = ""
     try:
-        facts = load_json(text)
-        store.parse(facts["token"], "operator", "The operator in the backup")
-        files, seeds = dict(_files(facts)), list(_seeds(facts))
+        document = load_json(text)
+        store.parse(document["token"], "operator", "The operator in the backup")
+        files, seeds = dict(_files(document)), list(_seeds(document))
     except (ValueError, KeyError, TypeError, AttributeError):
         raise CommandError(
             f"{one_line(str(input), 200)} is no backup of an operator.",
             "Was it encrypted? Give its key: --key FILE" if key is None else "Look at the key.",
         ) from None
-    return _shown(Operator.install(name, facts["token"], seeds, files, common.home()))
+    return _shown(Operator.install(name, document["token"], seeds, files, common.home()))
 
 
-def _files(facts: dict[str, Any]) -> Iterator[tuple[Path, str]]:
-    for account in facts.get("accounts") or []:
+def _files(document: dict[str, Any]) -> Iterator[tuple[Path, str]]:
+    """Yield (path relative to the operator's folder, JWT) for each account and user in a backup.
+
+    Raises CommandError for an invalid name or JWT.
+    """
+    for account in document.get("accounts") or []:
         name = store.checked(account["name"], "an account")
         store.parse(account["token"], "account", f"The account {name} in the backup")
         yield Path("accounts", name, f"{name}.jwt"), account["token"]
@@ -258,13 +273,14 @@ def _files(facts: dict[str, Any]) -> Iterator[tuple[Path, str]]:
             yield Path("accounts", name, "users", f"{user_name}.jwt"), user["token"]
 
 
-def _seeds(facts: dict[str, Any]) -> Iterator[str]:
-    for entry in (facts.get("key"), *(facts.get("signingKeys") or [])):
-        if entry and len(entry["key"]) != 56:  # a public key stands for a seed that was offline
-            keys.public(entry["key"])  # refuses what is no seed
+def _seeds(parent: dict[str, Any]) -> Iterator[str]:
+    """Yield every seed in a backup entry, including those of its signing keys, accounts and users."""
+    for entry in (parent.get("key"), *(parent.get("signingKeys") or [])):
+        if entry and len(entry["key"]) != 56:  # a public key is a placeholder for an offline seed
+            keys.public(entry["key"])  # raises unless it is a seed
             yield entry["key"]
-    for below in (*(facts.get("accounts") or []), *(facts.get("users") or [])):
-        yield from _seeds(below)
+    for child in (*(parent.get("accounts") or []), *(parent.get("users") or [])):
+        yield from _seeds(child)
 
 
 @KEYS.verb("list", "ls", example="%nats auth operator keys ls LAB", records="")
@@ -292,8 +308,8 @@ def add_key(context: Context, name: str | None) -> Text:
 def remove_key(context: Context, name: str | None, key: str | None, force: bool) -> Text:
     """Take a signing key away; accounts that it signed are no longer accepted."""
     operator = operator_of(name)
-    known = operator.nats.get("signing_keys") or []
-    if key not in known:
+    public_keys = operator.nats.get("signing_keys") or []
+    if key not in public_keys:
         raise CommandError(
             f"The operator {operator.name} has no such signing key.",
             f"See them: {command('%nats auth operator keys ls', operator.name)}",
@@ -303,11 +319,11 @@ def remove_key(context: Context, name: str | None, key: str | None, force: bool)
         "Accounts that this key signed are no longer accepted.",
         command("%nats auth operator keys rm", operator.name, key, flags="-f"),
     )
-    if operator.strict and len(known) == 1:
+    if operator.strict and len(public_keys) == 1:
         raise CommandError(
             f"The operator {operator.name} requires signing keys, and this is its last one.",
             f"Add another first: {command('%nats auth operator keys add', operator.name)}",
         )
-    known.remove(key)
+    public_keys.remove(key)
     operator.save()
     return Text("The signing key was removed.")

@@ -1,4 +1,4 @@
-"""`nats auth account keys`: roles, each a signing key with what its users may do."""
+"""`nats auth account keys`: manage roles, the scoped signing keys that fix their users' permissions."""
 
 from __future__ import annotations
 
@@ -65,39 +65,42 @@ def add(
         raise CommandError(
             "What is the role called?", f"%nats auth account keys add {quoted(owner.name)} sensor"
         )
-    may = claims.permissions()
-    may |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
+    perms = claims.permissions()
+    perms |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
     if bearer:
-        may["bearer_token"] = True
+        perms["bearer_token"] = True
     if locale:
-        may["times_location"] = locale
+        perms["times_location"] = locale
     if connection:
-        may["allowed_connection_types"] = [_CONNECTIONS[one] for one in connection]
-    common.allow(may, rules)
-    made = {
+        perms["allowed_connection_types"] = [_CONNECTIONS[kind] for kind in connection]
+    common.allow(perms, rules)
+    scope = {
         "kind": "user_scope",
         "key": owner.new_key("account"),
         "role": role,
-        "template": may,
+        "template": perms,
         "description": description or "",
     }
-    owner.section("signing_keys", []).append(made)
+    owner.section("signing_keys", []).append(scope)
     owner.save()
-    return _shown(made, owner)
+    return _shown(scope, owner)
 
 
 def _name(role: dict[str, Any]) -> str:
+    """Return a role's name, or its public key if it has no name."""
     return str(role.get("role") or role["key"])
 
 
 def _names(account: Account) -> list[str]:
+    """Return the names of the account's roles, followed by its unscoped public signing keys."""
     return [*map(_name, account.roles), *account.plain_keys]
 
 
 def _shown(role: dict[str, Any], account: Account) -> Shown:
-    about = [("Description", str(role["description"]))] if role.get("description") else []
+    """Return the command result that shows a role's name, limits and permissions."""
+    description = [("Description", str(role["description"]))] if role.get("description") else []
     sections = {
-        "Configuration": [("Role", _name(role)), *about],
+        "Configuration": [("Role", _name(role)), *description],
         **common.permissions(common.template(role), account),
     }
     return Shown(None, f"Role {one_line(_name(role), 60)}", sections, [("Key", str(role["key"]))], role)
@@ -138,9 +141,9 @@ def roles(context: Context, account: str | None, operator: str | None) -> Listed
     ]
     rows += [["(none)", f"plain signing key {key}", "", "", ""] for key in owner.plain_keys]
     columns = ["Role", "Description", "Max Subscriptions", "Pub Perms", "Sub Perms"]
-    facts = [*owner.roles, *({"key": key} for key in owner.plain_keys)]
-    public_keys = [str(entry["key"]) for entry in facts]
-    return Listed("Roles", columns, rows, public_keys, facts, f"The account {owner.name} has no role.")
+    entries = [*owner.roles, *({"key": key} for key in owner.plain_keys)]
+    public_keys = [str(entry["key"]) for entry in entries]
+    return Listed("Roles", columns, rows, public_keys, entries, f"The account {owner.name} has no role.")
 
 
 @KEYS.verb("rm", example="%nats auth account keys rm TEAM --key sensor -f", records="")
@@ -154,10 +157,10 @@ def rm(context: Context, account: str | None, key: str | None, operator: str | N
     if key is None:
         raise CommandError("Which role?", available(_names(owner)))
     role = None if key in owner.plain_keys else owner.role(key)
-    described = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
+    label = f"role {one_line(_name(role), 60)}" if role else f"signing key {key}"
     flags = f"--key {role['key'] if role else key} {common.forced_flags(operator)}"
-    line = command("%nats auth account keys rm", owner.name, flags=flags)
-    need_force(force, f"Users of the {described} are no longer accepted.", line)
+    retry = command("%nats auth account keys rm", owner.name, flags=flags)
+    need_force(force, f"Users of the {label} are no longer accepted.", retry)
     owner.nats["signing_keys"].remove(role or key)
     owner.save()
-    return Text(f"The {described} was removed.")
+    return Text(f"The {label} was removed.")

@@ -1,4 +1,4 @@
-"""`nats auth account exports|imports`: subjects that one account offers and another takes."""
+"""`nats auth account exports|imports`: share subjects between accounts."""
 
 from __future__ import annotations
 
@@ -39,15 +39,20 @@ _IMPORT_DETAILS = together(
 )
 
 
-def _local(one: dict[str, Any]) -> str:
-    return str(one.get("local_subject") or one["subject"])
+def _local(entry: dict[str, Any]) -> str:
+    """Return the subject under which an import appears in the importing account."""
+    return str(entry.get("local_subject") or entry["subject"])
 
 
 def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
-    known = account.nats.get(part) or []
-    name = _local if part == "imports" else lambda one: str(one["subject"])
-    matches: list[dict[str, Any]] = [entry for entry in known if subject == name(entry)]
-    matches = matches or [entry for entry in known if subject and subject == entry.get("name")]
+    """Return the account's import or export with that subject (the local one for imports) or name.
+
+    `part` is "imports" or "exports". Raises CommandError unless exactly one entry matches.
+    """
+    entries = account.nats.get(part) or []
+    subject_of = _local if part == "imports" else lambda entry: str(entry["subject"])
+    matches: list[dict[str, Any]] = [entry for entry in entries if subject == subject_of(entry)]
+    matches = matches or [entry for entry in entries if subject and subject == entry.get("name")]
     if len(matches) == 1:
         return matches[0]
     if matches:  # a stream and a service, or imports from two accounts
@@ -56,12 +61,12 @@ def _find(account: Account, part: str, subject: str | None) -> dict[str, Any]:
             "Give a unique name in place of the subject. "
             + available(str(entry.get("name")) for entry in matches),
         )
-    what = (
+    problem = (
         "Which subject?"
         if subject is None
         else f"The account {account.name} has none for {one_line(subject, 60)}."
     )
-    raise CommandError(what, available(map(name, known)))
+    raise CommandError(problem, available(map(subject_of, entries)))
 
 
 @EXPORTS.verb(
@@ -80,32 +85,33 @@ def offer(
     account: str | None,
     operator: str | None,
     service: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Shown:
     """Offer a subject to other accounts."""
     check_subject(subject, wildcards=True)
     owner = account_of(operator, account)
-    known = owner.section("exports", [])
+    entries = owner.section("exports", [])
     kind = "service" if service else "stream"
-    if any((one["subject"], one["type"]) == (subject, kind) for one in known):
+    if any((entry["subject"], entry["type"]) == (subject, kind) for entry in entries):
         raise CommandError(
             f"{one_line(subject, 60)} is offered already.", "Change it: %nats auth account exports edit"
         )
-    made: dict[str, Any] = {"name": name, "subject": subject, "type": kind}
-    known.append(_offered(made, said))
+    export: dict[str, Any] = {"name": name, "subject": subject, "type": kind}
+    entries.append(_offered(export, flags))
     owner.save()
-    return _shown("Export", made)
+    return _shown("Export", export)
 
 
-def _offered(one: dict[str, Any], said: dict[str, Any]) -> dict[str, Any]:
+def _offered(export: dict[str, Any], flags: dict[str, Any]) -> dict[str, Any]:
+    """Update `export` in place from the flags that are set and return it; "" removes a field."""
     fields = {
         "description": "description", "url": "info_url", "token_position": "account_token_position",
         "advertise": "advertise",
     }  # fmt: skip
-    one |= {field: said[flag] for flag, field in fields.items() if said[flag]}
-    for field in (field for option, field in fields.items() if said[option] == ""):
-        one.pop(field, None)
-    return one
+    export |= {field: flags[flag] for flag, field in fields.items() if flags[flag]}
+    for field in (field for option, field in fields.items() if flags[option] == ""):
+        export.pop(field, None)
+    return export
 
 
 @EXPORTS.verb(
@@ -116,15 +122,15 @@ def _offered(one: dict[str, Any], said: dict[str, Any]) -> dict[str, Any]:
 @OPERATOR
 @_EXPORT_DETAILS
 def edit_export(
-    context: Context, subject: str, account: str | None, operator: str | None, **said: Any
+    context: Context, subject: str, account: str | None, operator: str | None, **flags: Any
 ) -> Shown:
     """Change what is said of an offer."""
     owner = account_of(operator, account)
-    one = _offered(_find(owner, "exports", subject), said)
+    export = _offered(_find(owner, "exports", subject), flags)
     if "advertise" in context.given:
-        one["advertise"] = said["advertise"]
+        export["advertise"] = flags["advertise"]
     owner.save()
-    return _shown("Export", one)
+    return _shown("Export", export)
 
 
 @IMPORTS.verb(
@@ -155,26 +161,26 @@ def take(
     operator: str | None,
 ) -> Shown:
     """Take a subject from another account."""
-    for one in (subject, *([local] if local else [])):
-        check_subject(one, wildcards=True)
+    for pattern in (subject, *([local] if local else [])):
+        check_subject(pattern, wildcards=True)
     owner = account_of(operator, account)
-    others = [one for one in owner.operator.accounts() if one.subject != owner.subject]
+    peers = [peer for peer in owner.operator.accounts() if peer.subject != owner.subject]
     if source is None:
-        offering = [
-            one for one in others if any(e["subject"] == subject for e in one.nats.get("exports") or [])
+        exporters = [
+            peer for peer in peers if any(e["subject"] == subject for e in peer.nats.get("exports") or [])
         ]
-        if len(offering) != 1:
+        if len(exporters) != 1:
             raise CommandError(
-                "Which account offers it?", f"--source NAME. {available(one.name for one in others)}"
+                "Which account offers it?", f"--source NAME. {available(peer.name for peer in peers)}"
             )
-        source = offering[0].name
+        source = exporters[0].name
     if not keys.is_public(source, "account"):
         source = owner.operator.account(source).subject
     if source == owner.subject:
         raise CommandError(f"{owner.name} cannot import from itself.", "Name another account after --source.")
     if traceable and service:
         notices.warn("--traceable has no effect on a service import: there the export allows traces.")
-    made: dict[str, Any] = {
+    entry: dict[str, Any] = {
         "name": name,
         "subject": subject,
         "account": source,
@@ -183,9 +189,9 @@ def take(
         **({"share": True} if share else {}),
         **({"allow_trace": True} if traceable and not service else {}),
     }
-    owner.section("imports", []).append(made)
+    owner.section("imports", []).append(entry)
     owner.save()
-    return _shown("Import", made)
+    return _shown("Import", entry)
 
 
 @IMPORTS.verb(
@@ -206,60 +212,72 @@ def edit_import(
 ) -> Shown:
     """Change how a subject is taken."""
     owner = account_of(operator, account)
-    one = _find(owner, "imports", subject)
+    entry = _find(owner, "imports", subject)
     if local:
         check_subject(local, wildcards=True)
-        one["local_subject"] = local
-    one |= {
+        entry["local_subject"] = local
+    entry |= {
         field: value
         for name, field, value in (("share", "share", share), ("traceable", "allow_trace", traceable))
         if name in context.given
     }
     owner.save()
-    return _shown("Import", one)
+    return _shown("Import", entry)
 
 
-def _shown(what: str, one: dict[str, Any]) -> Shown:
+def _shown(label: str, entry: dict[str, Any]) -> Shown:
+    """Return the command result that shows one entry; `label` is "Import" or "Export"."""
     pairs: Pairs = [
-        ("Name", str(one.get("name", ""))),
-        ("Kind", str(one["type"])),
-        ("Subject", str(one["subject"])),
+        ("Name", str(entry.get("name", ""))),
+        ("Kind", str(entry["type"])),
+        ("Subject", str(entry["subject"])),
     ]
     labels = {
         "local_subject": "Local Subject", "description": "Description", "info_url": "URL",
         "advertise": "Advertised", "share": "Shares Connection Info", "allow_trace": "Traceable",
         "account_token_position": "Token Position",
     }  # fmt: skip
-    pairs += [(label, "yes" if one[f] is True else str(one[f])) for f, label in labels.items() if one.get(f)]
-    keys = [("Account", str(one["account"]))] if one.get("account") else []
-    return Shown(None, f"{what} {one_line(str(one['subject']), 60)}", {"": pairs}, keys, one)
+    pairs += [
+        (caption, "yes" if entry[f] is True else str(entry[f]))
+        for f, caption in labels.items()
+        if entry.get(f)
+    ]
+    keys = [("Account", str(entry["account"]))] if entry.get("account") else []
+    return Shown(None, f"{label} {one_line(str(entry['subject']), 60)}", {"": pairs}, keys, entry)
 
 
 def _listed(account: Account, part: str) -> Rows:
-    names = {one.subject: one.name for one in account.operator.accounts()}
-    known = sorted(account.nats.get(part) or [], key=lambda one: str(one["subject"]))
+    """Return a table of the account's imports or exports, sorted by subject; `part` selects which."""
+    names = {peer.subject: peer.name for peer in account.operator.accounts()}
+    entries = sorted(account.nats.get(part) or [], key=lambda entry: str(entry["subject"]))
     if part == "imports":
         columns = ["Name", "Kind", "Source", "Local Subject", "Remote Subject"]
         rows = [
             [
-                str(one.get("name", "")),
-                str(one["type"]),
-                names.get(one["account"], str(one["account"])),
-                _local(one),
-                str(one["subject"]),
+                str(entry.get("name", "")),
+                str(entry["type"]),
+                names.get(entry["account"], str(entry["account"])),
+                _local(entry),
+                str(entry["subject"]),
             ]
-            for one in known
+            for entry in entries
         ]
     else:
         columns = ["Name", "Kind", "Subject", "Description"]
-        rows = [[str(one.get(k, "")) for k in ("name", "type", "subject", "description")] for one in known]
+        rows = [
+            [str(entry.get(k, "")) for k in ("name", "type", "subject", "description")] for entry in entries
+        ]
     title = f"{part.capitalize()} of the account {account.name}"
-    return Rows(title, columns, rows, known, f"The account {account.name} has no {part}.")
+    return Rows(title, columns, rows, entries, f"The account {account.name} has no {part}.")
 
 
 def _removed(operator: str | None, account_name: str | None, part: str, subject: str, force: bool) -> Text:
+    """Remove an import or export, save the account and return a confirmation.
+
+    `part` is "imports" or "exports". Raises CommandError if there is no such entry or `force` is false.
+    """
     account = account_of(operator, account_name)
-    one = _find(account, part, subject)
+    entry = _find(account, part, subject)
     need_force(
         force,
         f"This ends what others have of {one_line(subject, 60)}."
@@ -267,7 +285,7 @@ def _removed(operator: str | None, account_name: str | None, part: str, subject:
         else f"{one_line(subject, 60)} no longer comes.",
         command(f"%nats auth account {part} rm", subject, account.name, flags=forced_flags(operator)),
     )
-    account.nats[part].remove(one)
+    account.nats[part].remove(entry)
     account.save()
     return Text(f"{one_line(subject, 60)} was taken from the {part} of {account.name}.")
 

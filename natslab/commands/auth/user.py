@@ -1,4 +1,4 @@
-"""`nats auth user`: who logs in, and what they may do."""
+"""`nats auth user`: manage users, their permissions and their credentials files."""
 
 from __future__ import annotations
 
@@ -50,8 +50,9 @@ _MAY = together(
 
 
 def _named(account: Account, name: str | None) -> User:
+    """Return the account's user called `name`. Raises CommandError if it is unknown or `name` is None."""
     if name is None:
-        raise CommandError("Which user?", available(one.name for one in account.users()))
+        raise CommandError("Which user?", available(user.name for user in account.users()))
     return account.user(name)
 
 
@@ -79,15 +80,15 @@ def add(
     force: bool,
     credential: Path | None,
     defaults: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Shown:
     """Make a user. Servers accept it at once: its account has signed it."""
     _free(credential, force)
     owner = account_of(operator, account)
-    made = owner.add(name, key or "")
-    _set(made, said, frozenset(said))
-    _warn_of_unused(made, context.given)
-    return _saved(made, credential)
+    user = owner.add(name, key or "")
+    _set(user, flags, frozenset(flags))
+    _warn_of_unused(user, context.given)
+    return _saved(user, credential)
 
 
 @USER.verb("edit", "update", example="%nats auth user edit dev7 TEAM --sub-allow 'telemetry.>'", records="")
@@ -104,43 +105,54 @@ def edit(
     operator: str | None,
     no_tags: tuple[str, ...],
     credential: Path | None,
-    **said: Any,
+    **flags: Any,
 ) -> Shown:
     """Change what the line names. It holds for logins with a file that is written from now on."""
     user = _named(account_of(operator, account), name)
-    _set(user, said, context.given, no_tags)
+    _set(user, flags, context.given, no_tags)
     _warn_of_unused(user, context.given)
     return _saved(user, credential)
 
 
-def _set(user: User, said: dict[str, Any], given: frozenset[str], no_tags: tuple[str, ...] = ()) -> None:
-    user.tagged(said["tags"], no_tags)
+def _set(user: User, flags: dict[str, Any], given: frozenset[str], no_tags: tuple[str, ...] = ()) -> None:
+    """Write the tags, the permissions and the limits named in `given` into the user's claims, without saving.
+
+    For a user with a role, only the tags change.
+    """
+    user.tagged(flags["tags"], no_tags)
     if user.scoped:
-        return  # its role says what it may do
+        return  # its role sets its limits and permissions
     fields = {"data": "data", "payload": "payload", "subscriptions": "subs", "locale": "times_location"}
     for name, field in fields.items():
-        if name in given and said[name] is not None:
-            user.nats[field] = said[name]
+        if name in given and flags[name] is not None:
+            user.nats[field] = flags[name]
     if "bearer" in given:
-        user.nats["bearer_token"] = said["bearer"]
-    common.allow(user.nats, {rule: said[rule] for rule in _RULE_FLAGS})
+        user.nats["bearer_token"] = flags["bearer"]
+    common.allow(user.nats, {rule: flags[rule] for rule in _RULE_FLAGS})
 
 
 def _warn_of_unused(user: User, given: frozenset[str]) -> None:
+    """Emit warnings for flags that the user's role overrides, and for a bearer token that its account
+    forbids.
+    """
     if user.scoped and (unused := sorted(given & _SET_BY_ROLE)):
         options = ", ".join(f"--{name.replace('_', '-')}" for name in unused)
         notices.warn(f"the role of {user.name} decides what it may do, so this has no effect: {options}")
     if user.nats.get("bearer_token") and (user.account.nats.get("limits") or {}).get("disallow_bearer"):
-        allow = command("%nats auth account edit", user.account.name, flags="--bearer")
-        notices.warn(f"servers refuse {user.name} until its account allows bearer tokens: {allow}")
+        fix = command("%nats auth account edit", user.account.name, flags="--bearer")
+        notices.warn(f"servers refuse {user.name} until its account allows bearer tokens: {fix}")
 
 
 def _free(path: Path | None, force: bool) -> None:
+    """Raise CommandError if `path` exists, unless `force` is set; None is accepted."""
     if path is not None and path.exists() and not force:
         raise CommandError(f"There is a file {one_line(str(path), 200)} already.", "-f overwrites it.")
 
 
 def _saved(user: User, credential: Path | None) -> Shown:
+    """Save the user, write its credentials file if a path is given, and return the result that shows the
+    user.
+    """
     if credential is None:
         user.save()
     else:
@@ -164,6 +176,7 @@ def info(context: Context, name: str | None, account: str | None, operator: str 
 
 
 def _shown(user: User) -> Shown:
+    """Return the command result that shows a user's account, role, limits and permissions."""
     role = user.role
     sections = {
         "Configuration": [
@@ -183,22 +196,24 @@ def _shown(user: User) -> Shown:
 def users(context: Context, account: str | None, operator: str | None, names: bool) -> Listed | Names:
     """List the users of an account."""
     owner = account_of(operator, account)
-    found = owner.users()
+    members = owner.users()
     empty = f"The account {owner.name} has no user."
     if names:
-        return Names([one.name for one in found], empty)
+        return Names([user.name for user in members], empty)
     rows = []
-    for one in found:
-        may = common.template(one.role) if one.role else one.nats
-        rules = may if common.rules(may) else owner.nats.get("default_permissions") or {}
-        limited = ["yes" if rules.get(part) else "" for part in ("sub", "pub")]
-        rows.append([one.name, (one.role or {}).get("role") or "", *limited, common.limit(may.get("subs"))])
+    for user in members:
+        perms = common.template(user.role) if user.role else user.nats
+        effective = perms if common.rules(perms) else owner.nats.get("default_permissions") or {}
+        limited = ["yes" if effective.get(part) else "" for part in ("sub", "pub")]
+        rows.append(
+            [user.name, (user.role or {}).get("role") or "", *limited, common.limit(perms.get("subs"))]
+        )
     return Listed(
         f"Users in account {owner.name}",
         ["Name", "Role", "Sub Perms", "Pub Perms", "Max Subscriptions"],
         rows,
-        [one.subject for one in found],
-        [one.claims for one in found],
+        [user.subject for user in members],
+        [user.claims for user in members],
         empty,
     )
 
@@ -215,14 +230,14 @@ def rm(
     """Remove a user's files. Its login goes on working until it is revoked."""
     owner = account_of(operator, account)
     user = _named(owner, name)
-    if (own := common.lab_operator()) and user.subject in own.users:
+    if (managed := common.lab_operator()) and user.subject in managed.users:
         raise CommandError(
             f"The lab itself logs in as {user.name}.",
             f"Try it with another user: {command('%nats auth user add', 'joe', owner.name)}",
         )
     flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
-    line = command("%nats auth user rm", user.name, owner.name, flags=flags)
-    need_force(force, f"This removes the user {user.name} and its key.", line)
+    retry = command("%nats auth user rm", user.name, owner.name, flags=flags)
+    need_force(force, f"This removes the user {user.name} and its key.", retry)
     if revoke:
         owner.section("revocations", {})[user.subject] = int(time.time())
         owner.save()
