@@ -1,1 +1,1 @@
-"""Key-value and object buckets, and counters."""
+"""Commands for key-value buckets, object stores and counters."""

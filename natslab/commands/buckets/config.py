@@ -1,6 +1,7 @@
-"""What the verbs of buckets share: flags that say how a bucket is to be, and the stream that it becomes.
+"""Bucket configuration flags, and their translation to the configuration of the backing stream.
 
-A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20).
+A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20). Throughout
+this module, `kind` is "k" for a key-value bucket and "o" for an object store.
 """
 
 from __future__ import annotations
@@ -29,16 +30,19 @@ from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-HISTORY = 64  # values of a key that a bucket keeps at most
-_WINDOW = 120 * 10**9  # ns; the longest in which a message id is remembered
+HISTORY = 64  # values per key
+_WINDOW = 120 * 10**9  # nanoseconds
 
 
 class Unsaid(int):
-    """A default that nobody typed: the cell body, or what is there, goes before it."""
+    """An int flag's default, marked so that the cell body or the current value takes precedence."""
 
 
 class _Count(Number):
+    """A click number type that passes a DefaultInt through unchanged."""
+
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        """Return a DefaultInt unchanged, and parse any other value as a number."""
         return value if isinstance(value, Unsaid) else super().convert(value, param, ctx)
 
 
@@ -46,10 +50,11 @@ _COUNT = _Count(1)
 
 
 def _switch(name: str, help: str) -> Callable[[F], F]:
+    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(f"--{name}/--no-{name}", default=None, help=help, show_default=False)
 
 
-#: With the verbs that have it: k(v), o(bject); a(dd), e(dit).
+#: Each flag, with letters for the commands that accept it: k(v), o(bject); a(dd), e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("koae", flag("--description", help="what it is for")),
     ("kae", flag("--history", type=_COUNT, default=Unsaid(1), help="keep so many values of each key")),
@@ -74,18 +79,21 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
 
 
 def configuring(kind: str, verb: str) -> Callable[[F], F]:
-    """The flags of a verb: `kind` is "k" or "o", `verb` "a" for add, "e" for edit."""
+    """Return a decorator that adds the bucket configuration flags to a command.
+
+    `kind` is "k" (key-value) or "o" (object store); `verb` is "a" (add) or "e" (edit).
+    """
 
     def declare(run: F) -> F:
-        for who, option in reversed(_FLAGS):
-            if kind in who and verb in who:
+        for commands, option in reversed(_FLAGS):
+            if kind in commands and verb in commands:
                 run = option(run)
         return run
 
     return declare
 
 
-#: Flag -> field of a bucket's configuration, where the value is taken as it is.
+#: The bucket configuration field of each flag whose value needs no conversion.
 _PLAIN = {
     "description": "description",
     "history": "history",
@@ -98,61 +106,65 @@ _PLAIN = {
 }
 
 
-def fields(kind: str, bucket: str, body: str | None, said: Mapping[str, Any]) -> dict[str, Any]:
-    """What the cell body and the flags say about a bucket, by the names of `config_body.KV`.
+def fields(kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the bucket settings from the cell body and the flags, keyed by bucket configuration field.
 
-    Raises CommandError for what contradicts itself or cannot be.
+    Settings that were not given are absent. `kind` is "k" (key-value) or "o" (object store). Raises
+    CommandError for contradictory or invalid values.
     """
-    known, what = (KV, "bucket") if kind == "k" else (OBJECT, "object store")
-    out = read_config(body, known, what) if body is not None else {}
-    inside = dict(out)
-    if out.get("bucket", bucket) != bucket:
+    schema, noun = (KV, "bucket") if kind == "k" else (OBJECT, "object store")
+    settings = read_config(body, schema, noun) if body is not None else {}
+    from_body = dict(settings)
+    if settings.get("bucket", bucket) != bucket:
         raise CommandError(
-            f"The line names the bucket {bucket} and the configuration {out['bucket']}.",
+            f"The line names the bucket {bucket} and the configuration {settings['bucket']}.",
             "Leave out one of the two.",
         )
     for flag_name, field in _PLAIN.items():
-        value = said.get(flag_name)
+        value = flags.get(flag_name)
         if value is not None and not isinstance(value, Unsaid):
-            out[field] = value
-    if said.get("storage"):
-        out["storage"] = {"f": "file", "m": "memory"}.get(said["storage"], said["storage"])
-    if said.get("metadata"):
-        out["metadata"] = {**out.get("metadata", {}), **metadata_pairs(said["metadata"])}
-    if said.get("tags") or said.get("cluster") is not None:
-        out.setdefault("placement", {})
-        place(out, said)
-    if said.get("republish_destination") or said.get("republish_source"):
-        if not said.get("republish_destination"):
+            settings[field] = value
+    if flags.get("storage"):
+        settings["storage"] = {"f": "file", "m": "memory"}.get(flags["storage"], flags["storage"])
+    if flags.get("metadata"):
+        settings["metadata"] = {**settings.get("metadata", {}), **metadata_pairs(flags["metadata"])}
+    if flags.get("tags") or flags.get("cluster") is not None:
+        settings.setdefault("placement", {})
+        place(settings, flags)
+    if flags.get("republish_destination") or flags.get("republish_source"):
+        if not flags.get("republish_destination"):
             raise CommandError("A republish has a destination.", "Add --republish-destination SUBJECT")
-        out["republish"] = {"src": said.get("republish_source") or ">", "dest": said["republish_destination"]}
-        if said.get("republish_headers"):
-            out["republish"]["headers_only"] = True
-    if said.get("mirror"):
-        [out["mirror"]] = origins([said["mirror"]])
-        if said.get("mirror_domain"):
-            out["mirror"]["external"] = {"api": f"$JS.{said['mirror_domain']}.API"}
-    elif said.get("mirror_domain"):
+        settings["republish"] = {
+            "src": flags.get("republish_source") or ">",
+            "dest": flags["republish_destination"],
+        }
+        if flags.get("republish_headers"):
+            settings["republish"]["headers_only"] = True
+    if flags.get("mirror"):
+        [settings["mirror"]] = origins([flags["mirror"]])
+        if flags.get("mirror_domain"):
+            settings["mirror"]["external"] = {"api": f"$JS.{flags['mirror_domain']}.API"}
+    elif flags.get("mirror_domain"):
         raise CommandError("--mirror-domain says where the mirrored bucket is.", "Add --mirror BUCKET")
-    if said.get("source"):
-        out["sources"] = origins(said["source"])
-    if out.get("mirror") and out.get("sources"):
+    if flags.get("source"):
+        settings["sources"] = origins(flags["source"])
+    if settings.get("mirror") and settings.get("sources"):
         raise CommandError("A bucket is a mirror or has sources, not both.", "Use --mirror or --source.")
-    if out.get("history", 1) > HISTORY:
+    if settings.get("history", 1) > HISTORY:
         raise CommandError(
-            f"A bucket keeps at most {HISTORY} values of a key, and {out['history']} were asked for.",
+            f"A bucket keeps at most {HISTORY} values of a key, and {settings['history']} were asked for.",
             f"Use --history {HISTORY} or less.",
         )
-    for subject in (out.get("republish") or {}).values():
+    for subject in (settings.get("republish") or {}).values():
         if isinstance(subject, str) and subject:
             check_subject(subject, wildcards=True)
-    agree(inside, out, known)
-    out.pop("bucket", None)
-    return out
+    agree(from_body, settings, schema)
+    settings.pop("bucket", None)
+    return settings
 
 
-def kv_stream(bucket: str, said: Mapping[str, Any]) -> dict[str, Any]:
-    """The configuration of the stream of a new key-value bucket (ADR-8)."""
+def kv_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the stream configuration for a new key-value bucket with these settings (ADR-8)."""
     base: dict[str, Any] = {
         "name": f"KV_{bucket}",
         "subjects": [f"$KV.{bucket}.>"],
@@ -169,33 +181,36 @@ def kv_stream(bucket: str, said: Mapping[str, Any]) -> dict[str, Any]:
         "deny_delete": True,
         "allow_direct": True,
     }
-    return apply_kv(base, bucket, said)
+    return apply_kv(base, bucket, settings)
 
 
-def apply_kv(base: Mapping[str, Any], bucket: str, said: Mapping[str, Any]) -> dict[str, Any]:
-    """`base`, a stream's configuration, with what is said about the bucket."""
-    out = _shared(base, said)
-    if "history" in said:
-        out["max_msgs_per_subject"] = said["history"]
-    if "max_value_size" in said:
-        out["max_msg_size"] = said["max_value_size"]
-    if "limit_marker_ttl" in said:
-        out["subject_delete_marker_ttl"] = said["limit_marker_ttl"]
-        if said["limit_marker_ttl"]:
-            out["allow_msg_ttl"] = True
-    if said.get("republish"):
-        out["republish"] = {"src": f"$KV.{bucket}.>", **{k: v for k, v in said["republish"].items() if v}}
-    if said.get("mirror"):
-        out["mirror"] = {**said["mirror"], "name": _stream(said["mirror"]["name"])}
-        out["mirror_direct"] = True
-        out.pop("subjects", None)
-    if "sources" in said:
-        out["sources"] = [_source(source, bucket) for source in said["sources"]]
-    return out
+def apply_kv(base: Mapping[str, Any], bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the stream configuration `base` with the key-value bucket's settings applied."""
+    config = _shared(base, settings)
+    if "history" in settings:
+        config["max_msgs_per_subject"] = settings["history"]
+    if "max_value_size" in settings:
+        config["max_msg_size"] = settings["max_value_size"]
+    if "limit_marker_ttl" in settings:
+        config["subject_delete_marker_ttl"] = settings["limit_marker_ttl"]
+        if settings["limit_marker_ttl"]:
+            config["allow_msg_ttl"] = True
+    if settings.get("republish"):
+        config["republish"] = {
+            "src": f"$KV.{bucket}.>",
+            **{k: v for k, v in settings["republish"].items() if v},
+        }
+    if settings.get("mirror"):
+        config["mirror"] = {**settings["mirror"], "name": _stream(settings["mirror"]["name"])}
+        config["mirror_direct"] = True
+        config.pop("subjects", None)
+    if "sources" in settings:
+        config["sources"] = [_source(source, bucket) for source in settings["sources"]]
+    return config
 
 
-def object_stream(bucket: str, said: Mapping[str, Any]) -> dict[str, Any]:
-    """The configuration of the stream of a new object store (ADR-20)."""
+def object_stream(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the stream configuration for a new object store with these settings (ADR-20)."""
     base: dict[str, Any] = {
         "name": f"OBJ_{bucket}",
         "subjects": [f"$O.{bucket}.C.>", f"$O.{bucket}.M.>"],
@@ -210,48 +225,51 @@ def object_stream(bucket: str, said: Mapping[str, Any]) -> dict[str, Any]:
         "allow_rollup_hdrs": True,
         "allow_direct": True,
     }
-    return _shared(base, said)
+    return _shared(base, settings)
 
 
-def apply_object(base: Mapping[str, Any], said: Mapping[str, Any]) -> dict[str, Any]:
-    """`base`, a stream's configuration, with what is said about the object store."""
-    return _shared(base, said)
+def apply_object(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the stream configuration `base` with the object store's settings applied."""
+    return _shared(base, settings)
 
 
-def _shared(base: Mapping[str, Any], said: Mapping[str, Any]) -> dict[str, Any]:
-    out = dict(base)
+def _shared(base: Mapping[str, Any], settings: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the stream configuration `base` with the settings that both bucket kinds share."""
+    config = dict(base)
     for field in ("description", "max_bytes", "storage", "num_replicas", "placement", "metadata"):
-        if field in said:
-            out[field] = said[field]
-    if "compression" in said:
-        out["compression"] = "s2" if said["compression"] else "none"
-    if "ttl" in said:
-        out["max_age"] = said["ttl"]
-        out["duplicate_window"] = min(said["ttl"], _WINDOW) if said["ttl"] else _WINDOW
-    return out
+        if field in settings:
+            config[field] = settings[field]
+    if "compression" in settings:
+        config["compression"] = "s2" if settings["compression"] else "none"
+    if "ttl" in settings:
+        config["max_age"] = settings["ttl"]
+        config["duplicate_window"] = min(settings["ttl"], _WINDOW) if settings["ttl"] else _WINDOW
+    return config
 
 
 def _stream(bucket: str) -> str:
+    """Return `KV_<bucket>`, or the name unchanged if it has that prefix. Raises CommandError if invalid."""
     return bucket if bucket.startswith("KV_") else f"KV_{check_bucket(bucket)}"
 
 
 def _source(source: Mapping[str, Any], bucket: str) -> dict[str, Any]:
+    """Return the stream source that copies the keys of the bucket named in `source` into `bucket`."""
     stream = _stream(source["name"])
-    out = {**source, "name": stream}
+    result = {**source, "name": stream}
     if not source.get("subject_transforms") and not source.get("filter_subject"):
-        # Else the keys would keep the other bucket's name in their subject.
-        out["subject_transforms"] = [
+        # Without a transform, the keys would keep the source bucket's name in their subjects.
+        result["subject_transforms"] = [
             {"src": f"$KV.{stream.removeprefix('KV_')}.>", "dest": f"$KV.{bucket}.>"}
         ]
-    return out
+    return result
 
 
-def named(line: Context) -> str:
-    """The bucket that the line names, as `--explain` shows it."""
-    return value_of(line, "bucket")
+def named(context: Context) -> str:
+    """Return the command's bucket argument, or a placeholder, for `--explain`."""
+    return value_of(context, "bucket")
 
 
-#: Why, of the verbs that watch a bucket.
+#: The --explain text of the commands that watch a bucket.
 WATCHING = (
     "A consumer without acks hands out the newest message of each subject, and then every new one; when it "
     "breaks, a new one goes on behind the last message."
@@ -259,19 +277,19 @@ WATCHING = (
 
 
 def watched(stream: str, subject: str) -> list[str]:
-    """The request by which such a consumer is made."""
+    """Return the protocol lines, for `--explain`, that create a watch's consumer on `subject`."""
     config = {"deliver_policy": "last_per_subject", "ack_policy": "none", "filter_subject": subject}
     return ask(f"CONSUMER.CREATE.{stream}", {"stream_name": stream, "config": config})
 
 
 def created(config: Mapping[str, Any]) -> list[str]:
-    """The request by which the stream of a bucket is made."""
+    """Return the protocol lines, for `--explain`, that create a bucket's stream with this configuration."""
     return ask(f"STREAM.CREATE.{config['name']}", config)
 
 
 def seen_as(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
-    """A stream's configuration by the names of the bucket's fields: what an edit compares."""
-    out = {
+    """Convert a stream configuration to bucket fields; `kind` "k" adds those of a key-value bucket."""
+    settings = {
         "description": config.get("description", ""),
         "ttl": config.get("max_age", 0),
         "max_bytes": config.get("max_bytes", -1),
@@ -282,7 +300,7 @@ def seen_as(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
         "storage": config.get("storage", "file"),
     }
     if kind == "k":
-        out |= {
+        settings |= {
             "history": config.get("max_msgs_per_subject", 1),
             "limit_marker_ttl": config.get("subject_delete_marker_ttl", 0),
             "max_value_size": config.get("max_msg_size", -1),
@@ -290,14 +308,16 @@ def seen_as(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
             "mirror": config.get("mirror"),
             "sources": config.get("sources"),
         }
-    return out
+    return settings
 
 
 _STATUS: Known = {**KV, "stream": STREAM_INFO}
 
 
 class BucketInfo(Info):
-    """A bucket: `.bucket`, `.history`, `.ttl`, `.values`, `.bytes`, …; `.stream` is its stream's info."""
+    """The status of a bucket: `.bucket`, `.history`, `.ttl`, `.values`, `.bytes`, …; `.stream` is the stream
+    info.
+    """
 
     known = _STATUS
 
@@ -318,31 +338,31 @@ class BucketInfo(Info):
 
     @property
     def title(self) -> str:
-        """Whose information it is."""
-        what = "Key-Value Store" if self.kind == "k" else "Object Store"
-        return self.heading or f"Information for {what} Bucket {one_line(str(self.facts['bucket']))}"
+        """The heading passed in, or by default one that names the bucket and its kind."""
+        label = "Key-Value Store" if self.kind == "k" else "Object Store"
+        return self.heading or f"Information for {label} Bucket {one_line(str(self.facts['bucket']))}"
 
     def sections(self) -> dict[str, Pairs]:
-        """How it is configured, and what it holds."""
-        facts, stream = self.facts, wrapped(self.facts["stream"], STREAM_INFO)
+        """Return the bucket's configuration, usage and cluster state as (label, value) pairs by heading."""
+        status, stream = self.facts, wrapped(self.facts["stream"], STREAM_INFO)
         config = stream.config
         kv = self.kind == "k"
         rows: list[tuple[str, Any]] = [
-            ("Bucket Name", facts["bucket"]),
-            ("Description", facts["description"]),
-            ("History Kept", f"{facts['history']:,}" if kv else ""),
-            ("Values Stored", f"{facts['values']:,}" if kv else ""),
-            ("Replicas", str(facts["num_replicas"])),
-            ("Sealed", "" if kv else str(facts["sealed"]).lower()),
-            ("Compressed", str(facts["compression"]).lower()),
-            ("Maximum Age", duration(facts["ttl"]) if facts["ttl"] else "unlimited"),
+            ("Bucket Name", status["bucket"]),
+            ("Description", status["description"]),
+            ("History Kept", f"{status['history']:,}" if kv else ""),
+            ("Values Stored", f"{status['values']:,}" if kv else ""),
+            ("Replicas", str(status["num_replicas"])),
+            ("Sealed", "" if kv else str(status["sealed"]).lower()),
+            ("Compressed", str(status["compression"]).lower()),
+            ("Maximum Age", duration(status["ttl"]) if status["ttl"] else "unlimited"),
             (
                 "Delete Markers TTL",
-                duration(facts["limit_marker_ttl"]) if facts.get("limit_marker_ttl") else "",
+                duration(status["limit_marker_ttl"]) if status.get("limit_marker_ttl") else "",
             ),
-            ("Bucket Size", size(facts["bytes"])),
-            ("Maximum Bucket Size", limit(facts["max_bytes"], bytes=True)),
-            ("Maximum Value Size", limit(facts["max_value_size"], bytes=True) if kv else ""),
+            ("Bucket Size", size(status["bytes"])),
+            ("Maximum Bucket Size", limit(status["max_bytes"], bytes=True)),
+            ("Maximum Value Size", limit(status["max_value_size"], bytes=True) if kv else ""),
             ("Storage", title_case(config.storage)),
             ("JetStream Stream", config.name),
             ("Mirror", str(config.mirror.name).removeprefix("KV_") if config.get("mirror") else ""),
@@ -350,8 +370,8 @@ class BucketInfo(Info):
         ]
         if config.get("republish"):
             rows.append(("Republishing", f"{config.republish.src or '>'} to {config.republish.dest}"))
-        own = {k: v for k, v in (facts.get("metadata") or {}).items() if not k.startswith("_nats.")}
-        rows += [(f"Metadata {k}", v) for k, v in sorted(own.items())]
+        metadata = {k: v for k, v in (status.get("metadata") or {}).items() if not k.startswith("_nats.")}
+        rows += [(f"Metadata {k}", v) for k, v in sorted(metadata.items())]
         return {
             "Configuration": [(name, str(value)) for name, value in rows if value != ""],
             "Cluster Information": cluster_pairs(stream.cluster),
@@ -359,14 +379,18 @@ class BucketInfo(Info):
 
 
 async def streams_of(api: Api, prefix: str) -> list[dict[str, Any]]:
-    """The info of the stream of every bucket of one kind, by name."""
+    """Fetch the info of every stream whose name starts with `prefix`, such as "KV_", sorted by name."""
     streams = await api.pages("STREAM.LIST", "streams")
-    found = [s for s in streams if str(s["config"]["name"]).startswith(prefix)]
-    return sorted(found, key=lambda s: str(s["config"]["name"]))
+    matches = [s for s in streams if str(s["config"]["name"]).startswith(prefix)]
+    return sorted(matches, key=lambda s: str(s["config"]["name"]))
 
 
 async def make(api: Api, config: dict[str, Any], what: str, bucket: str, group: str) -> dict[str, Any]:
-    """Make the stream of a bucket; `what` is "bucket" or "object store", `group` that of its verbs."""
+    """Create a bucket's stream and return its stream info. Raises JetStreamError.
+
+    `what` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name that is in
+    use.
+    """
     try:
         return await made_of(api, config)
     except JetStreamError as e:
@@ -382,12 +406,16 @@ async def make(api: Api, config: dict[str, Any], what: str, bucket: str, group: 
 
 
 async def keep(
-    api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any], what: str, force: bool
+    api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any], label: str, force: bool
 ) -> None:
-    """Refuse, without `force`, an edit by which stored values go. Raises CommandError."""
-    gone = "" if force else await loss(api, before, wanted)
-    if gone:
+    """Raise CommandError if changing the stream configuration would delete stored values, unless `force` is
+    set.
+
+    `label` names the bucket in the error.
+    """
+    lost = "" if force else await loss(api, before, wanted)
+    if lost:
         raise CommandError(
-            f"This would remove {gone} from {what} for good.",
+            f"This would remove {lost} from {label} for good.",
             "Nothing was done. To do it, write the line again with -f",
         )

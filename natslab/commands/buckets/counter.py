@@ -1,6 +1,6 @@
-"""`nats counter`: subjects of a stream that adds up what is published to them (ADR-49).
+"""`nats counter`: read and change counters, the subjects of a stream that sums increments (ADR-49).
 
-Values are whole numbers of any size; they go over the wire as texts.
+Values are integers of any size and are sent as strings.
 """
 
 from __future__ import annotations
@@ -33,10 +33,10 @@ _NUMBER = re.compile(r"[+-]?\d{1,1000}")
 
 
 class Count(Text):
-    """A counter's value: `.value` is an int of any size, `.subject` and `.stream` say whose."""
+    """The value of a counter: `.value` is an int of any size; `.stream`, `.subject` and `.seq` locate it."""
 
-    def __init__(self, words: str, stream: str, subject: str, value: int, seq: int) -> None:
-        super().__init__(words, stream=stream, subject=subject, value=str(value), seq=seq)
+    def __init__(self, text: str, stream: str, subject: str, value: int, seq: int) -> None:
+        super().__init__(text, stream=stream, subject=subject, value=str(value), seq=seq)
         self.stream = stream
         self.subject = subject
         self.value = value
@@ -47,7 +47,7 @@ class Count(Text):
 
 
 class Counted(Info):
-    """A counter with where its value comes from: `.value`, `.increment`, `.sources`."""
+    """A counter's `.value`, its last `.increment`, and the contributions of its `.sources`."""
 
     def __init__(self, stream: str, subject: str, value: int, increment: str, sources: Any) -> None:
         super().__init__({"stream": stream, "subject": subject, "value": value, "increment": increment})
@@ -56,50 +56,57 @@ class Counted(Info):
 
     @property
     def title(self) -> str:
-        """Whose value it is."""
+        """The heading, which names the counter's subject."""
         return f"Counter {one_line(str(self.facts['subject']))}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Value, last increment, and what each source stream contributes."""
+        """Return the value, last increment and source contributions as (label, value) pairs by heading."""
         rows = [
             ("Value", str(self.facts["value"])),
             ("Increment", self.facts["increment"]),
             ("Stream", self.facts["stream"]),
         ]
-        found: dict[str, Pairs] = {"": rows}
+        sections: dict[str, Pairs] = {"": rows}
         parts = [
             (one_line(f"{stream} {subject}"), str(value))
             for stream, subjects in sorted(self.sources.items())
             for subject, value in sorted(subjects.items())
         ]
-        return {**found, "Sources": parts} if parts else found
+        return {**sections, "Sources": parts} if parts else sections
 
 
 def _amount(text: str, sign: str) -> str:
-    plain = text.strip().replace("_", "")
-    if not _NUMBER.fullmatch(plain):
+    """Return the integer in `text` as a signed string such as "+10", negated if `sign` is "-".
+
+    Raises CommandError if `text` is not an integer.
+    """
+    digits = text.strip().replace("_", "")
+    if not _NUMBER.fullmatch(digits):
         raise CommandError(
             f"{one_line(text, 60)!r} is not a whole number.", "A counter takes whole numbers: 1, 10, -3"
         )
-    number = int(plain) * (-1 if sign == "-" else 1)
+    number = int(digits) * (-1 if sign == "-" else 1)
     return f"{number:+d}"
 
 
 async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
-    """The configuration of the counter stream that has the subject. Raises CommandError, ClientError."""
+    """Fetch the configuration of stream `name`, or if that is None, of the stream that captures `subject`.
+
+    Raises ClientError if there is none or it does not allow counters, CommandError if several match.
+    """
     if name is None:
-        found = await api.pages("STREAM.NAMES", "streams", {"subject": subject})
-        if not found:
+        names = await api.pages("STREAM.NAMES", "streams", {"subject": subject})
+        if not names:
             raise ClientError(
                 f"No stream takes the subject {one_line(subject, 60)}.",
                 "Make one that counts: %js stream add HITS --subjects 'hits.>' --allow-counter",
             )
-        if len(found) > 1:
+        if len(names) > 1:
             raise CommandError(
                 f"Several streams have {one_line(subject, 60)}.",
-                f"Say which: --stream {quoted(found[0])}",
+                f"Say which: --stream {quoted(names[0])}",
             )
-        name = str(found[0])
+        name = str(names[0])
     config: dict[str, Any] = (await api.call(f"STREAM.INFO.{check_name(name, 'stream')}"))["config"]
     if not config.get("allow_msg_counter"):
         raise ClientError(
@@ -109,17 +116,19 @@ async def _stream(api: Api, subject: str, name: str | None) -> dict[str, Any]:
     return config
 
 
-def _value(kept: Kept, stream: str) -> int:
+def _value(message: Kept, stream: str) -> int:
+    """Return the counter value in a stored message. Raises ClientError if the message is not a counter."""
     try:
-        return int(load_json(kept.data)["val"])
+        return int(load_json(message.data)["val"])
     except (ValueError, TypeError, KeyError):
         raise ClientError(
-            f"The last message of {one_line(kept.subject, 60)} in {stream} is no counter.",
-            f"See it: {command('%js stream get', stream, kept.seq)}",
+            f"The last message of {one_line(message.subject, 60)} in {stream} is no counter.",
+            f"See it: {command('%js stream get', stream, message.seq)}",
         ) from None
 
 
 def _check(subject: str) -> None:
+    """Raise CommandError if the subject is invalid or contains a wildcard."""
     check_subject(subject)
     if any(token in ("*", ">") for token in subject.split(".")):
         raise CommandError(
@@ -129,16 +138,17 @@ def _check(subject: str) -> None:
 
 
 async def _last(context: Context, subject: str, stream: str | None) -> tuple[str, Kept]:
+    """Return the stream name and the last message of a counter. Raises ClientError if there is no message."""
     _check(subject)
     async with context.jetstream() as api:
         config = await _stream(api, subject, stream)
-        kept = await Reader(api, config).last(subject)
-    if kept is None:
+        message = await Reader(api, config).last(subject)
+    if message is None:
         raise ClientError(
             f"There is no counter {one_line(subject, 60)} in stream {config['name']} yet.",
             f"Begin it: {command('%js counter incr', one_line(subject, 60), 1)}",
         )
-    return str(config["name"]), kept
+    return str(config["name"]), message
 
 
 @COUNTER.verb(
@@ -147,15 +157,15 @@ async def _last(context: Context, subject: str, stream: str | None) -> tuple[str
     example="%js counter get hits",
     records="",
     why="The last message on the subject holds the sum, as a text: whole numbers of any size.",
-    wire=lambda line: ask(f"DIRECT.GET.{value_of(line, 'stream')}.{value_of(line, 'subject')}"),
+    wire=lambda context: ask(f"DIRECT.GET.{value_of(context, 'stream')}.{value_of(context, 'subject')}"),
 )
 @click.argument("subject")
 @STREAM
 async def get(context: Context, subject: str, stream: str | None) -> Count:
     """Show the value of a counter."""
-    name, kept = await _last(context, subject, stream)
-    value = _value(kept, name)
-    return Count(str(value), name, subject, value, kept.seq)
+    name, message = await _last(context, subject, stream)
+    value = _value(message, name)
+    return Count(str(value), name, subject, value, message.seq)
 
 
 @COUNTER.verb(
@@ -167,23 +177,24 @@ async def get(context: Context, subject: str, stream: str | None) -> Count:
         "The last message on the subject holds the sum; its headers hold the last increment, and what each "
         "stream that is a source contributed."
     ),
-    wire=lambda line: ask(f"DIRECT.GET.{value_of(line, 'stream')}.{value_of(line, 'subject')}"),
+    wire=lambda context: ask(f"DIRECT.GET.{value_of(context, 'stream')}.{value_of(context, 'subject')}"),
 )
 @click.argument("subject")
 @STREAM
 async def view(context: Context, subject: str, stream: str | None) -> Counted:
     """Show the value of a counter, its last increment, and what other streams contribute."""
-    name, kept = await _last(context, subject, stream)
+    name, message = await _last(context, subject, stream)
     try:
-        sources = load_json(kept.headers.get("Nats-Counter-Sources", "{}"))
+        sources = load_json(message.headers.get("Nats-Counter-Sources", "{}"))
     except ValueError:
         sources = {}
-    return Counted(name, subject, _value(kept, name), kept.headers.get("Nats-Incr", ""), sources)
+    return Counted(name, subject, _value(message, name), message.headers.get("Nats-Incr", ""), sources)
 
 
-def _added(line: Context, sign: str) -> list[str]:
-    amount = _amount(str(line.values["value"]), sign)
-    return frame(value_of(line, "subject"), INBOX, [("Nats-Incr", amount)], b"")
+def _added(context: Context, sign: str) -> list[str]:
+    """Return the protocol lines, for `--explain`, of an increment (`sign` "+") or a decrement ("-")."""
+    amount = _amount(str(context.values["value"]), sign)
+    return frame(value_of(context, "subject"), INBOX, [("Nats-Incr", amount)], b"")
 
 
 @COUNTER.verb(
@@ -196,7 +207,7 @@ def _added(line: Context, sign: str) -> list[str]:
         "A publish without payload whose header Nats-Incr says how much. The stream reads, adds and "
         "stores in one step, and answers with the new value: nothing is lost when many add at once."
     ),
-    wire=lambda line: _added(line, "+"),
+    wire=lambda context: _added(context, "+"),
 )
 @click.argument("subject")
 @click.argument("value")
@@ -212,7 +223,7 @@ async def increment(context: Context, subject: str, value: str) -> Count:
     "d",
     example="%js counter decr hits 10",
     why="An increment by a negative number.",
-    wire=lambda line: _added(line, "-"),
+    wire=lambda context: _added(context, "-"),
 )
 @click.argument("subject")
 @click.argument("value")
@@ -222,10 +233,14 @@ async def decrement(context: Context, subject: str, value: str) -> Count:
 
 
 async def _add(context: Context, subject: str, amount: str) -> Count:
+    """Publish the signed increment `amount` to a counter and return its new value.
+
+    Raises ClientError if the stream does not allow counters.
+    """
     _check(subject)
     async with context.jetstream() as api:
         try:
-            # The stream adds by itself, so nothing is read before: two who add at once both count.
+            # The server does the addition, so nothing is read first and concurrent increments all count.
             ack = await store(
                 api.client, subject, b"", {"Nats-Incr": amount}, context.timeout, heard=api.heard
             )
@@ -248,8 +263,8 @@ async def _add(context: Context, subject: str, amount: str) -> Count:
     example="%js counter ls --stream HITS",
     records="",
     why="The stream's info lists its subjects; the last message of each holds its value.",
-    wire=lambda line: ask(
-        f"STREAM.INFO.{value_of(line, 'stream')}", {"subjects_filter": value_of(line, "subject", ">")}
+    wire=lambda context: ask(
+        f"STREAM.INFO.{value_of(context, 'stream')}", {"subjects_filter": value_of(context, "subject", ">")}
     ),
 )
 @click.argument("subject", required=False)
@@ -262,17 +277,19 @@ async def ls(context: Context, subject: str | None, stream: str | None) -> Resul
     async with context.jetstream() as api:
         if subject is None and stream is None:
             streams = [s["config"] for s in await api.pages("STREAM.LIST", "streams")]
-            counting = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
-            if len(counting) != 1:
-                what = "Which stream?" if counting else "No stream counts yet."
-                there = f"{there_are(counting)} Name one: --stream {quoted(counting[0])}" if counting else ""
+            names = sorted(s["name"] for s in streams if s.get("allow_msg_counter"))
+            if len(names) != 1:
+                problem = "Which stream?" if names else "No stream counts yet."
+                hint = f"{there_are(names)} Name one: --stream {quoted(names[0])}" if names else ""
                 raise CommandError(
-                    what, there or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
+                    problem, hint or "Make one: %js stream add HITS --subjects 'hits.>' --allow-counter"
                 )
-            stream = counting[0]
+            stream = names[0]
         config = await _stream(api, subject or ">", stream)
-        found = await Reader(api, config).lasts(subject or ">")
+        messages = await Reader(api, config).lasts(subject or ">")
     name = str(config["name"])
-    facts = [{"subject": kept.subject, "value": str(_value(kept, name))} for kept in found]
+    counters = [{"subject": message.subject, "value": str(_value(message, name))} for message in messages]
     empty = f"Stream {name} has no counter" + (f" that matches {one_line(subject)}" if subject else " yet")
-    return Listing("", ["Counter", "Value"], [[f["subject"], f["value"]] for f in facts], facts, empty=empty)
+    return Listing(
+        "", ["Counter", "Value"], [[f["subject"], f["value"]] for f in counters], counters, empty=empty
+    )

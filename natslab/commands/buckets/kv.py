@@ -1,4 +1,4 @@
-"""`nats kv`: key-value buckets."""
+"""`nats kv`: create, read, write and watch key-value buckets."""
 
 from __future__ import annotations
 
@@ -44,52 +44,66 @@ from natslab.errors import ClientError, CommandError
 KV = NATS.group("kv", help="Key-value buckets: a stream whose subjects are keys.")
 
 _EXPECTED = "Nats-Expected-Last-Subject-Sequence"
-_AT_ONCE = 100  # keys that are written together
+_AT_ONCE = 100  # keys that are deleted or purged concurrently
 
 
-def _subject(line: Context) -> str:
-    return f"$KV.{named(line)}.{value_of(line, 'key')}"
+def _subject(context: Context) -> str:
+    """Return the subject `$KV.<bucket>.<key>` of the command's arguments, for `--explain`."""
+    return f"$KV.{named(context)}.{value_of(context, 'key')}"
 
 
-def _info_wire(line: Context) -> list[str]:
-    return ask(f"STREAM.INFO.KV_{named(line)}")
+def _info_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that request the info of the bucket's stream."""
+    return ask(f"STREAM.INFO.KV_{named(context)}")
 
 
-def _read(line: Context, body: dict[str, Any]) -> list[str]:
-    return [*_info_wire(line), *ask(f"DIRECT.GET.KV_{named(line)}", body)]
+def _read(context: Context, body: dict[str, Any]) -> list[str]:
+    """Return the protocol lines, for `--explain`, that open the bucket and send a direct get with `body`."""
+    return [*_info_wire(context), *ask(f"DIRECT.GET.KV_{named(context)}", body)]
 
 
-def _message(line: Context, headers: list[tuple[str, str]], value: bytes = b"") -> list[str]:
-    return [*_info_wire(line), *frame(_subject(line), INBOX, headers, value)]
+def _message(context: Context, headers: list[tuple[str, str]], value: bytes = b"") -> list[str]:
+    """Return the protocol lines, for `--explain`, that open the bucket and publish to the key's subject."""
+    return [*_info_wire(context), *frame(_subject(context), INBOX, headers, value)]
 
 
-def _value(line: Context) -> bytes:
-    return shell_words.as_bytes(line.body if line.body is not None else line.values["value"] or "")
+def _value(context: Context) -> bytes:
+    """Return the cell body, or else the command's value argument, as bytes; empty if there is neither."""
+    return shell_words.as_bytes(context.body if context.body is not None else context.values["value"] or "")
 
 
-def _lifetime(line: Context) -> list[tuple[str, str]]:
-    ttl = line.values["ttl"]
+def _lifetime(context: Context) -> list[tuple[str, str]]:
+    """Return a list with the Nats-TTL header for the command's --ttl, or [] without that flag."""
+    ttl = context.values["ttl"]
     return [("Nats-TTL", f"{round(ttl)}s")] if ttl else []
 
 
 @contextlib.asynccontextmanager
 async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[KeyValue]:
-    """The bucket, over the connection of this line."""
+    """Yield the key-value bucket, opened on the command's connection.
+
+    With `named` false, the connection ignores the name given by --as.
+    """
     check_bucket(bucket)
     async with context.jetstream(named=named) as api:
         yield await KeyValue.open(api, bucket)
 
 
 def payload(context: Context, value: str | None) -> bytes:
-    """The value in the line or in the cell body. Raises CommandError for none, or for both."""
+    """Return the value to write: the argument or the cell body, or b"" for an empty pipe.
+
+    Raises CommandError if both or neither are given.
+    """
     if context.body is not None and value is not None:
         raise CommandError("There is a value in the line and one in the cell body.", "Use one of them.")
     empty_pipe = (
         frontend.streams_output() and sys.stdin is not None and not sys.stdin.isatty()
-    )  # an empty value
+    )  # an empty pipe is an empty value
     if context.body is None and value is None and not empty_pipe:
-        how = f"%%js {context.text.removeprefix('nats ')}"
-        raise CommandError("There is no value.", f"Write it behind the key, or in the cell body of {how}")
+        cell_magic = f"%%js {context.text.removeprefix('nats ')}"
+        raise CommandError(
+            "There is no value.", f"Write it behind the key, or in the cell body of {cell_magic}"
+        )
     return shell_words.as_bytes(context.body if context.body is not None else value or "")
 
 
@@ -102,20 +116,22 @@ def payload(context: Context, value: str | None) -> bytes:
         "A bucket is a stream named KV_<bucket> with the subjects $KV.<bucket>.>, one for each key. "
         "max_msgs_per_subject is how many values of a key it keeps; purging is done by roll-up messages."
     ),
-    wire=lambda line: created(kv_stream(named(line), fields("k", named(line), line.body, line.values))),
+    wire=lambda context: created(
+        kv_stream(named(context), fields("k", named(context), context.body, context.values))
+    ),
 )
 @click.argument("bucket")
 @configuring("k", "a")
-async def add(context: Context, bucket: str, **said: Any) -> Result:
+async def add(context: Context, bucket: str, **flags: Any) -> Result:
     """Make a bucket.
 
     The cell body may say how, in YAML or JSON: history, ttl, limit_marker_ttl, max_value_size,
     max_bytes, storage, … A bucket that is there and is exactly so is left alone.
     """
-    wanted = kv_stream(check_bucket(bucket), fields("k", bucket, context.body, said))
+    config = kv_stream(check_bucket(bucket), fields("k", bucket, context.body, flags))
     async with context.jetstream() as api:
-        made = await make(api, wanted, "bucket", bucket, "kv")
-    return BucketInfo("k", bucket, made, f"Bucket {bucket} was created")
+        stream = await make(api, config, "bucket", bucket, "kv")
+    return BucketInfo("k", bucket, stream, f"Bucket {bucket} was created")
 
 
 @KV.verb(
@@ -123,20 +139,20 @@ async def add(context: Context, bucket: str, **said: Any) -> Result:
     example="%js kv edit CONFIG --history 10",
     takes_body=True,
     why="The stream of the bucket is read, changed, and given back whole.",
-    wire=lambda line: [*_info_wire(line), *ask(f"STREAM.UPDATE.KV_{named(line)}", {"…": "…"})],
+    wire=lambda context: [*_info_wire(context), *ask(f"STREAM.UPDATE.KV_{named(context)}", {"…": "…"})],
 )
 @click.argument("bucket")
 @configuring("k", "e")
 @switch("--force", "-f", help="also when values go by it")
-async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **said: Any) -> Change:
+async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **flags: Any) -> Change:
     """Change how a bucket is; what is not said stays. A change by which values go needs -f."""
     async with opened(context, bucket) as kv:
-        wanted = apply_kv(kv.config, bucket, fields("k", bucket, context.body, said))
+        config = apply_kv(kv.config, bucket, fields("k", bucket, context.body, flags))
         if no_mirror:
-            wanted.pop("mirror", None)
-            wanted.setdefault("subjects", [f"$KV.{bucket}.>"])
-        await keep(kv.api, kv.info, wanted, f"bucket {bucket}", force)
-        after = await kv.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", wanted)
+            config.pop("mirror", None)
+            config.setdefault("subjects", [f"$KV.{bucket}.>"])
+        await keep(kv.api, kv.info, config, f"bucket {bucket}", force)
+        after = await kv.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", config)
         diff = changes(seen_as("k", kv.config), seen_as("k", after["config"]), FIELDS)
     return Change(f"Bucket {bucket}", after, diff, FIELDS, STREAM_INFO)
 
@@ -149,7 +165,7 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **sa
         "A put is a publish to the subject of the key; the sequence with which the stream stores it is the "
         "revision. Whoever writes last wins."
     ),
-    wire=lambda line: _message(line, [], _value(line)),
+    wire=lambda context: _message(context, [], _value(context)),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -162,13 +178,15 @@ async def put(context: Context, bucket: str, key: str, value: str | None) -> Wri
 
 
 def _written(bucket: str, key: str, revision: int) -> Written:
+    """Return the command result that reports the revision at which a key was written."""
     return Written(f"{bucket} > {key} revision: {revision}", bucket, key, revision)
 
 
-def _get_wire(line: Context) -> list[str]:
-    if revision := line.values["revision"]:
-        return _read(line, {"seq": revision})
-    return [*_info_wire(line), *ask(f"DIRECT.GET.KV_{named(line)}.{_subject(line)}")]
+def _get_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read a key's latest value or the given revision."""
+    if revision := context.values["revision"]:
+        return _read(context, {"seq": revision})
+    return [*_info_wire(context), *ask(f"DIRECT.GET.KV_{named(context)}.{_subject(context)}")]
 
 
 @KV.verb(
@@ -196,7 +214,7 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
         "A publish that the stream takes only if the key's subject has no message: the expected sequence is "
         "0. After a delete the mark of it is the last message, and its sequence is expected instead."
     ),
-    wire=lambda line: _message(line, [(_EXPECTED, "0"), *_lifetime(line)], _value(line)),
+    wire=lambda context: _message(context, [(_EXPECTED, "0"), *_lifetime(context)], _value(context)),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -207,17 +225,18 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
     data = payload(context, value)
     _check_ttl(ttl)
     async with opened(context, bucket) as kv:
-        made = _written(bucket, key, await kv.create(key, data, ttl or 0.0))
-        least = int(kv.config.get("subject_delete_marker_ttl") or 0)
-    # The server keeps the TTL as it is in a bucket without history.
-    if ttl and ttl * 1e9 < least and kv.config.get("max_msgs_per_subject") != 1:
-        made.notes.append(
-            f"the key lives {duration(least)}: the server raises a lifetime to the bucket's --marker-ttl."
+        result = _written(bucket, key, await kv.create(key, data, ttl or 0.0))
+        min_ttl = int(kv.config.get("subject_delete_marker_ttl") or 0)
+    # In a bucket without history, the server leaves the TTL unchanged.
+    if ttl and ttl * 1e9 < min_ttl and kv.config.get("max_msgs_per_subject") != 1:
+        result.notes.append(
+            f"the key lives {duration(min_ttl)}: the server raises a lifetime to the bucket's --marker-ttl."
         )
-    return made
+    return result
 
 
 def _check_ttl(ttl: float | None) -> None:
+    """Raise CommandError unless `ttl` is None or a whole number of seconds, at least 1."""
     if ttl is not None and (ttl < 1 or ttl != int(ttl)):
         raise CommandError("--ttl is in whole seconds, one at least.", "Write for example: --ttl 5s")
 
@@ -229,7 +248,7 @@ def _check_ttl(ttl: float | None) -> None:
         "Compare and set: the stream stores the message only if the last one on the key's subject has the "
         "revision given. Of two who read the same and write, the second is refused (10071)."
     ),
-    wire=lambda line: _message(line, [(_EXPECTED, str(line.values["revision"]))], _value(line)),
+    wire=lambda context: _message(context, [(_EXPECTED, str(context.values["revision"]))], _value(context)),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -246,10 +265,10 @@ async def update(context: Context, bucket: str, key: str, value: str, revision: 
     "rm",
     example="%js kv del CONFIG user.sue -f",
     why="A delete is a message too: empty, with the header KV-Operation: DEL. Older revisions stay.",
-    wire=lambda line: (
-        _message(line, [("KV-Operation", "DEL")])
-        if line.values["key"] is not None
-        else [*_info_wire(line), *ask(f"STREAM.DELETE.KV_{named(line)}")]
+    wire=lambda context: (
+        _message(context, [("KV-Operation", "DEL")])
+        if context.values["key"] is not None
+        else [*_info_wire(context), *ask(f"STREAM.DELETE.KV_{named(context)}")]
     ),
 )
 @click.argument("bucket")
@@ -262,11 +281,11 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
     """
     async with opened(context, bucket) as kv:
         if key is None:
-            held = 0 if force else sum(e.there for e in await kv.entries(">"))
+            count = 0 if force else sum(e.there for e in await kv.entries(">"))
             need_force(
                 force,
                 f"del without a key removes the bucket {bucket} for good, with "
-                f"{held:,} key{'s' * (held != 1)}.",
+                f"{count:,} key{'s' * (count != 1)}.",
                 command("%js kv del", bucket, flags="-f"),
             )
             await kv.api.call(f"STREAM.DELETE.{STREAM}{bucket}")
@@ -291,7 +310,9 @@ async def delete(context: Context, bucket: str, key: str | None, force: bool) ->
         "An empty message with KV-Operation: PURGE, and a header that tells the stream to roll up: what the "
         "subject had before goes away."
     ),
-    wire=lambda line: _message(line, [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"), *_lifetime(line)]),
+    wire=lambda context: _message(
+        context, [("KV-Operation", "PURGE"), ("Nats-Rollup", "sub"), *_lifetime(context)]
+    ),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -320,11 +341,12 @@ async def purge(context: Context, bucket: str, key: str, force: bool, ttl: float
 
 
 def _is_pattern(key: str) -> bool:
-    return any(word in ("*", ">") for word in key.split("."))
+    """Return whether the key contains a wildcard token (`*` or `>`)."""
+    return any(token in ("*", ">") for token in key.split("."))
 
 
 async def _of_each(
-    do: Callable[[str], Awaitable[int]],
+    operation: Callable[[str], Awaitable[int]],
     verb: str,
     done: str,
     bucket: str,
@@ -332,17 +354,21 @@ async def _of_each(
     pattern: str,
     force: bool,
 ) -> Text:
-    """Do it with every key, some at a time."""
-    many = count_of(len(keys), "key")
+    """Call `operation` (delete or purge) on each key in concurrent batches, and return a summary.
+
+    `verb` and its past participle `done` word the messages. Raises CommandError if there are keys and `force`
+    is false.
+    """
+    amount = count_of(len(keys), "key")
     need_force(
         force or not keys,
-        f"{verb} would take {many} out of bucket {bucket}.",
+        f"{verb} would take {amount} out of bucket {bucket}.",
         command(f"%js kv {verb}", bucket, pattern, flags="-f"),
     )
     for first in range(0, len(keys), _AT_ONCE):
-        await asyncio.gather(*map(do, keys[first : first + _AT_ONCE]))
+        await asyncio.gather(*map(operation, keys[first : first + _AT_ONCE]))
     return Text(
-        f"{many} of bucket {bucket} {'was' if len(keys) == 1 else 'were'} {done}", bucket=bucket, keys=keys
+        f"{amount} of bucket {bucket} {'was' if len(keys) == 1 else 'were'} {done}", bucket=bucket, keys=keys
     )
 
 
@@ -351,7 +377,7 @@ async def _of_each(
     example="%js kv history CONFIG user.sue",
     records="",
     why="Every message that the stream still has on the key's subject, oldest first.",
-    wire=lambda line: _read(line, {"seq": 1, "next_by_subj": _subject(line), "batch": 1000}),
+    wire=lambda context: _read(context, {"seq": 1, "next_by_subj": _subject(context), "batch": 1000}),
 )
 @click.argument("bucket")
 @click.argument("key")
@@ -365,9 +391,9 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
     "revert",
     example="%js kv revert CONFIG user.sue 3 --force",
     why="The value of the old revision is read and written again, as a compare-and-set.",
-    wire=lambda line: [
-        *_read(line, {"seq": line.values["revision"]}),
-        *frame(_subject(line), INBOX, [(_EXPECTED, "…")], "…".encode()),
+    wire=lambda context: [
+        *_read(context, {"seq": context.values["revision"]}),
+        *frame(_subject(context), INBOX, [(_EXPECTED, "…")], "…".encode()),
     ],
 )
 @click.argument("bucket")
@@ -377,7 +403,7 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
 async def revert(context: Context, bucket: str, key: str, revision: int, force: bool) -> Entries:
     """Write the value of an older revision again, as a new one."""
     async with opened(context, bucket) as kv:
-        kept = await kv.history(key)
+        revisions = await kv.history(key)
         if kv.config.get("max_msgs_per_subject") == 1:
             raise ClientError(
                 f"The bucket {bucket} keeps one value of a key, so there is nothing to go back to.",
@@ -389,7 +415,7 @@ async def revert(context: Context, bucket: str, key: str, revision: int, force: 
             f"revert would write {one_line(old.value, 40)!r} to {key} again.",
             command("%js kv revert", bucket, key, revision, flags="--force"),
         )
-        await kv.update(key, old.value, kept[-1].revision)
+        await kv.update(key, old.value, revisions[-1].revision)
         return Entries.history(f"History for {bucket} > {key}", await kv.history(key))
 
 
@@ -421,7 +447,7 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
     example="%js kv watch CONFIG 'user.>' --count 3",
     records="",
     why=WATCHING,
-    wire=lambda line: [*_info_wire(line), *watched(f"KV_{named(line)}", _subject(line))],
+    wire=lambda context: [*_info_wire(context), *watched(f"KV_{named(context)}", _subject(context))],
 )
 @click.argument("bucket")
 @click.argument("key", default=">")
@@ -449,9 +475,9 @@ async def watch(
     First comes the newest value of each key that matches, then every change.
     """
     check_key(key, pattern=True)
-    ways = [n for n, v in (("--history", history), ("--updates", updates), ("--revision", revision)) if v]
-    if len(ways) > 1:
-        raise CommandError(f"{' and '.join(ways)} exclude each other.", "Use one of them.")
+    modes = [n for n, v in (("--history", history), ("--updates", updates), ("--revision", revision)) if v]
+    if len(modes) > 1:
+        raise CommandError(f"{' and '.join(modes)} exclude each other.", "Use one of them.")
     async with opened(context, bucket, named=False) as kv:
         handle = Watch(context, kv, key, count or 0, deletes)
     policy = "all" if history else "new" if updates else "last_per_subject"
@@ -466,8 +492,10 @@ async def watch(
     example="%js kv ls CONFIG",
     records="",
     why="The stream's info counts its subjects; their last messages say which keys are not deleted.",
-    wire=lambda line: (
-        _read(line, {"multi_last": ["…"], "batch": 500}) if line.values["bucket"] else _info_wire(line)
+    wire=lambda context: (
+        _read(context, {"multi_last": ["…"], "batch": 500})
+        if context.values["bucket"]
+        else _info_wire(context)
     ),
 )
 @click.argument("bucket", required=False)
@@ -481,8 +509,8 @@ async def ls(
     """List the buckets, or the keys of one."""
     if bucket is None:
         async with context.jetstream() as api:
-            found = await streams_of(api, STREAM)
-        return _list(found, names)
+            streams = await streams_of(api, STREAM)
+        return _list(streams, names)
     async with opened(context, bucket) as kv:
         entries = [e for e in await kv.entries(key or ">") if e.there]
     empty = f"No keys found in bucket {bucket}" + (f" that match {key}" if key else "")
@@ -494,6 +522,7 @@ async def ls(
 
 
 def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
+    """Return a table of the key-value buckets with these stream infos, or only their names."""
     empty = "No Key-Value buckets found"
     buckets = [str(s["config"]["name"]).removeprefix(STREAM) for s in streams]
     if only_names:
@@ -514,9 +543,9 @@ def _list(streams: list[dict[str, Any]], only_names: bool) -> Listing:
         "The last message of every key is read; where it is a delete, the subject is purged, down to "
         "the mark when that is younger than 30 minutes."
     ),
-    wire=lambda line: [
-        *_info_wire(line),
-        *ask(f"STREAM.PURGE.KV_{named(line)}", {"filter": f"$KV.{named(line)}.…", "keep": 1}),
+    wire=lambda context: [
+        *_info_wire(context),
+        *ask(f"STREAM.PURGE.KV_{named(context)}", {"filter": f"$KV.{named(context)}.…", "keep": 1}),
     ],
 )
 @click.argument("bucket")
@@ -530,5 +559,7 @@ async def compact(context: Context, bucket: str, force: bool) -> Text:
             command("%js kv compact", bucket, flags="-f"),
         )
         keys, removed = await kv.compact()
-    what = f"{removed:,} old value{'s' * (removed != 1)} of {len(keys):,} deleted key{'s' * (len(keys) != 1)}"
-    return Text(f"Removed {what} from bucket {bucket}", bucket=bucket, keys=keys, removed=removed)
+    summary = (
+        f"{removed:,} old value{'s' * (removed != 1)} of {len(keys):,} deleted key{'s' * (len(keys) != 1)}"
+    )
+    return Text(f"Removed {summary} from bucket {bucket}", bucket=bucket, keys=keys, removed=removed)

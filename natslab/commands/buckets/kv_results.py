@@ -1,4 +1,4 @@
-"""What the verbs of key-value buckets return; the text has no times, the attributes have."""
+"""Results of the `nats kv` commands. Timestamps are in the attributes but not in the text."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from typing import Any
 from natslab.clients.keyvalue import PUT, Entry
 from natslab.commands.common.results import Result, Rows, Text, one_line, plain
 
-_LONGEST = 10_000  # characters of a value that stands alone
-_CELL = 40  # of one in a table
+_LONGEST = 10_000  # characters of a value shown on its own
+_CELL = 40  # characters of a value in a table
 
 
 def shown(entry: Entry, limit: int = _CELL) -> str:
-    """Its value in a cell; nothing for a mark."""
+    """Return the entry's value as one line of at most `limit` characters; "" for a delete or purge marker."""
     return one_line(entry.value, limit) if entry.operation == PUT else ""
 
 
 def facts(entry: Entry) -> dict[str, Any]:
-    """For JSON."""
+    """Return the entry as a JSON-ready dict; delete and purge markers have no "value"."""
     return {
         "bucket": entry.bucket,
         "key": entry.key,
@@ -31,7 +31,7 @@ def facts(entry: Entry) -> dict[str, Any]:
 
 
 class Value(Result):
-    """One value: `.value` is bytes, `.text_value` a text; `.revision`, `.operation`, `.created`, `.key`."""
+    """The result of `kv get`: `.value` (bytes), `.text_value`, `.key`, `.revision` and `.created`."""
 
     def __init__(self, entry: Entry, raw: bool = False) -> None:
         super().__init__()
@@ -40,45 +40,45 @@ class Value(Result):
 
     @property
     def bucket(self) -> str:
-        """The bucket."""
+        """The name of the bucket."""
         return self.entry.bucket
 
     @property
     def key(self) -> str:
-        """The key."""
+        """The key that was read."""
         return self.entry.key
 
     @property
     def value(self) -> bytes:
-        """The value."""
+        """The stored value as bytes."""
         return self.entry.value
 
     @property
     def text_value(self) -> str:
-        """The value as text."""
+        """The stored value decoded as text."""
         return self.entry.text
 
     @property
     def revision(self) -> int:
-        """Its revision: the sequence in the bucket's stream."""
+        """The value's revision, which is its sequence in the bucket's stream."""
         return self.entry.revision
 
     @property
     def operation(self) -> str:
-        """PUT."""
+        """The operation that wrote the entry; always PUT."""
         return self.entry.operation
 
     @property
     def created(self) -> datetime.datetime:
-        """When it was written."""
+        """The time at which the value was written."""
         return self.entry.created
 
     def raw_bytes(self) -> bytes | None:
-        """The value as it is stored."""
+        """Return the exact stored bytes with --raw, otherwise None."""
         return self.value if self.raw else None
 
     def text(self) -> str:
-        """Where it is, and the value; with --raw only the value."""
+        """Return bucket, key, revision and value, or with --raw only the value; long values are truncated."""
         value = plain(self.entry.text)
         if len(value) > _LONGEST:
             value = value[: _LONGEST - 1] + "…"
@@ -87,15 +87,15 @@ class Value(Result):
         return f"{self.bucket} > {self.key} revision: {self.revision}\n\n{value}"
 
     def json(self) -> Any:
-        """Everything."""
+        """Return the entry as a dict with bucket, key, revision, operation, created and value."""
         return facts(self.entry)
 
 
 class Written(Text):
-    """What was written to a key: `.bucket`, `.key`, `.revision`, `.operation`."""
+    """The result of a write to a key: `.bucket`, `.key`, `.revision`, `.operation`."""
 
-    def __init__(self, words: str, bucket: str, key: str, revision: int, operation: str = PUT) -> None:
-        super().__init__(words, bucket=bucket, key=key, revision=revision, operation=operation)
+    def __init__(self, text: str, bucket: str, key: str, revision: int, operation: str = PUT) -> None:
+        super().__init__(text, bucket=bucket, key=key, revision=revision, operation=operation)
         self.bucket = bucket
         self.key = key
         self.revision = revision
@@ -103,7 +103,10 @@ class Written(Text):
 
 
 class Entries(Rows):
-    """Revisions as a table; iterating gives each: `.key`, `.value`, `.revision`, `.operation`, `.created`."""
+    """A table of key-value entries.
+
+    Iterating and indexing give Entry objects with `.key`, `.value`, `.revision`, `.operation` and `.created`.
+    """
 
     def __init__(
         self, title: str, columns: list[str], rows: list[list[str]], entries: list[Entry], empty: str = ""
@@ -113,13 +116,13 @@ class Entries(Rows):
 
     @classmethod
     def history(cls, title: str, entries: list[Entry]) -> Entries:
-        """All revisions of a key."""
+        """Return a table of a key's revisions, with the operation, length and value of each."""
         rows = [[e.key, str(e.revision), e.operation, f"{len(e.value):,}", shown(e)] for e in entries]
         return cls(title, ["Key", "Revision", "Op", "Length", "Value"], rows, entries)
 
     @property
     def keys(self) -> list[str]:
-        """The keys."""
+        """The key of each entry, in table order."""
         return [e.key for e in self.entries]
 
     def __iter__(self) -> Iterator[Entry]:
@@ -130,11 +133,11 @@ class Entries(Rows):
 
 
 class Keys(Entries):
-    """Only keys, one a line."""
+    """Key-value entries that are shown as a plain list of their keys."""
 
     def __init__(self, entries: list[Entry], empty: str) -> None:
         super().__init__("", ["Key"], [[e.key] for e in entries], entries, empty)
 
     def text(self) -> str:
-        """One a line."""
+        """Return one key per line, or the `empty` message if there are none."""
         return "\n".join(map(one_line, self.keys)) or self.empty

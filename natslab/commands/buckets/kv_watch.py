@@ -1,4 +1,4 @@
-"""What `kv watch` returns: every change of a bucket, while it goes on in the background."""
+"""The handle that `kv watch` returns, which collects a bucket's changes in the background."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from natslab.commands.jobs.stream_readers import Ordered, Reader, Start
 
 
 class Watch(Handle):
-    """The changes of a bucket: `.entries`, each with key, value, revision, operation."""
+    """A background watch on a bucket; each of `.entries` has a key, value, revision and operation."""
 
     def __init__(self, context: Context, kv: KeyValue, key: str, limit: int, deletes: bool) -> None:
         super().__init__(context, "watch", f"kv watch {kv.name}" + (f" {key}" if key != ">" else ""), limit)
@@ -31,21 +31,22 @@ class Watch(Handle):
 
     @property
     def entries(self) -> list[Entry]:
-        """What came so far, in order (at most the newest 100 000)."""
+        """The entries received so far, oldest first (at most the newest 100,000)."""
         return list(self._entries)
 
     async def follow(self, policy: str, revision: int = 0) -> None:
-        """Begin: `policy` is a consumer's deliver policy; with `revision`, from that one on."""
+        """Start watching in the background, from `revision` or, if that is 0, by deliver `policy`."""
         start = Start("by_start_sequence" if revision else policy, (self._prefix + self._key,))
         if revision:
             start.more["opt_start_seq"] = revision
 
-        async def make(_api: Api) -> Reader:
+        async def make_reader(_api: Api) -> Reader:
             return Ordered(self._place, self._stream, start)
 
-        await self.read(make)
+        await self.read(make_reader)
 
     async def _got(self, message: Message) -> None:
+        """Record a delivered message as an entry; markers are skipped unless deletes are watched."""
         assert isinstance(message, StreamMessage)
         entry = Entry(
             self.bucket,
@@ -57,29 +58,31 @@ class Watch(Handle):
             await super()._got(message)
 
     def _lead(self) -> str:
+        """Return the heading, which names the watch and counts its entries."""
         return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
     def _row(self, _message: Message, number: int) -> list[str]:
+        """Return the cells [operation and key, revision and value] of entry `number`, counted from 1."""
         entry = self._entries[number - 1 - (self.count - len(self._entries))]
-        said = f"revision {entry.revision}"
+        detail = f"revision {entry.revision}"
         if entry.operation == PUT:
-            said += f": {shown(entry, 200)}"
-        return [f"{entry.operation} {entry.key}", said]
+            detail += f": {shown(entry, 200)}"
+        return [f"{entry.operation} {entry.key}", detail]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """The newest ones."""
+        """Return the column names and the rows of the newest entries."""
         _, rows = super().table()
         return ["#", "Key", "Value"], rows
 
     def json(self) -> Any:
-        """What it does and every entry it keeps."""
-        said: dict[str, Any] = super().json()
-        del said["messages"]
-        return {**said, "bucket": self.bucket, "entries": [facts(e) for e in self.entries]}
+        """Return the handle's status, the bucket's name and all retained entries as a dict."""
+        status: dict[str, Any] = super().json()
+        del status["messages"]
+        return {**status, "bucket": self.bucket, "entries": [facts(e) for e in self.entries]}
 
 
 def when(message: StreamMessage) -> datetime.datetime:
-    """When a message that was delivered was stored."""
-    # The reply subject of a delivery says when the message was stored, in nanoseconds.
+    """Return the UTC time at which the stream stored a delivered message."""
+    # A delivery's reply subject contains the storage time in nanoseconds.
     tokens = message.reply.split(".")
     return datetime.datetime.fromtimestamp(int(tokens[-2]) / 1e9, datetime.UTC)

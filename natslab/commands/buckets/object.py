@@ -1,4 +1,4 @@
-"""`nats object`: object stores."""
+"""`nats object`: create object stores, and store, fetch and watch their objects."""
 
 from __future__ import annotations
 
@@ -51,18 +51,22 @@ OBJECT = NATS.group("object", "obj", help="Object stores: files cut into message
 PROGRESS = switch("--progress", default=True, help="accepted; nothing is drawn here")
 
 
-def _info_wire(line: Context) -> list[str]:
-    return ask(f"STREAM.INFO.OBJ_{named(line)}")
+def _info_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that request the info of the store's stream."""
+    return ask(f"STREAM.INFO.OBJ_{named(context)}")
 
 
-def _parts(line: Context) -> tuple[str, str]:
-    """The subjects of an object's chunks, and that of its description."""
-    return f"$O.{named(line)}.C.…", f"$O.{named(line)}.M.…"
+def _parts(context: Context) -> tuple[str, str]:
+    """Return (chunk subject, metadata subject) of an object, with placeholders, for `--explain`."""
+    return f"$O.{named(context)}.C.…", f"$O.{named(context)}.M.…"
 
 
 @contextlib.asynccontextmanager
 async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncIterator[ObjectStore]:
-    """The object store, over the connection of this line."""
+    """Yield the object store, opened on the command's connection.
+
+    With `named` false, the connection ignores the name given by --as.
+    """
     check_bucket(bucket, "object store")
     async with context.jetstream(named=named) as api:
         yield await ObjectStore.open(api, bucket)
@@ -76,19 +80,21 @@ async def opened(context: Context, bucket: str, *, named: bool = True) -> AsyncI
         "An object store is a stream named OBJ_<bucket>: the chunks of an object are messages on "
         "$O.<bucket>.C.<id>, its description is the last message on $O.<bucket>.M.<name in base64>."
     ),
-    wire=lambda line: created(object_stream(named(line), fields("o", named(line), line.body, line.values))),
+    wire=lambda context: created(
+        object_stream(named(context), fields("o", named(context), context.body, context.values))
+    ),
 )
 @click.argument("bucket")
 @configuring("o", "a")
-async def add(context: Context, bucket: str, **said: Any) -> Result:
+async def add(context: Context, bucket: str, **flags: Any) -> Result:
     """Make an object store.
 
     The cell body may say how, in YAML or JSON: description, ttl, max_bytes, storage, …
     """
-    wanted = object_stream(check_bucket(bucket, "object store"), fields("o", bucket, context.body, said))
+    config = object_stream(check_bucket(bucket, "object store"), fields("o", bucket, context.body, flags))
     async with context.jetstream() as api:
-        made = await make(api, wanted, "object store", bucket, "object")
-    return BucketInfo("o", bucket, made, f"Object store {bucket} was created")
+        stream = await make(api, config, "object store", bucket, "object")
+    return BucketInfo("o", bucket, stream, f"Object store {bucket} was created")
 
 
 @OBJECT.verb(
@@ -96,27 +102,28 @@ async def add(context: Context, bucket: str, **said: Any) -> Result:
     example="%js object edit FILES --ttl 1h",
     takes_body=True,
     why="The stream of the store is read, changed, and given back whole.",
-    wire=lambda line: [*_info_wire(line), *ask(f"STREAM.UPDATE.OBJ_{named(line)}", {"…": "…"})],
+    wire=lambda context: [*_info_wire(context), *ask(f"STREAM.UPDATE.OBJ_{named(context)}", {"…": "…"})],
 )
 @click.argument("bucket")
 @configuring("o", "e")
 @switch("--force", "-f", help="also when objects go by it")
-async def edit(context: Context, bucket: str, force: bool, **said: Any) -> Change:
+async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
     """Change how an object store is; what is not said stays. A change by which objects go needs -f."""
     async with opened(context, bucket) as objects:
-        wanted = apply_object(objects.config, fields("o", bucket, context.body, said))
-        await keep(objects.api, objects.info, wanted, f"object store {bucket}", force)
-        after = await objects.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", wanted)
+        config = apply_object(objects.config, fields("o", bucket, context.body, flags))
+        await keep(objects.api, objects.info, config, f"object store {bucket}", force)
+        after = await objects.api.call(f"STREAM.UPDATE.{STREAM}{bucket}", config)
         diff = changes(seen_as("o", objects.config), seen_as("o", after["config"]), FIELDS)
     return Change(f"Object store {bucket}", after, diff, FIELDS, STREAM_INFO)
 
 
-def _put_wire(line: Context) -> list[str]:
-    chunks, description = _parts(line)
+def _put_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that publish an object's chunks and metadata."""
+    chunks, meta = _parts(context)
     return [
-        *_info_wire(line),
+        *_info_wire(context),
         f"(for each chunk) PUB {chunks} {INBOX} <bytes>",
-        *frame(description, INBOX, [("Nats-Rollup", "sub")], "{…}".encode()),
+        *frame(meta, INBOX, [("Nats-Rollup", "sub")], "{…}".encode()),
     ]
 
 
@@ -154,8 +161,10 @@ async def put(
     if from_stdin and name is None:
         raise CommandError("An object from standard input needs a name.", "Add --name NAME, or name a file.")
     if (file is None) == (context.body is None) and not from_stdin:
-        what = "no file" if file is None else "a file in the line and a content in the cell body"
-        raise CommandError(f"There is {what}.", "Name a file; or write the content in the cell, with --name.")
+        problem = "no file" if file is None else "a file in the line and a content in the cell body"
+        raise CommandError(
+            f"There is {problem}.", "Name a file; or write the content in the cell, with --name."
+        )
     if name is None and file is None:
         raise CommandError("What is in the cell body has no name.", "Add --name notes.txt")
     if chunk_size is not None and chunk_size < 1:
@@ -164,31 +173,36 @@ async def put(
     headers = dict(map(header_of, header))
     async with opened(context, bucket) as objects:
         chunk = chunk_size or objects.chunk
-        available = await objects.find(name)
-        if available is not None and not available.deleted:
+        existing = await objects.find(name)
+        if existing is not None and not existing.deleted:
             need_force(
                 force,
-                f"put would replace {one_line(name, 60)} of {bucket} ({available.size:,} bytes).",
+                f"put would replace {one_line(name, 60)} of {bucket} ({existing.size:,} bytes).",
                 "the same line with -f",
             )
         if file is not None:
             with _reading(file) as pieces:
-                made = await objects.put(
+                stored = await objects.put(
                     name, pieces(chunk), description=description or "", headers=headers, chunk=chunk
                 )
         elif from_stdin:
-            made = await objects.put(
+            stored = await objects.put(
                 name, _stdin_chunks(chunk), description=description or "", headers=headers, chunk=chunk
             )
         else:
             data = shell_words.as_bytes(context.body or "")
-            cut = (data[i : i + chunk] for i in range(0, len(data), chunk))
-            made = await objects.put(name, cut, description=description or "", headers=headers, chunk=chunk)
-    return ObjectFacts(made)
+            chunks = (data[i : i + chunk] for i in range(0, len(data), chunk))
+            stored = await objects.put(
+                name, chunks, description=description or "", headers=headers, chunk=chunk
+            )
+    return ObjectFacts(stored)
 
 
 async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
-    """Read standard input on a thread, so that a slow pipe blocks neither the connection nor Ctrl-C."""
+    """Yield standard input in pieces of `chunk` bytes. Raises ClientError if it cannot be read.
+
+    It is read on a thread, so that a slow pipe blocks neither the connection nor Ctrl-C.
+    """
     try:
         while piece := await asyncio.to_thread(sys.stdin.buffer.read, chunk):
             yield piece
@@ -197,17 +211,23 @@ async def _stdin_chunks(chunk: int) -> AsyncIterator[bytes]:
 
 
 def _named(file: Path | None) -> str:
+    """Return the default object name for a file: its normalised path."""
     return os.path.normpath(str(file))
 
 
 @contextlib.contextmanager
 def _reading(path: Path) -> Iterator[Any]:
+    """Open a file and yield a function that takes a chunk size and iterates over the file's chunks.
+
+    Raises CommandError if the file cannot be opened.
+    """
     try:
         file = path.open("rb")
     except OSError as e:
         raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
 
-    def pieces(chunk: int) -> Iterator[bytes]:
+    def read_chunks(chunk: int) -> Iterator[bytes]:
+        """Yield the file's contents in pieces of `chunk` bytes. Raises ClientError on a read error."""
         while True:
             try:
                 piece = file.read(chunk)
@@ -218,14 +238,15 @@ def _reading(path: Path) -> Iterator[Any]:
             yield piece
 
     with file:
-        yield pieces
+        yield read_chunks
 
 
-def _get_wire(line: Context) -> list[str]:
-    (chunks, description), stream = _parts(line), f"OBJ_{named(line)}"
+def _get_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read an object's metadata and chunks."""
+    (chunks, meta), stream = _parts(context), f"OBJ_{named(context)}"
     return [
-        *_info_wire(line),
-        *ask(f"DIRECT.GET.{stream}.{description}"),
+        *_info_wire(context),
+        *ask(f"DIRECT.GET.{stream}.{meta}"),
         *ask(f"DIRECT.GET.{stream}", {"seq": 1, "next_by_subj": chunks, "batch": 64}),
     ]
 
@@ -253,12 +274,12 @@ async def get(
     Without --output the file is in the current folder and has the last part of the object's name.
     """
     async with opened(context, bucket) as objects:
-        found = await objects.get(file)
-        source, target = objects, found
-        link = (found.facts.get("options") or {}).get("link")
+        entry = await objects.get(file)
+        source, target = objects, entry
+        link = (entry.facts.get("options") or {}).get("link")
         if link:
             source, target = await _linked(objects, link)
-        path = _target(found, output)
+        path = _target(entry, output)
         if path.exists() or path.is_symlink():
             need_force(force, f"get would replace the file {path.name}.", "the same line with -f")
         await _save(source, target, path)
@@ -266,6 +287,10 @@ async def get(
 
 
 async def _linked(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectStore, ObjectInfo]:
+    """Return the store and the info of the object that `link` points to.
+
+    Raises ClientError for a link to a whole store.
+    """
     if not link.get("name"):
         raise ClientError(
             f"It is a link to the object store {link.get('bucket')}, not to an object.",
@@ -275,19 +300,23 @@ async def _linked(objects: ObjectStore, link: dict[str, Any]) -> tuple[ObjectSto
     return source, await source.get(str(link["name"]))
 
 
-def _target(found: ObjectInfo, output: Path | None) -> Path:
+def _target(entry: ObjectInfo, output: Path | None) -> Path:
+    """Return `output`, or if that is a folder or None, a path in it named after the object's last component.
+
+    None means the current folder. Raises CommandError if the object's name is not a usable file name.
+    """
     if output is not None and not output.is_dir():
         return output
-    # The name is foreign: only its last part, so that nothing lands anywhere else.
-    name = found.name.replace("\\", "/").rpartition("/")[2]
+    # The name is untrusted: use only its last component, so the file stays in the folder.
+    name = entry.name.replace("\\", "/").rpartition("/")[2]
     if name in ("", ".", "..") or not name.isprintable():
         raise CommandError(
-            f"{one_line(found.name, 60)!r} cannot be the name of a file.", "Name one: --output FILE"
+            f"{one_line(entry.name, 60)!r} cannot be the name of a file.", "Name one: --output FILE"
         )
     return (output or Path()) / name
 
 
-async def _save(objects: ObjectStore, found: ObjectInfo, path: Path) -> None:
+async def _save(objects: ObjectStore, entry: ObjectInfo, path: Path) -> None:
     """Write the object to `path`, which changes only once the digest has been verified."""
     if not path.parent.is_dir():
         raise CommandError(
@@ -297,19 +326,20 @@ async def _save(objects: ObjectStore, found: ObjectInfo, path: Path) -> None:
     try:
         # The object's name is untrusted, so a link of that name must not redirect the write.
         with rewriting(path, 0o600, follow_link=False) as file:
-            async for piece in objects.read(found):
+            async for piece in objects.read(entry):
                 file.write(piece)
     except OSError as e:
         raise ClientError(f"{str(path)!r} cannot be written: {e.strerror}.", "Name another file.") from None
 
 
-def _delete_wire(line: Context) -> list[str]:
-    (chunks, description), stream = _parts(line), f"OBJ_{named(line)}"
-    if line.values["file"] is None:
-        return [*_info_wire(line), *ask(f"STREAM.DELETE.{stream}")]
+def _delete_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that delete an object, or the store if none is named."""
+    (chunks, meta), stream = _parts(context), f"OBJ_{named(context)}"
+    if context.values["file"] is None:
+        return [*_info_wire(context), *ask(f"STREAM.DELETE.{stream}")]
     return [
-        *_info_wire(line),
-        *frame(description, INBOX, [("Nats-Rollup", "sub")], '{…, "deleted": true}'.encode()),
+        *_info_wire(context),
+        *frame(meta, INBOX, [("Nats-Rollup", "sub")], '{…, "deleted": true}'.encode()),
         *ask(f"STREAM.PURGE.{stream}", {"filter": chunks}),
     ]
 
@@ -335,10 +365,10 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
             )
             await objects.api.call(f"STREAM.DELETE.{STREAM}{bucket}")
             return Text(f"Object store {bucket} was removed", bucket=bucket)
-        found = await objects.get(file)
+        entry = await objects.get(file)
         need_force(
             force,
-            f"del would delete {one_line(file, 60)} of {bucket} ({found.size:,} bytes).",
+            f"del would delete {one_line(file, 60)} of {bucket} ({entry.size:,} bytes).",
             "the same line with -f",
         )
         await objects.delete(file)
@@ -405,9 +435,9 @@ async def ls(context: Context, bucket: str | None, names: bool) -> Result:
     "seal",
     example="%js object seal FILES -f",
     why="An update that says sealed: from then on nothing is added, changed or removed.",
-    wire=lambda line: [
-        *_info_wire(line),
-        *ask(f"STREAM.UPDATE.OBJ_{named(line)}", {"…": "…", "sealed": True}),
+    wire=lambda context: [
+        *_info_wire(context),
+        *ask(f"STREAM.UPDATE.OBJ_{named(context)}", {"…": "…", "sealed": True}),
     ],
 )
 @click.argument("bucket")
@@ -429,7 +459,10 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
     example="%js object watch FILES --count 1",
     records="",
     why=WATCHING,
-    wire=lambda line: [*_info_wire(line), *watched(f"OBJ_{named(line)}", f"$O.{named(line)}.M.>")],
+    wire=lambda context: [
+        *_info_wire(context),
+        *watched(f"OBJ_{named(context)}", f"$O.{named(context)}.M.>"),
+    ],
 )
 @click.argument("bucket")
 @flag("--count", type=COUNT, help="end after so many")

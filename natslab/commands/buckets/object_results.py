@@ -1,4 +1,4 @@
-"""What the verbs of object stores return; the text has no times, the attributes have."""
+"""Results of the `nats object` commands. Timestamps are in the attributes but not in the text."""
 
 from __future__ import annotations
 
@@ -11,74 +11,78 @@ from natslab.commands.common.info import Info, Pairs
 from natslab.commands.common.results import Rows, Text, one_line
 
 
-def bytes_of(found: ObjectInfo) -> str:
-    """Size and chunks, as words."""
-    return f"{size(found.size)} in {found.chunks:,} chunk{'s' * (found.chunks != 1)}"
+def bytes_of(info: ObjectInfo) -> str:
+    """Return an object's size and chunk count as text, in the form "<size> in 3 chunks"."""
+    return f"{size(info.size)} in {info.chunks:,} chunk{'s' * (info.chunks != 1)}"
 
 
 class ObjectFacts(Info):
-    """One object: `.name`, `.size`, `.chunks`, `.digest`, …; `.object` has it all."""
+    """The details of one object: `.name`, `.size`, `.chunks`, `.digest`, …; `.object` is its ObjectInfo."""
 
-    def __init__(self, found: ObjectInfo) -> None:
-        super().__init__({**found.facts, "modified": found.modified.isoformat()})
-        self.object = found
+    def __init__(self, info: ObjectInfo) -> None:
+        super().__init__({**info.facts, "modified": info.modified.isoformat()})
+        self.object = info
 
     @property
     def title(self) -> str:
-        """Whose information it is."""
-        found = self.object
-        return f"Object information for {found.bucket} > {one_line(found.name)}"
+        """The heading, which names the store and the object."""
+        info = self.object
+        return f"Object information for {info.bucket} > {one_line(info.name)}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Description, size, chunks, digest, headers."""
-        found = self.object
-        exact = f" ({found.size:,} bytes)" if found.size >= 1024 else ""
+        """Return one untitled section with the object's description, size, chunks, digest and headers."""
+        info = self.object
+        exact = f" ({info.size:,} bytes)" if info.size >= 1024 else ""
         rows = [
-            ("Description", found.description),
-            ("Size", size(found.size) + exact),
-            ("Chunks", f"{found.chunks:,}"),
-            ("Digest", f"SHA-256 {found.sha256}" if found.sha256 else ""),
+            ("Description", info.description),
+            ("Size", size(info.size) + exact),
+            ("Chunks", f"{info.chunks:,}"),
+            ("Digest", f"SHA-256 {info.sha256}" if info.sha256 else ""),
         ]
-        rows += [(f"Header {k}", v) for k, v in sorted(found.headers.items())]
+        rows += [(f"Header {k}", v) for k, v in sorted(info.headers.items())]
         return {"": [(name, value) for name, value in rows if value]}
 
 
 class Saved(Text):
-    """What was written: `.path`, `.object`, `.size`."""
+    """The result of `object get`: the file's `.path`, its `.size` in bytes, and the `.object` info."""
 
-    def __init__(self, found: ObjectInfo, path: Path) -> None:
+    def __init__(self, info: ObjectInfo, path: Path) -> None:
         super().__init__(
-            f"Wrote {bytes_of(found)} to {one_line(path.name)}",
-            bucket=found.bucket,
-            name=found.name,
+            f"Wrote {bytes_of(info)} to {one_line(path.name)}",
+            bucket=info.bucket,
+            name=info.name,
             path=str(path),
-            size=found.size,
-            digest=found.digest,
+            size=info.size,
+            digest=info.digest,
         )
-        self.object = found
+        self.object = info
         self.path = path
-        self.size = found.size
+        self.size = info.size
 
 
 class Objects(Rows):
-    """The objects of a store; iterating gives each: `.name`, `.size`, `.chunks`, `.digest`, `.modified`."""
+    """A table of a store's objects.
 
-    def __init__(self, bucket: str, found: list[ObjectInfo], only_names: bool) -> None:
+    Iterating and indexing give ObjectInfo objects with `.name`, `.size`, `.chunks`, `.digest` and
+    `.modified`.
+    """
+
+    def __init__(self, bucket: str, objects: list[ObjectInfo], only_names: bool) -> None:
         columns = ["Name"] if only_names else ["Name", "Size"]
-        rows = [[o.name] if only_names else [o.name, size(o.size)] for o in found]
+        rows = [[o.name] if only_names else [o.name, size(o.size)] for o in objects]
         super().__init__(
-            "" if only_names else f"Contents of {bucket}", columns, rows, [o.facts for o in found]
+            "" if only_names else f"Contents of {bucket}", columns, rows, [o.facts for o in objects]
         )
-        self.objects = found
+        self.objects = objects
         self._only_names = only_names
 
     @property
     def names(self) -> list[str]:
-        """The names."""
+        """The name of each object, in table order."""
         return [o.name for o in self.objects]
 
     def text(self) -> str:
-        """The table, the names one a line, or that there are none."""
+        """Return the table, or with --names one name per line; "No entries found" if the store is empty."""
         if not self.objects:
             return "No entries found"
         return "\n".join(map(one_line, self.names)) if self._only_names else super().text()

@@ -1,4 +1,4 @@
-"""What `object watch` returns: every change of an object store, while it goes on in the background."""
+"""The handle that `object watch` returns, which collects a store's changes in the background."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from natslab.errors import ClientError
 
 
 class ObjectWatch(Handle):
-    """The changes of an object store: `.entries`, each with name, size, deleted."""
+    """A background watch on an object store; each of `.entries` has a name, size and deleted flag."""
 
     def __init__(self, context: Context, objects: ObjectStore, limit: int) -> None:
         super().__init__(context, "watch", f"object watch {objects.name}", limit)
@@ -29,44 +29,47 @@ class ObjectWatch(Handle):
 
     @property
     def entries(self) -> list[ObjectInfo]:
-        """What came so far, in order (at most the newest 100 000)."""
+        """The object infos received so far, oldest first (at most the newest 100,000)."""
         return list(self._entries)
 
     async def follow(self) -> None:
-        """Begin."""
+        """Start watching in the background: first the latest info of each object, then every change."""
         start = Start("last_per_subject", (f"$O.{self.bucket}.M.>",))
 
-        async def make(_api: Api) -> Reader:
+        async def make_reader(_api: Api) -> Reader:
             return Ordered(self._place, str(self._objects.config["name"]), start)
 
-        await self.read(make)
+        await self.read(make_reader)
 
     async def _got(self, message: Message) -> None:
+        """Record a delivered metadata message as an entry; one that cannot be parsed is ignored."""
         assert isinstance(message, StreamMessage)
-        kept = Kept(message.subject, message.seq, message.data, message.headers, when(message))
+        stored = Kept(message.subject, message.seq, message.data, message.headers, when(message))
         try:
-            entry = self._objects.described(kept)
+            entry = self._objects.described(stored)
         except ClientError:
-            return  # somebody wrote there what describes no object
+            return  # the message is not valid object metadata
         self._entries.append(entry)
         await super()._got(message)
 
     def _lead(self) -> str:
+        """Return the heading, which names the watch and counts its entries."""
         return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
     def _row(self, _message: Message, number: int) -> list[str]:
+        """Return the cells [operation and name, size] of entry `number`, counted from 1."""
         entry = self._entries[number - 1 - (self.count - len(self._entries))]
         if entry.deleted:
             return [f"DEL {one_line(entry.name)}", ""]
         return [f"PUT {one_line(entry.name)}", bytes_of(entry)]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """The newest ones."""
+        """Return the column names and the rows of the newest entries."""
         _, rows = super().table()
         return ["#", "Object", "Size"], rows
 
     def json(self) -> Any:
-        """What it does and every entry it keeps."""
-        said: dict[str, Any] = super().json()
-        del said["messages"]
-        return {**said, "bucket": self.bucket, "entries": [e.facts for e in self.entries]}
+        """Return the handle's status, the store's name and all retained entries as a dict."""
+        status: dict[str, Any] = super().json()
+        del status["messages"]
+        return {**status, "bucket": self.bucket, "entries": [e.facts for e in self.entries]}
