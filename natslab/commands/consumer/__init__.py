@@ -1,1 +1,1 @@
-"""Consumers: made, changed, read, shown."""
+"""`nats consumer`: create, change, inspect and read from JetStream consumers."""

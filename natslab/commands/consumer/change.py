@@ -1,4 +1,4 @@
-"""`nats consumer`: remove, reset, pause, resume, unpin."""
+"""`nats consumer rm|reset|pause|resume|unpin`: commands that change a consumer's state."""
 
 from __future__ import annotations
 
@@ -20,17 +20,21 @@ from natslab.errors import CommandError
 
 
 async def _call(
-    api: Api, what: str, stream: str, consumer: str, body: dict[str, Any] | None = None
+    api: Api, operation: str, stream: str, consumer: str, body: dict[str, Any] | None = None
 ) -> dict[str, Any]:
+    """Send the API request `CONSUMER.<operation>.<stream>.<consumer>` and return the response.
+
+    Raises an error that names what is missing if the stream or consumer does not exist.
+    """
     try:
-        return await api.call(f"CONSUMER.{what}.{stream}.{consumer}", body)
+        return await api.call(f"CONSUMER.{operation}.{stream}.{consumer}", body)
     except JetStreamError as e:
         raise await missing(api, stream, consumer, e) from None
 
 
-def _holds(about: dict[str, Any]) -> str:
-    """What a consumer knows that nobody else does."""
-    n, floor = about["num_ack_pending"], about["ack_floor"]["stream_seq"]
+def _holds(state: dict[str, Any]) -> str:
+    """Return a phrase with the consumer's ack floor and pending acks, for a warning about losing them."""
+    n, floor = state["num_ack_pending"], state["ack_floor"]["stream_seq"]
     waiting = f"{n:,} message{'s' if n != 1 else ''} waiting for an ack"
     return f"its place (ack floor {floor:,}) and {waiting}"
 
@@ -44,7 +48,7 @@ def _holds(about: dict[str, Any]) -> str:
         "The server forgets the consumer with all it knows. The messages stay in the stream, unless only "
         "this consumer's interest kept them."
     ),
-    wire=lambda line: ask(f"CONSUMER.DELETE.{named(line)}"),
+    wire=lambda context: ask(f"CONSUMER.DELETE.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -53,10 +57,10 @@ async def rm(context: Context, stream: str | None, consumer: str | None, force: 
     """Remove a consumer, with what it knows of handed out and acknowledged messages."""
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
-        about = await info(api, stream, consumer)
+        state = await info(api, stream, consumer)
         need_force(
             force,
-            f"rm would remove consumer {consumer} with {_holds(about)}.",
+            f"rm would remove consumer {consumer} with {_holds(state)}.",
             command("%js consumer rm", stream, consumer, flags="-f"),
         )
         await _call(api, "DELETE", stream, consumer)
@@ -66,6 +70,7 @@ async def rm(context: Context, stream: str | None, consumer: str | None, force: 
 
 
 def _from(sequence: int | None) -> dict[str, Any] | None:
+    """Return the body of a reset request to `sequence`, or None (reset to the ack floor) for None or 0."""
     return {"seq": sequence} if sequence else None
 
 
@@ -76,7 +81,7 @@ def _from(sequence: int | None) -> dict[str, Any] | None:
         "The consumer forgets what it handed out and goes on from its ack floor, or from the sequence that "
         "is named. Acks that are still on their way are ignored."
     ),
-    wire=lambda line: ask(f"CONSUMER.RESET.{named(line)}", _from(line.values["sequence"])),
+    wire=lambda context: ask(f"CONSUMER.RESET.{named(context)}", _from(context.values["sequence"])),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -88,11 +93,11 @@ async def reset(
     """Let a consumer forget what it handed out, and go on from its ack floor or from a sequence."""
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
-        about = await info(api, stream, consumer)
+        state = await info(api, stream, consumer)
         flags = f"--sequence {sequence} -f" if sequence else "-f"
         need_force(
             force,
-            f"reset would make {consumer} forget {_holds(about)}.",
+            f"reset would make {consumer} forget {_holds(state)}.",
             command("%js consumer reset", stream, consumer, flags=flags),
         )
         after = await _call(api, "RESET", stream, consumer, _from(sequence))
@@ -112,7 +117,7 @@ async def reset(
         "Until that time the consumer hands out nothing. Pull requests wait and acks are taken; time runs on "
         "for what was handed out before."
     ),
-    wire=lambda line: ask(f"CONSUMER.PAUSE.{named(line)}", {"pause_until": "<a time>"}),
+    wire=lambda context: ask(f"CONSUMER.PAUSE.{named(context)}", {"pause_until": "<a time>"}),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -130,25 +135,26 @@ async def pause(
     at = time_of(until, "until")
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
-        said = await _call(api, "PAUSE", stream, consumer, {"pause_until": at})
+        response = await _call(api, "PAUSE", stream, consumer, {"pause_until": at})
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
-    if not said.get("paused"):
-        over = Text(f"{name} is not paused: {one_line(until, 60)} is over already", **_facts(said))
-        over.exits(1)
-        return over
-    how = "until" if seconds(until) is None else "for"
-    return Text(f"{name} is paused {how} {one_line(until, 60)}", **_facts(said))
+    if not response.get("paused"):
+        result = Text(f"{name} is not paused: {one_line(until, 60)} is over already", **_facts(response))
+        result.exits(1)
+        return result
+    preposition = "until" if seconds(until) is None else "for"
+    return Text(f"{name} is paused {preposition} {one_line(until, 60)}", **_facts(response))
 
 
-def _facts(said: dict[str, Any]) -> dict[str, Any]:
-    return {k: said[k] for k in ("paused", "pause_until", "pause_remaining") if k in said}
+def _facts(response: dict[str, Any]) -> dict[str, Any]:
+    """Return those of `paused`, `pause_until` and `pause_remaining` that a pause response contains."""
+    return {k: response[k] for k in ("paused", "pause_until", "pause_remaining") if k in response}
 
 
 @CONSUMER.verb(
     "resume",
     example="%js consumer resume ORDERS billing -f",
     why="The same request as to pause, without a time.",
-    wire=lambda line: ask(f"CONSUMER.PAUSE.{named(line)}"),
+    wire=lambda context: ask(f"CONSUMER.PAUSE.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -158,16 +164,18 @@ async def resume(context: Context, stream: str | None, consumer: str | None, for
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
         before = await info(api, stream, consumer)
-        said = await _call(api, "PAUSE", stream, consumer)
+        response = await _call(api, "PAUSE", stream, consumer)
     name = f"Consumer {one_line(stream)} > {one_line(consumer)}"
-    return Text(f"{name} goes on" if before.get("paused") else f"{name} was not paused", **_facts(said))
+    return Text(f"{name} goes on" if before.get("paused") else f"{name} was not paused", **_facts(response))
 
 
 @CONSUMER.verb(
     "unpin",
     example="%js consumer unpin ORDERS billing jobs -f",
     why="The group's pin is given up; the next client that asks gets it and a new Nats-Pin-Id.",
-    wire=lambda line: ask(f"CONSUMER.UNPIN.{named(line)}", {"group": line.values["group"] or "<group>"}),
+    wire=lambda context: ask(
+        f"CONSUMER.UNPIN.{named(context)}", {"group": context.values["group"] or "<group>"}
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -179,9 +187,9 @@ async def unpin(
     """Take a priority group away from the client it is pinned to; the next that asks gets it."""
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
-        about = await info(api, stream, consumer)
-        groups = list(about["config"].get("priority_groups") or [])
-        if about["config"].get("priority_policy") != "pinned_client" or not groups:
+        state = await info(api, stream, consumer)
+        groups = list(state["config"].get("priority_groups") or [])
+        if state["config"].get("priority_policy") != "pinned_client" or not groups:
             raise CommandError(
                 f"{consumer} pins nobody.",
                 "Only a consumer made with --pinned-groups does: %js consumer info shows.",
@@ -189,11 +197,11 @@ async def unpin(
         if group is None and len(groups) == 1:
             group = str(groups[0])
         if group is None or group not in groups:
-            what = f"has no group {one_line(group, 40)}" if group else "has several groups"
-            raise CommandError(f"{consumer} {what}.", f"It has {', '.join(groups)}.")
-        pinned = {g["group"] for g in about.get("priority_groups") or [] if g.get("pinned_client_id")}
+            problem = f"has no group {one_line(group, 40)}" if group else "has several groups"
+            raise CommandError(f"{consumer} {problem}.", f"It has {', '.join(groups)}.")
+        pinned = {g["group"] for g in state.get("priority_groups") or [] if g.get("pinned_client_id")}
         await _call(api, "UNPIN", stream, consumer, {"group": group})
-    said = "was unpinned" if group in pinned else "was pinned to nobody"
+    outcome = "was unpinned" if group in pinned else "was pinned to nobody"
     return Text(
-        f"The group {one_line(group)} of {one_line(stream)} > {one_line(consumer)} {said}", group=group
+        f"The group {one_line(group)} of {one_line(stream)} > {one_line(consumer)} {outcome}", group=group
     )

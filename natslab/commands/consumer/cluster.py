@@ -1,4 +1,4 @@
-"""`nats consumer cluster`: who leads a consumer."""
+"""`nats consumer cluster`: move and balance the leaders of consumers."""
 
 from __future__ import annotations
 
@@ -31,7 +31,9 @@ CLUSTER = CONSUMER.group("cluster", "c", help="Who leads a consumer.")
         "A consumer has replicas as its stream has, and one of them leads: it hands out messages and takes "
         "acks. The request asks it to let another lead; what was handed out and acknowledged is known there."
     ),
-    wire=lambda line: ask(f"CONSUMER.LEADER.STEPDOWN.{named(line)}", prefer(line.values["preferred"])),
+    wire=lambda context: ask(
+        f"CONSUMER.LEADER.STEPDOWN.{named(context)}", prefer(context.values["preferred"])
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -43,7 +45,7 @@ async def step_down(
     """Let another server lead a consumer, and wait until it does."""
     async with context.jetstream() as api:
         stream, consumer = await pick(api, stream, consumer, context.all)
-        about = await info(api, stream, consumer)
+        state = await info(api, stream, consumer)
         return await let_another_lead(
             api,
             f"CONSUMER.LEADER.STEPDOWN.{stream}.{consumer}",
@@ -52,7 +54,7 @@ async def step_down(
             preferred,
             "It has as many as its stream, unless it says fewer: "
             + command("%js consumer info", stream, consumer),
-            clustered(about),
+            clustered(state),
             context.election,
         )
 
@@ -64,23 +66,24 @@ async def step_down(
         "Who leads which consumer is asked, and leaders of servers that lead more than others are asked to "
         "let a named server lead."
     ),
-    wire=lambda line: ask(f"CONSUMER.LIST.{of_stream(line)}", {"offset": 0}),
+    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @filtering
 async def balance(context: Context, stream: str | None, **flags: Any) -> Balanced:
     """Spread the leaders of a stream's consumers over the servers that have their replicas."""
     async with context.jetstream() as api:
-        stream, chosen = await matching(api, stream, flags)
-        if not chosen:
+        stream, consumers = await matching(api, stream, flags)
+        if not consumers:
             raise CommandError(
                 f"No consumer of {one_line(stream)} matches.",
                 f"Which there are: {command('%js consumer ls', stream)}",
             )
-        names = [str(c["name"]) for c in chosen]
+        names = [str(c["name"]) for c in consumers]
 
         async def move(name: str, target: str) -> None:
+            """Ask the leader of consumer `name` to step down in favour of server `target`."""
             await api.call(f"CONSUMER.LEADER.STEPDOWN.{stream}.{name}", prefer(target))
 
-        looks = {n: look_at(api, f"CONSUMER.INFO.{stream}.{n}") for n in names}
-        return await balanced("consumer", looks, move, context.election)
+        probes = {n: look_at(api, f"CONSUMER.INFO.{stream}.{n}") for n in names}
+        return await balanced("consumer", probes, move, context.election)

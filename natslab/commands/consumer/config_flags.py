@@ -1,4 +1,4 @@
-"""The flags that configure a consumer, and the configuration that they and a cell body make."""
+"""The flags that configure a consumer, and their translation to a consumer configuration."""
 
 from __future__ import annotations
 
@@ -37,26 +37,28 @@ _SECOND = 10**9
 
 
 class _Wait(Duration):
-    """A duration, or -1s: not said."""
+    """A click duration type in seconds; `-1` and `-1s` give -1.0, which means not given."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the duration in seconds, or -1.0 for "-1" and "-1s"."""
         return -1.0 if value in ("-1s", "-1") else super().convert(value, param, ctx)
 
 
 class _Span(Duration):
-    """A duration, or -1: none."""
+    """A click duration type in seconds; `-1` and `-1s` give 0.0, which turns the setting off."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
+        """Return the duration in seconds, or 0.0 for "-1" and "-1s"."""
         return 0.0 if value in ("-1s", "-1") else super().convert(value, param, ctx)
 
 
-_COUNT = Number(-1)  # -1: not said, but for _ENDLESS
-_ENDLESS = ("max_deliver",)  # where -1 is "no limit", as the server has it
+_COUNT = Number(-1)  # -1 means not given, except for _UNLIMITED_FLAGS
+_ENDLESS = ("max_deliver",)  # -1 means no limit, as in the server
 _ACKS = click.Choice(["none", "all", "explicit", "flow_control"])
 
 
 def _maybe(name: str, help: str) -> Callable[[F], F]:
-    """A switch that can also be left alone."""
+    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(f"--{name}/--no-{name}", default=None, help=help)
 
 
@@ -118,7 +120,7 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
     "prioritized_groups": many("--prioritized-groups", help="priority groups in order of their priority"),
 }
 
-#: Those that `consumer edit` has.
+#: The flags that `consumer edit` accepts.
 EDITABLE = (
     "backoff", "backoff_steps", "backoff_min", "backoff_max", "description", "filter", "headers_only",
     "max_deliver", "max_outstanding", "max_pending", "max_pull_batch", "max_pull_expire", "max_pull_bytes",
@@ -127,39 +129,42 @@ EDITABLE = (
 
 
 def settings(names: Iterable[str] = tuple(_FLAGS)) -> Callable[[F], F]:
-    """Declare these flags on a verb."""
+    """Return a decorator that adds the named consumer configuration flags (by default all) to a command."""
 
-    def apply(run: F) -> F:
+    def decorate(run: F) -> F:
         for name in reversed(list(names)):
             run = _FLAGS[name](run)
         return run
 
-    return apply
+    return decorate
 
 
 def apply(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, Any]:
-    """The configuration `base` with what the flags say. Raises CommandError for what contradicts itself."""
+    """Return a copy of the consumer configuration `base` with the flags that were given applied.
+
+    Raises CommandError for invalid or contradictory flags.
+    """
     config = dict(base)
-    said = {k: v for k, v in flags.items() if v not in (None, (), "_unset_") and (v != -1 or k in _ENDLESS)}
-    _start(config, said)
+    given = {k: v for k, v in flags.items() if v not in (None, (), "_unset_") and (v != -1 or k in _ENDLESS)}
+    _start(config, given)
     for name, field in _PLAIN.items():
-        if name in said:
-            config[field] = said[name]
+        if name in given:
+            config[field] = given[name]
     for name, field in _SPANS.items():
-        if name in said:
-            config[field] = round(said[name] * _SECOND)
-    if said.get("bps"):
-        config["rate_limit_bps"] = said["bps"]
-    if "sample" in said:
-        config["sample_freq"] = str(said["sample"] or "")
-    _filters(config, said)
-    _backoff(config, said)
-    _groups(config, said)
-    if "metadata" in said:
-        config["metadata"] = {**config.get("metadata", {}), **dict(map(_pair, said["metadata"]))}
-    if "pause" in said:
-        config["pause_until"] = until(said["pause"], "--pause")
-    if said.get("pull"):
+        if name in given:
+            config[field] = round(given[name] * _SECOND)
+    if given.get("bps"):
+        config["rate_limit_bps"] = given["bps"]
+    if "sample" in given:
+        config["sample_freq"] = str(given["sample"] or "")
+    _filters(config, given)
+    _backoff(config, given)
+    _groups(config, given)
+    if "metadata" in given:
+        config["metadata"] = {**config.get("metadata", {}), **dict(map(_pair, given["metadata"]))}
+    if "pause" in given:
+        config["pause_until"] = until(given["pause"], "--pause")
+    if given.get("pull"):
         if config.get("deliver_subject"):
             raise CommandError("--pull and a target subject exclude each other.", "Use one of them.")
         config.pop("deliver_subject", None)
@@ -191,8 +196,9 @@ _STARTS = {
 }  # fmt: skip
 
 
-def _start(config: dict[str, Any], said: Mapping[str, Any]) -> None:
-    text = said.get("deliver")
+def _start(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+    """Set the deliver policy and start position in `config` from --deliver, if given. Raises CommandError."""
+    text = given.get("deliver")
     if text is None:
         return
     config.pop("opt_start_seq", None)
@@ -213,9 +219,13 @@ def _start(config: dict[str, Any], said: Mapping[str, Any]) -> None:
         config |= {"deliver_policy": "by_start_time", "opt_start_time": at}
 
 
-def _filters(config: dict[str, Any], said: Mapping[str, Any]) -> None:
-    if "filter" in said:
-        filters = several(said["filter"])
+def _filters(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+    """Set the filter subjects in `config` from --filter, if given, and validate them. Raises CommandError.
+
+    A last-per-subject consumer without a filter gets the filter `>`.
+    """
+    if "filter" in given:
+        filters = several(given["filter"])
         config.pop("filter_subject", None)
         config.pop("filter_subjects", None)
         if len(filters) == 1:
@@ -225,22 +235,26 @@ def _filters(config: dict[str, Any], said: Mapping[str, Any]) -> None:
     for subject in filters_of(config):
         check_subject(subject, wildcards=True)
     if config.get("deliver_policy") == "last_per_subject" and not filters_of(config):
-        config["filter_subject"] = ">"  # without one the server refuses (10094)
+        config["filter_subject"] = ">"  # the server requires a filter here (error 10094)
 
 
 def filters_of(config: Mapping[str, Any]) -> list[str]:
-    """What it filters by."""
-    one = config.get("filter_subject")
-    return list(config.get("filter_subjects") or ([one] if one else []))
+    """Return the filter subjects of a consumer configuration as a list; [] if it has none."""
+    subject = config.get("filter_subject")
+    return list(config.get("filter_subjects") or ([subject] if subject else []))
 
 
-def _backoff(config: dict[str, Any], said: Mapping[str, Any]) -> None:
-    way = said.get("backoff")
-    if way == "none":
+def _backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+    """Set or remove `backoff` in `config` from the --backoff flags. Raises CommandError.
+
+    A linear backoff also sets `max_deliver`, if it is unset, to one more than the number of steps.
+    """
+    mode = given.get("backoff")
+    if mode == "none":
         config.pop("backoff", None)
-    elif way == "linear":
-        low, high = sorted((said["backoff_min"], said["backoff_max"]))
-        steps = said["backoff_steps"]
+    elif mode == "linear":
+        low, high = sorted((given["backoff_min"], given["backoff_max"]))
+        steps = given["backoff_steps"]
         if low <= 0 or steps > 1000:
             raise CommandError("That is no backoff.", "Use up to 1000 steps and durations above 0.")
         size = (high - low) / steps
@@ -248,36 +262,44 @@ def _backoff(config: dict[str, Any], said: Mapping[str, Any]) -> None:
         config.setdefault("max_deliver", steps + 1)
 
 
-def _groups(config: dict[str, Any], said: Mapping[str, Any]) -> None:
-    asked = [
+def _groups(config: dict[str, Any], given: Mapping[str, Any]) -> None:
+    """Set the priority groups and policy in `config` from the --*-groups flag that was given, if any.
+
+    Raises CommandError if several were given.
+    """
+    policies = [
         (name, policy)
         for name, policy in (
             ("pinned_groups", "pinned_client"),
             ("overflow_groups", "overflow"),
             ("prioritized_groups", "prioritized"),
         )
-        if name in said
+        if name in given
     ]
-    if len(asked) > 1:
-        flags = " and ".join(f"--{name.replace('_', '-')}" for name, _ in asked)
+    if len(policies) > 1:
+        flags = " and ".join(f"--{name.replace('_', '-')}" for name, _ in policies)
         raise CommandError(
             f"{flags} exclude each other: a consumer has one priority policy.", "Use one of them."
         )
-    if asked:
-        name, policy = asked[0]
-        groups = several(said[name])
+    if policies:
+        name, policy = policies[0]
+        groups = several(given[name])
         config |= {"priority_groups": groups, "priority_policy": policy}
 
 
 def _pair(text: str) -> tuple[str, str]:
-    found = re.match(r"([^:=]+)[:=](.*)", text, re.DOTALL)
-    if found is None:
+    """Split `KEY:VALUE` or `KEY=VALUE` into (key, value). Raises CommandError without a separator."""
+    match = re.match(r"([^:=]+)[:=](.*)", text, re.DOTALL)
+    if match is None:
         raise CommandError(f"--metadata: {one_line(text, 60)!r} has no key and value.", "Write KEY:VALUE")
-    return found[1].strip(), found[2].strip()
+    return match[1].strip(), match[2].strip()
 
 
-def until(text: str, what: str) -> str:
-    """A time: a duration from now ("1h"), or a time of day ("2030-01-01 00:00:00", local without a zone)."""
+def until(text: str, label: str) -> str:
+    """Return an RFC 3339 timestamp for a duration from now ("1h") or a time ("2030-01-01 00:00:00").
+
+    A time without a zone is local. Raises CommandError, which names the flag `label`, for other text.
+    """
     ahead = seconds(text)
     try:
         if ahead is not None:
@@ -285,17 +307,17 @@ def until(text: str, what: str) -> str:
         return format_timestamp(datetime.datetime.fromisoformat(text))
     except (ValueError, OverflowError):
         raise CommandError(
-            f"{what}: {one_line(text, 60)!r} is neither a duration nor a time.",
+            f"{label}: {one_line(text, 60)!r} is neither a duration nor a time.",
             "Write 30s, 1h or '2030-01-31 12:00:00'.",
         ) from None
 
 
-#: What the server fills in where nothing is said (nats-server 2.15.1, measured).
+#: The server's defaults for unset fields (measured with nats-server 2.15.1).
 _FILLED: dict[str, Any] = {
     "deliver_policy": "all", "ack_policy": "none", "replay_policy": "instant", "max_deliver": -1,
 }  # fmt: skip
 
-#: Fields of which the server says "can not be updated" (10012).
+#: Fields that the server refuses to change: "can not be updated" (error 10012).
 FIXED = frozenset({
     "deliver_policy", "opt_start_seq", "opt_start_time", "ack_policy", "replay_policy", "idle_heartbeat",
     "flow_control", "max_waiting", "mem_storage",
@@ -303,30 +325,33 @@ FIXED = frozenset({
 
 
 def filled(config: Mapping[str, Any]) -> dict[str, Any]:
-    """The configuration with what the server fills in, to tell what would differ."""
-    out = {**_FILLED, **{k: v for k, v in config.items() if v not in (0, "", None)}}
-    if out["ack_policy"] != "none":
-        backoff = out.get("backoff")
-        out["ack_wait"] = backoff[0] if backoff else out.get("ack_wait", 30 * _SECOND)
-        out.setdefault("max_ack_pending", 1000)
-    if not out.get("deliver_subject"):
-        out.setdefault("max_waiting", 512)
-    return out
+    """Return a copy of a consumer configuration with the defaults that the server would fill in."""
+    result = {**_FILLED, **{k: v for k, v in config.items() if v not in (0, "", None)}}
+    if result["ack_policy"] != "none":
+        backoff = result.get("backoff")
+        result["ack_wait"] = backoff[0] if backoff else result.get("ack_wait", 30 * _SECOND)
+        result.setdefault("max_ack_pending", 1000)
+    if not result.get("deliver_subject"):
+        result.setdefault("max_waiting", 512)
+    return result
 
 
-def oddities(asked: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
-    """Sentences about fields that the server stored otherwise than asked."""
+def oddities(requested: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
+    """Return a note for each field that the server stored differently than requested.
+
+    Adds a note about the inactivity timeout if the consumer is ephemeral.
+    """
     notes = []
-    for name, (want, have) in changes(asked, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():
-        if not asked.get(name) or name in ("name", "durable_name", "pause_until", "opt_start_time"):
+    for name, (want, have) in changes(requested, {k: stored.get(k) for k in CONSUMER}, CONSUMER).items():
+        if not requested.get(name) or name in ("name", "durable_name", "pause_until", "opt_start_time"):
             continue
         kind = CONSUMER.get(name)
-        said = f"{name} {shown(want, kind)} was asked for, and the server stored {shown(have, kind)}"
+        note = f"{name} {shown(want, kind)} was asked for, and the server stored {shown(have, kind)}"
         if name == "ack_wait" and stored.get("backoff"):
-            said += ": with a backoff, its first step is the ack wait"
+            note += ": with a backoff, its first step is the ack wait"
         elif name == "ack_wait" and stored.get("ack_policy") == "none":
-            said += ": without acks nothing is waited for"
-        notes.append(f"{said}.")
+            note += ": without acks nothing is waited for"
+        notes.append(f"{note}.")
     if not stored.get("durable_name") and stored.get("inactive_threshold"):
         notes.append(
             f"it goes away when nobody uses it for {duration(stored['inactive_threshold'])} (ephemeral)."
@@ -335,16 +360,16 @@ def oddities(asked: Mapping[str, Any], stored: Mapping[str, Any]) -> list[str]:
 
 
 def matches_nothing(config: Mapping[str, Any], subjects: list[str]) -> list[str]:
-    """The filters that none of the stream's subjects can match."""
+    """Return the consumer's filters that overlap none of the stream's `subjects`; [] if it has none."""
     return [f for f in filters_of(config) if subjects and not any(collide(f, s) for s in subjects)]
 
 
-def collide(one: str, other: str) -> bool:
-    """Whether some subject matches both patterns."""
-    a, b = one.split("."), other.split(".")
+def collide(first: str, second: str) -> bool:
+    """Return whether some subject matches both patterns."""
+    a, b = first.split("."), second.split(".")
     for x, y in zip(a, b, strict=False):
         if x == ">" or y == ">":
             return True
         if x != y and "*" not in (x, y):
             return False
-    return len(a) == len(b)  # > stands for at least one more word
+    return len(a) == len(b)  # `>` matches at least one more token

@@ -1,4 +1,4 @@
-"""`nats consumer`: make consumers and change them."""
+"""`nats consumer add|edit|copy`: create and reconfigure consumers."""
 
 from __future__ import annotations
 
@@ -42,32 +42,33 @@ CONSUMER = NATS.group(
 )  # fmt: skip
 
 
-def of_stream(line: Context) -> str:
-    """The stream that the line names, as `--explain` shows it."""
-    return value_of(line, "stream", "<stream>")
+def of_stream(context: Context) -> str:
+    """Return the command's stream argument, or `<stream>`, for `--explain`."""
+    return value_of(context, "stream", "<stream>")
 
 
-def named(line: Context) -> str:
-    """The same of the consumer, with its stream."""
-    return f"{of_stream(line)}.{value_of(line, 'consumer', '<consumer>')}"
+def named(context: Context) -> str:
+    """Return `STREAM.CONSUMER` from the command's arguments, with placeholders, for `--explain`."""
+    return f"{of_stream(context)}.{value_of(context, 'consumer', '<consumer>')}"
 
 
-def _created(line: Context, action: str) -> list[str]:
-    name = value_of(line, "destination" if "destination" in line.values else "consumer", "<consumer>")
+def _created(context: Context, action: str) -> list[str]:
+    """Return the protocol lines, for `--explain`, of a consumer request with action create or update."""
+    name = value_of(context, "destination" if "destination" in context.values else "consumer", "<consumer>")
     config = {"name": name, "durable_name": name, "…": "…"}
-    body = {"stream_name": of_stream(line), "config": config, "action": action}
-    return ask(f"CONSUMER.CREATE.{of_stream(line)}.{name}", body)
+    body = {"stream_name": of_stream(context), "config": config, "action": action}
+    return ask(f"CONSUMER.CREATE.{of_stream(context)}.{name}", body)
 
 
 _CANNOT = 10012  # "... can not be updated"
 
 
 class Made(ConsumerInfo):
-    """A consumer that was just made."""
+    """The info of a newly created consumer."""
 
     @property
     def title(self) -> str:
-        """Consumer STREAM > NAME was created."""
+        """The heading "Consumer STREAM > NAME was created"."""
         return f"Consumer {one_line(self.stream_name)} > {one_line(self.name)} was created"
 
 
@@ -79,7 +80,7 @@ class Made(ConsumerInfo):
         "last, which are not acknowledged yet and up to where all are (the ack floor). Clients come and go; "
         "the consumer stays. The server answers with the configuration as it stored it."
     ),
-    wire=lambda line: _created(line, "create"),
+    wire=lambda context: _created(context, "create"),
 )  # fmt: skip
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -114,10 +115,10 @@ async def add(
         base = read_config(context.body, FIELDS, "consumer")
     elif config is not None:
         base = read_file(config, FIELDS, "consumer")
-    inside = dict(base)
+    from_body = dict(base)
     wanted = apply(flags, base)
     if context.body is not None:
-        agree(inside, wanted, FIELDS)
+        agree(from_body, wanted, FIELDS)
     wanted = _complete(wanted, consumer, flags["ephemeral"])
     if output is not None:
         return _written(wanted, output)
@@ -128,14 +129,17 @@ async def add(
 
 
 def _complete(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
-    """The configuration with its name, and with the defaults of the CLI."""
-    inside = config.get("name") or config.get("durable_name")
-    if name and inside and name != inside:
+    """Set the name, durable name and the CLI's default ack policy in `config`, in place, and return it.
+
+    Raises CommandError if the name is invalid, conflicts with `config`, or is missing for a durable.
+    """
+    configured = config.get("name") or config.get("durable_name")
+    if name and configured and name != configured:
         raise CommandError(
-            f"The line says {one_line(name, 60)} and the configuration says {one_line(inside, 60)}.",
+            f"The line says {one_line(name, 60)} and the configuration says {one_line(configured, 60)}.",
             "Give the name once.",
         )
-    name = name or inside
+    name = name or configured
     if not name and not ephemeral:
         raise CommandError(
             "consumer add needs a name for the consumer.",
@@ -153,6 +157,7 @@ def _complete(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict
 
 
 def _written(config: dict[str, Any], path: Path) -> Text:
+    """Write the configuration to `path` as JSON and return a confirmation. Raises CommandError."""
     try:
         write_atomic(path, json.dumps(config, indent=2) + "\n")
     except OSError as e:
@@ -161,36 +166,42 @@ def _written(config: dict[str, Any], path: Path) -> Text:
 
 
 async def _put(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
+    """Create the consumer and return its info, or update it if it exists and return the differences."""
     name = str(wanted.get("name", ""))
     before = await maybe(api, stream, name) if name else None
     if before is not None:
         return await _update(api, stream, wanted, before)
-    made = await _create(api, stream, wanted, "create")
-    made = await calm(api, f"CONSUMER.INFO.{stream}.{made['name']}", made, NEW)
-    result = Made(made)
-    result.notes += oddities(wanted, made["config"])
-    result.warn(*await _deaf(api, stream, made["config"]))
+    created = await _create(api, stream, wanted, "create")
+    created = await calm(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, NEW)
+    result = Made(created)
+    result.notes += oddities(wanted, created["config"])
+    result.warn(*await _deaf(api, stream, created["config"]))
     return result
 
 
 async def _create(api: Api, stream: str, config: dict[str, Any], action: str) -> dict[str, Any]:
+    """Send CONSUMER.CREATE with `action` "create" or "update", and return the consumer info."""
     name = config.get("name", "")
     subject = f"CONSUMER.CREATE.{stream}.{name}" if name else f"CONSUMER.CREATE.{stream}"
     try:
-        made = await api.call(subject, {"stream_name": stream, "config": config, "action": action})
-        made["config"].setdefault("name", made["name"])
-        return made
+        response = await api.call(subject, {"stream_name": stream, "config": config, "action": action})
+        response["config"].setdefault("name", response["name"])
+        return response
     except JetStreamError as e:
         raise await missing(api, stream, str(name), e) from None
 
 
 async def _update(api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any]) -> Result:
+    """Update the consumer whose info is `before` to the configuration `wanted`; return the differences.
+
+    An existing pause and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused.
+    """
     old, name = before["config"], before["name"]
     if "pause_until" not in wanted and old.get("pause_until"):
-        wanted["pause_until"] = old["pause_until"]  # resuming is `consumer resume`
-    own = {k: v for k, v in old.get("metadata", {}).items() if k.startswith("_nats.")}
-    if own:
-        wanted["metadata"] = {**own, **wanted.get("metadata", {})}
+        wanted["pause_until"] = old["pause_until"]  # only `consumer resume` ends a pause
+    reserved = {k: v for k, v in old.get("metadata", {}).items() if k.startswith("_nats.")}
+    if reserved:
+        wanted["metadata"] = {**reserved, **wanted.get("metadata", {})}
     try:
         after = await _create(api, stream, wanted, "update")
     except JetStreamError as e:
@@ -211,21 +222,24 @@ async def _update(api: Api, stream: str, wanted: dict[str, Any], before: dict[st
 def _refused(
     stream: str, name: str, wanted: Mapping[str, Any], old: Mapping[str, Any], error: JetStreamError
 ) -> JetStreamError:
-    """The refusal of an update, with the difference that was asked for."""
+    """Return an error for a refused update that lists the requested changes and marks the immutable ones.
+
+    If the refusal is not about an immutable field, return `error` unchanged.
+    """
     diff = changes(filled(old), filled(wanted), FIELDS)
-    fixed = sorted(diff.keys() & FIXED)
+    immutable = sorted(diff.keys() & FIXED)
     if bool(old.get("deliver_subject")) != bool(wanted.get("deliver_subject")):
-        fixed.append("deliver_subject")
-    if not fixed and error.code != _CANNOT:
+        immutable.append("deliver_subject")
+    if not immutable and error.code != _CANNOT:
         return error
     parts = [
         f"{field} {shown(a, FIELDS.get(field))} -> {shown(b, FIELDS.get(field))}"
-        + (" (cannot change)" if field in fixed else "")
+        + (" (cannot change)" if field in immutable else "")
         for field, (a, b) in sorted(diff.items())
     ]
-    said = one_line(error.description, 100).rstrip(".")
+    reason = one_line(error.description, 100).rstrip(".")
     return JetStreamError(
-        f"Consumer {one_line(name)} stays as it is: {said} (error {error.code}); "
+        f"Consumer {one_line(name)} stays as it is: {reason} (error {error.code}); "
         f"asked was {', '.join(parts) or 'nothing else'}.",
         "Give it another name, or remove it first: "
         + command("%js consumer rm", stream, one_line(name), flags="-f"),
@@ -236,15 +250,21 @@ def _refused(
 
 
 async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
-    """Whether a filter can never match; the server takes such a consumer without a word (measured)."""
+    """Return a list with one warning if a consumer filter can match no subject of the stream, else [].
+
+    The server accepts such a consumer silently (measured).
+    """
     if not (config.get("filter_subject") or config.get("filter_subjects")):
         return []
     with contextlib.suppress(NatslabError):
-        of = (await api.call(f"STREAM.INFO.{stream}"))["config"]
-        stored = [] if of.get("subject_transform") else of.get("subjects")  # a filter sees what is stored
-        for one in matches_nothing(config, stored or []):
-            there = ", ".join(map(one_line, of["subjects"][:5]))
-            return [f"no message of {stream} can match the filter {one_line(one)}: its subjects are {there}."]
+        stream_config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
+        # filters match the transformed subjects
+        stored = [] if stream_config.get("subject_transform") else stream_config.get("subjects")
+        for dead in matches_nothing(config, stored or []):
+            subjects = ", ".join(map(one_line, stream_config["subjects"][:5]))
+            return [
+                f"no message of {stream} can match the filter {one_line(dead)}: its subjects are {subjects}."
+            ]
     return []
 
 
@@ -257,7 +277,7 @@ async def _deaf(api: Api, stream: str, config: Mapping[str, Any]) -> list[str]:
         "The same request as for a new consumer, with the whole configuration and the action update. Where "
         "the consumer is in the stream does not change; fields that say where it began cannot."
     ),
-    wire=lambda line: _created(line, "update"),
+    wire=lambda context: _created(context, "update"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -290,10 +310,10 @@ async def edit(
         stream, consumer = await pick(api, stream, consumer, context.all)
         before = await info(api, stream, consumer)
         old: dict[str, Any] = before["config"]
-        inside = dict(base)
+        from_body = dict(base)
         wanted = apply(flags, {**_kept(old, base, flags), **base})
         if context.body is not None:
-            agree(inside, wanted, FIELDS)
+            agree(from_body, wanted, FIELDS)
         if wanted.get("name", consumer) != consumer:
             raise CommandError(
                 "A consumer keeps its name.", command("%js consumer copy", stream, consumer, "NEW")
@@ -309,12 +329,15 @@ async def edit(
 
 
 def _kept(old: Mapping[str, Any], base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
-    """What stays of the old configuration: one kind of filter excludes the other."""
-    kept = but_metadata(old, flags)
+    """Return a copy of the old configuration without the metadata and filters that an edit replaces.
+
+    `filter_subject` and `filter_subjects` exclude each other, so both are dropped if `base` has either.
+    """
+    config = but_metadata(old, flags)
     if base.keys() & {"filter_subject", "filter_subjects"}:
-        kept.pop("filter_subject", None)
-        kept.pop("filter_subjects", None)
-    return kept
+        config.pop("filter_subject", None)
+        config.pop("filter_subjects", None)
+    return config
 
 
 #: Fields that only a push consumer has, or only a pull consumer.
@@ -330,7 +353,7 @@ _PULLED = (
     "cp",
     example="%js consumer copy ORDERS billing billing2 --max-deliver 3",
     why="The configuration of one consumer makes another, which begins anew.",
-    wire=lambda line: _created(line, "create"),
+    wire=lambda context: _created(context, "create"),
 )
 @click.argument("stream")
 @click.argument("source")
@@ -342,12 +365,12 @@ async def copy(context: Context, stream: str, source: str, destination: str, **f
     check_name(source, "consumer")
     check_name(destination, "consumer")
     async with context.jetstream() as api:
-        found = await info(api, stream, source)
-        other = _PUSHED if flags["pull"] else _PULLED if flags["target"] else ()
+        original = await info(api, stream, source)
+        excluded = _PUSHED if flags["pull"] else _PULLED if flags["target"] else ()
         config = {
             k: v
-            for k, v in but_metadata(found["config"], flags).items()
-            if k not in ("name", "durable_name", "pause_until", *other)
+            for k, v in but_metadata(original["config"], flags).items()
+            if k not in ("name", "durable_name", "pause_until", *excluded)
         }
         config["metadata"] = {k: v for k, v in config.get("metadata", {}).items() if k[:6] != "_nats."}
         wanted = _complete(apply(flags, config), destination, flags["ephemeral"])
@@ -355,7 +378,7 @@ async def copy(context: Context, stream: str, source: str, destination: str, **f
             raise CommandError(
                 f"{stream} has a consumer {destination} already.", "Copy to a name that is free."
             )
-        made = await _create(api, stream, wanted, "create")
-        result = Made(await calm(api, f"CONSUMER.INFO.{stream}.{made['name']}", made, NEW))
-        result.notes += oddities(wanted, made["config"])
+        created = await _create(api, stream, wanted, "create")
+        result = Made(await calm(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, NEW))
+        result.notes += oddities(wanted, created["config"])
         return result

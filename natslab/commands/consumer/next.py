@@ -1,4 +1,4 @@
-"""`nats consumer next`: fetch messages and say what became of them."""
+"""`nats consumer next`: fetch messages from a pull consumer and ack, nak, terminate or hold them."""
 
 from __future__ import annotations
 
@@ -23,16 +23,16 @@ from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.session import current_lab
 
 _PIN = ("Nats-Pin-Id",)  # differs from run to run
-HOLDER = "hold"  # the lab's client that keeps what it fetches
+HOLDER = "hold"  # name of the lab client that holds fetched messages
 
 _MOST = 100_000
 
 
 class Fetched(Result):
-    """What `consumer next` brought: `.messages`, each with seq, attempt, subject, data, headers, pending.
+    """The result of `consumer next`: `.messages`, each with seq, attempt, subject, data, headers, pending.
 
-    `.status` is the server's word on why no more came (404, 408, 409, 423), 200 when all came;
-    `.pin` is the id of the pin of a priority group.
+    `.status` is 200 if all requested messages arrived, else the status that ended the pull (404, 408, 409,
+    423). `.pin` is the pin ID of a priority group.
     """
 
     def __init__(self, stream: str, consumer: str, wanted: int, raw: bool = False) -> None:
@@ -42,10 +42,10 @@ class Fetched(Result):
         self.wanted = wanted
         self.raw = raw
         self.messages: list[StreamMessage] = []
-        self.answer = ""  # ack, nak, term, hold, or "" for none
-        self.answered = 0  # messages whose answer the server has taken
+        self.answer = ""  # ack, nak, term, hold, none, or "no acks" for ack policy none
+        self.answered = 0  # number of messages whose ack the server has confirmed
         self.status = 0
-        self.why = ""  # no more came
+        self.why = ""  # why fewer messages arrived than requested
         self.pin = ""
 
     def __len__(self) -> int:
@@ -62,47 +62,48 @@ class Fetched(Result):
 
     @property
     def data(self) -> bytes:
-        """The payload of the first. Raises IndexError when none came."""
+        """The payload of the first message. Raises IndexError if there is none."""
         return self.messages[0].data
 
     @property
     def seqs(self) -> list[int]:
-        """Their sequences in the stream."""
+        """The stream sequence of each message."""
         return [m.seq for m in self.messages]
 
     def _lead(self) -> str:
+        """Return the heading: how many messages arrived and how they were acknowledged, or why none did."""
         n = len(self.messages)
-        some = f"{n} message{'s' if n != 1 else ''}" if n else "No message"
-        said = f"{some} from {one_line(self.consumer)} on {one_line(self.stream)}"
+        amount = f"{n} message{'s' if n != 1 else ''}" if n else "No message"
+        heading = f"{amount} from {one_line(self.consumer)} on {one_line(self.stream)}"
         if not n:
-            return f"{said}: {self.why}" if self.why else said
-        one, many = _SAID.get(self.answer, ("", ""))
-        return said + (one if n == 1 else many or one)
+            return f"{heading}: {self.why}" if self.why else heading
+        singular, plural = _SAID.get(self.answer, ("", ""))
+        return heading + (singular if n == 1 else plural or singular)
 
     @property
     def exit_status(self) -> int:
-        """1 when no message came."""
+        """1 if no message arrived, otherwise 0."""
         return int(not self.messages)
 
     def raw_bytes(self) -> bytes | None:
-        """The payloads, a line each."""
+        """Return the payloads, each followed by a newline; None without --raw or without messages."""
         return b"".join(m.data + b"\n" for m in self.messages) if self.raw and self.messages else None
 
     def text(self) -> str:
-        """How many, and each on a line; with --raw the payloads and nothing else."""
+        """Return the heading and a table of the messages, or with --raw only the payloads."""
         if self.raw and self.messages:
             return "\n".join(plain(m.text) for m in self.messages)
         return "\n\n".join([self._lead(), *([rows_text(*self.table())] if self.messages else [])])
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Sequence, attempt, subject, payload, and what was still to come."""
+        """Return the column names and a row per message: sequence, attempt, subject, payload, pending."""
         return ["Seq", "Attempt", "Subject", "Message", "Pending"], [
             [str(m.seq), str(m.attempt), m.subject, with_headers(m, hide=_PIN), str(m.pending)]
             for m in self.messages
         ]
 
     def json(self) -> Any:
-        """Every message, and why no more came."""
+        """Return a dict with the stream, consumer, status and messages, plus the reason and pin if set."""
         return {
             "stream": self.stream,
             "consumer": self.consumer,
@@ -127,17 +128,18 @@ _SAID = {
 _BODY = {"ack": b"", "nak": b"-NAK", "term": b"+TERM"}
 
 
-def _wire(line: Context) -> list[str]:
-    values = line.values
+def _wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, of the pull request and of each message's ack."""
+    values = context.values
     body: dict[str, Any] = {"batch": values["count"], "expires": round((values["wait"] or SHORT) * 1e9)}
     if not values["wait"]:
         body["no_wait"] = True
-    lines = ask(f"CONSUMER.MSG.NEXT.{named(line)}", body)
+    lines = ask(f"CONSUMER.MSG.NEXT.{named(context)}", body)
     reply = "-NAK" if values["nak"] else "+TERM" if values["term"] else ""
     if values["hold"] or not (values["ack"] or reply):
         return lines
-    each = f"(for each message) PUB <its reply subject> {len(reply)}"
-    return [*lines, each, *([reply] if reply else [])]
+    publish = f"(for each message) PUB <its reply subject> {len(reply)}"
+    return [*lines, publish, *([reply] if reply else [])]
 
 
 @CONSUMER.verb(
@@ -200,34 +202,34 @@ async def next_(
         )
     if hold and context.elsewhere:
         raise CommandError("Only the lab can hold messages.", "Leave out --server, or --hold.")
-    say = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"
+    action = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"
     async with context.jetstream(HOLDER if hold else "you") as api:
-        about = await info(api, stream, consumer)
-        if about["config"].get("deliver_subject"):
+        state = await info(api, stream, consumer)
+        if state["config"].get("deliver_subject"):
             raise ClientError(
                 f"{consumer} is a push consumer: the server publishes its messages to "
-                f"{one_line(about['config']['deliver_subject'])}, and nobody fetches.",
+                f"{one_line(state['config']['deliver_subject'])}, and nobody fetches.",
                 command("%js consumer sub", stream, consumer),
             )
-        if about["config"]["ack_policy"] == "none":
-            say = "no acks"
+        if state["config"]["ack_policy"] == "none":
+            action = "no acks"
         result = Fetched(stream, consumer, count, raw)
-        result.answer = say
-        patience = wait or (context.timeout if "timeout" in context.given else 0.0)
-        if about.get("pause_remaining", 0) > patience * 1e9:
-            patience = 0.0
-        wire = context.trace.append if context.trace_on else (lambda _: None)
+        result.answer = action
+        max_wait = wait or (context.timeout if "timeout" in context.given else 0.0)
+        if state.get("pause_remaining", 0) > max_wait * 1e9:
+            max_wait = 0.0
+        trace = context.trace.append if context.trace_on else (lambda _: None)
         context.came = lambda: _open(result)
-        settles = say in ("ack", "term")  # which makes room below max_ack_pending for more
-        until = time.monotonic() + patience
-        left = patience
+        settles = action in ("ack", "term")  # these free slots below max_ack_pending
+        deadline = time.monotonic() + max_wait
+        remaining = max_wait
         while True:
             wanted = count - len(result)
             pull = Pull(
-                _room(about, wanted) if wait is None or settles else wanted,
-                max(left, SHORT),
-                about["config"],
-                now=not (wait and patience),
+                _room(state, wanted) if wait is None or settles else wanted,
+                max(remaining, SHORT),
+                state["config"],
+                now=not (wait and max_wait),
                 group=group,
                 id=result.pin or pin,
                 min_pending=min_pending,
@@ -235,62 +237,74 @@ async def next_(
                 priority=priority,
             )
             with _holding(api.client, hold):
-                ending = await pull.run(api, stream, consumer, _keeper(result, say == "hold"), wire)
+                ending = await pull.run(api, stream, consumer, _keeper(result, action == "hold"), trace)
             result.pin = ending.pin or result.pin
-            left = until - time.monotonic() if wait else 0.0
-            if not settles or ending.status != 200 or len(result) >= count or left < 0:
+            remaining = deadline - time.monotonic() if wait else 0.0
+            if not settles or ending.status != 200 or len(result) >= count or remaining < 0:
                 break
-            await _say(result, say, context.timeout)
-        await _explain(api, result, ending, group, max(patience, SHORT))
+            await _say(result, action, context.timeout)
+        await _explain(api, result, ending, group, max(max_wait, SHORT))
         if result and result.why:
             result.notes.append(f"{result.why}.")
-        await _say(result, say, context.timeout)
+        await _say(result, action, context.timeout)
         return result
 
 
 def _unanswered(result: Fetched) -> list[StreamMessage]:
+    """Return the fetched messages whose ack, nak or term the server has not confirmed."""
     return result.messages[result.answered :]
 
 
 def _open(result: Fetched) -> str:
-    """What is to be said of the messages that had come when the server went."""
+    """Return a sentence on the messages received before the server was lost; "" if there are none."""
     n = len(result)
     if not n:
         return ""
-    came = f"{n} message{'s' * (n != 1)} had come"
+    received = f"{n} message{'s' * (n != 1)} had come"
     if result.answer == "no acks":
-        return f"{came} before."
+        return f"{received} before."
     if result.answered:
-        return f"{came} before; the server is known to have the {result.answer} of {result.answered}."
+        return f"{received} before; the server is known to have the {result.answer} of {result.answered}."
     it, comes = ("it", "comes") if n == 1 else ("they", "come")
     if result.answer == "hold":
-        return f"{came} before, and {it} {'is' if n == 1 else 'are'} held."
-    return f"{came} before, and no ack is known to have arrived: {it} {comes} again after the ack wait."
+        return f"{received} before, and {it} {'is' if n == 1 else 'are'} held."
+    return f"{received} before, and no ack is known to have arrived: {it} {comes} again after the ack wait."
 
 
-def _room(about: dict[str, Any], count: int) -> int:
-    """How many can come at once: the server stops at max_ack_pending without a word (measured)."""
-    most = about["config"].get("max_ack_pending", 0)
-    room = most - about["num_ack_pending"]
-    return min(count, room) if most > 0 and room > 0 else count
+def _room(state: dict[str, Any], count: int) -> int:
+    """Return `count`, capped at the consumer's free slots below max_ack_pending if it has any.
+
+    The server stops delivering at max_ack_pending without sending a status (measured).
+    """
+    max_pending = state["config"].get("max_ack_pending", 0)
+    free = max_pending - state["num_ack_pending"]
+    return min(count, free) if max_pending > 0 and free > 0 else count
 
 
 def _keeper(result: Fetched, hold: bool) -> Callable[[StreamMessage], Awaitable[bool]]:
+    """Return an async callback that appends each delivered message to `result` and returns False.
+
+    With `hold`, the callback also registers the message as held in the current lab.
+    """
     held = current_lab().held if hold else None
 
-    async def heard(message: StreamMessage) -> bool:
+    async def collect(message: StreamMessage) -> bool:
+        """Append the message to the result, register it as held if requested, and return False."""
         result.messages.append(message)
         if held is not None:
             message.answer = "held"
             held[(message.stream, message.consumer, message.seq)] = message
         return False
 
-    return heard
+    return collect
 
 
 @contextlib.contextmanager
 def _holding(client: Any, hold: bool) -> Any:
-    """While it fetches, the client says of what it gets that it is held."""
+    """Set `client.holds` during the block if `hold` is true, so it reports its deliveries as held.
+
+    The flag stays set afterwards on the lab's HOLDER client.
+    """
     if not hold:
         yield
         return
@@ -303,7 +317,11 @@ def _holding(client: Any, hold: bool) -> Any:
 
 
 async def _say(result: Fetched, say: str, timeout: float) -> None:
-    """Answer every message; the last one waits for the server, which takes them in order."""
+    """Send `say` (ack, nak or term) for each unacknowledged message and record that in `result`.
+
+    Other values do nothing. Only the last ack awaits confirmation, as the server handles them in order.
+    Raises ClientError if that takes longer than `timeout` seconds.
+    """
     body = _BODY.get(say)
     if body is None or not (unanswered := _unanswered(result)):
         return
@@ -321,16 +339,19 @@ async def _say(result: Fetched, say: str, timeout: float) -> None:
 
 
 async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None, wait: float) -> None:
-    """Why fewer came than were asked for; raises when the request made no sense."""
+    """Set `result.status`, and `result.why` if fewer messages arrived than requested.
+
+    Raises an error if the server rejected the pull, or the consumer was deleted before any delivery.
+    """
     stream, consumer = result.stream, result.consumer
     result.status = ending.status
     if len(result) >= result.wanted:
         result.status = 200
         return
-    said = ending.said
-    lowered = said.lower()
+    description = ending.said
+    lowered = description.lower()
     if ending.status == 503:
-        await info(api, stream, consumer)  # says which name is wrong
+        await info(api, stream, consumer)  # raises an error that names what is missing
         raise ClientError(f"JetStream does not answer for {consumer}.", "%natslab status shows the server.")
     if "deleted" in lowered:
         if not result.messages:
@@ -341,53 +362,60 @@ async def _explain(api: Api, result: Fetched, ending: Ending, group: str | None,
         result.why = "then the consumer was deleted (409)"
         return
     if ending.status == 400:
-        raise await _bad_request(api, stream, consumer, group, said)
+        raise await _bad_request(api, stream, consumer, group, description)
     if ending.status == 409 and "exceeded" in lowered:
         raise ClientError(
-            f"{consumer} refuses the request: {said} (409).",
+            f"{consumer} refuses the request: {description} (409).",
             f"Ask for less, or change its limits: {command('%js consumer info', stream, consumer)}",
         )
     if ending.status == 423:
         result.why = f"{group or 'the group'} is pinned to another client, and the id is not its (423)"
         return
     if ending.status == 409:
-        result.why = f"the server ended the request: {said} (409)"
+        result.why = f"the server ended the request: {description} (409)"
         return
     result.why = await _state(api, stream, consumer, ending, group, result, wait)
 
 
-async def _bad_request(api: Api, stream: str, consumer: str, group: str | None, said: str) -> NatslabError:
-    about = await info(api, stream, consumer)
-    groups = about["config"].get("priority_groups") or []
-    if "group" in said.lower() and groups:
-        asked = (
+async def _bad_request(
+    api: Api, stream: str, consumer: str, group: str | None, description: str
+) -> NatslabError:
+    """Return the error for a pull rejected with status 400, naming a valid priority group if that was why."""
+    state = await info(api, stream, consumer)
+    groups = state["config"].get("priority_groups") or []
+    if "group" in description.lower() and groups:
+        problem = (
             f"has no priority group {one_line(group, 40)}"
             if group
             else "has priority groups, and none was named"
         )
-        return ClientError(f"{consumer} {asked} (400).", f"Name one: --group {quoted(groups[0])}")
-    return ClientError(f"{consumer} refuses the request: {said} (400).", "Check the flags.")
+        return ClientError(f"{consumer} {problem} (400).", f"Name one: --group {quoted(groups[0])}")
+    return ClientError(f"{consumer} refuses the request: {description} (400).", "Check the flags.")
 
 
 async def _state(
     api: Api, stream: str, consumer: str, ending: Ending, group: str | None, result: Fetched, wait: float
 ) -> str:
-    """What the consumer itself says about why nothing more came."""
-    about = await info(api, stream, consumer)
-    config = about["config"]
-    most = config.get("max_ack_pending", 0)
+    """Fetch the consumer's info and return a phrase that explains why no more messages arrived.
+
+    If max_ack_pending is reached and the pull ended without a status, sets status 408 on `ending` and
+    `result`.
+    """
+    state = await info(api, stream, consumer)
+    config = state["config"]
+    max_pending = config.get("max_ack_pending", 0)
     code = f" ({ending.status})" if ending.status in (404, 408) else ""
-    if about.get("paused"):
+    if state.get("paused"):
         return f"the consumer is paused{code}"
-    if most > 0 and about["num_ack_pending"] >= most:
+    if max_pending > 0 and state["num_ack_pending"] >= max_pending:
         if not ending.status:
             ending.status = result.status = 408
-        return f"max_ack_pending is {most}, and {about['num_ack_pending']} wait for their ack{code}"
-    if about["num_pending"] == 0:
-        later = about["num_ack_pending"] - len(_unanswered(result))
-        if later > 0 and result.answer != "no acks":
-            many = "messages wait" if later != 1 else "message waits"
-            return f"nothing new, and {later} {many} for an ack{code}"
+        return f"max_ack_pending is {max_pending}, and {state['num_ack_pending']} wait for their ack{code}"
+    if state["num_pending"] == 0:
+        unacked = state["num_ack_pending"] - len(_unanswered(result))
+        if unacked > 0 and result.answer != "no acks":
+            subject = "messages wait" if unacked != 1 else "message waits"
+            return f"nothing new, and {unacked} {subject} for an ack{code}"
         return f"nothing {'more ' if result.messages else ''}is there{code}"
     if group and config.get("priority_policy") == "pinned_client":
         return f"the group {group} is pinned to another client{code}"

@@ -1,4 +1,4 @@
-"""`nats consumer`: look at consumers."""
+"""`nats consumer ls|info|state|report|find|graph`: inspect consumers."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ _SELECT = switch("--no-select", help="accepted; nothing is asked here")
     example="%js consumer ls ORDERS",
     records="",
     why="One request, answered in pages: the consumers of the stream.",
-    wire=lambda line: ask(f"CONSUMER.LIST.{of_stream(line)}", {"offset": 0}),
+    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -63,7 +63,8 @@ async def ls(context: Context, stream: str | None, names: bool, no_select: bool)
         return _listed(stream, await consumers(api, stream), empty)
 
 
-def _listed(stream: str, found: list[dict[str, Any]], empty: str) -> Listing:
+def _listed(stream: str, infos: list[dict[str, Any]], empty: str) -> Listing:
+    """Return a table of consumer infos with each one's description, mode and pending counts."""
     rows = [
         [
             c["name"],
@@ -72,10 +73,10 @@ def _listed(stream: str, found: list[dict[str, Any]], empty: str) -> Listing:
             figure(c["num_ack_pending"], plain=True),
             figure(c["num_pending"], plain=True),
         ]
-        for c in found
+        for c in infos
     ]
     columns = ["Name", "Description", "Mode", "Ack Pending", "Unprocessed"]
-    return Listing(f"Consumers of {one_line(stream)}", columns, rows, found, CONSUMER_INFO, empty)
+    return Listing(f"Consumers of {one_line(stream)}", columns, rows, infos, CONSUMER_INFO, empty)
 
 
 @CONSUMER.verb(
@@ -84,7 +85,7 @@ def _listed(stream: str, found: list[dict[str, Any]], empty: str) -> Listing:
     example="%js consumer info ORDERS billing",
     records="",
     why=_INFO,
-    wire=lambda line: ask(f"CONSUMER.INFO.{named(line)}"),
+    wire=lambda context: ask(f"CONSUMER.INFO.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -98,15 +99,15 @@ async def info_(context: Context, stream: str | None, consumer: str | None, no_s
 
 
 class ConsumerState(ConsumerInfo):
-    """How far a consumer is, without its configuration."""
+    """A consumer's info, shown with its delivery state only and without its configuration."""
 
     @property
     def title(self) -> str:
-        """State for Consumer STREAM > NAME."""
+        """The heading "State for Consumer STREAM > NAME"."""
         return f"State for Consumer {one_line(self.stream_name)} > {one_line(self.name)}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Only the state."""
+        """Return one untitled section with the consumer's delivery state as (label, value) pairs."""
         return {"": consumer_state(self)}
 
 
@@ -115,7 +116,7 @@ class ConsumerState(ConsumerInfo):
     example="%js consumer state ORDERS billing",
     records="",
     why=_INFO,
-    wire=lambda line: ask(f"CONSUMER.INFO.{named(line)}"),
+    wire=lambda context: ask(f"CONSUMER.INFO.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -133,7 +134,7 @@ async def state(context: Context, stream: str | None, consumer: str | None, no_s
     example="%js consumer report ORDERS",
     records="",
     why="One request, answered in pages: every consumer of the stream with its counters.",
-    wire=lambda line: ask(f"CONSUMER.LIST.{of_stream(line)}", {"offset": 0}),
+    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @switch("--raw", "-r", help="show bare numbers")
@@ -142,36 +143,38 @@ async def report(context: Context, stream: str | None, raw: bool, leaders: bool)
     """Show all consumers of a stream side by side."""
     async with context.jetstream() as api:
         stream = await pick_stream(api, stream, context.all)
-        found = await consumers(api, stream)
+        infos = await consumers(api, stream)
     title = (
-        f"Consumer report for {one_line(stream)} with {len(found)} consumer{'s' if len(found) != 1 else ''}"
+        f"Consumer report for {one_line(stream)} with {len(infos)} consumer{'s' if len(infos) != 1 else ''}"
     )
     columns = [
         "Consumer", "Mode", "Ack Policy", "Ack Wait", "Ack Pending", "Redelivered", "Unprocessed",
         "Ack Floor", "API Level", "Cluster",
     ]  # fmt: skip
-    rows = [_report_row(c, raw) for c in found]
-    return Reported(title, columns, rows, found, CONSUMER_INFO, f"{one_line(stream)} has no consumers.")
+    rows = [_report_row(c, raw) for c in infos]
+    return Reported(title, columns, rows, infos, CONSUMER_INFO, f"{one_line(stream)} has no consumers.")
 
 
-def _report_row(about: dict[str, Any], raw: bool) -> list[str]:
-    config = about["config"]
+def _report_row(details: dict[str, Any], raw: bool) -> list[str]:
+    """Return the cells of one consumer's row in the report; `raw` leaves the numbers unformatted."""
+    config = details["config"]
     wait = config.get("ack_wait", 0)
     return [
-        about["name"],
+        details["name"],
         "Push" if config.get("deliver_subject") else "Pull",
         config.get("ack_policy", "").capitalize(),
         duration(wait) if wait else "",
-        figure(about["num_ack_pending"], raw),
-        figure(about["num_redelivered"], raw),
-        figure(about["num_pending"], raw),
-        figure(about["ack_floor"]["stream_seq"], raw),
+        figure(details["num_ack_pending"], raw),
+        figure(details["num_redelivered"], raw),
+        figure(details["num_pending"], raw),
+        figure(details["ack_floor"]["stream_seq"], raw),
         config.get("metadata", {}).get("_nats.req.level", "0"),
-        _cluster(about.get("cluster") or {}),
+        _cluster(details.get("cluster") or {}),
     ]
 
 
 def _cluster(cluster: dict[str, Any]) -> str:
+    """Return the sorted server names of a RAFT group, the leader starred; without peers, only its name."""
     peers = [str(p["name"]) for p in cluster.get("replicas") or []]
     leader = cluster.get("leader", "")
     if not peers:
@@ -179,7 +182,7 @@ def _cluster(cluster: dict[str, Any]) -> str:
     return ", ".join(sorted([f"{leader}*" if leader else "", *peers])).strip(", ")
 
 
-#: The flags that say which consumers.
+#: The flags that select consumers.
 filtering = together(
     switch("--pull", help="pull consumers"),
     switch("--push", help="push consumers"),
@@ -203,7 +206,7 @@ filtering = together(
     example="%js consumer find ORDERS --ack-pending 10",
     records="",
     why="One request, answered in pages; the flags are applied here.",
-    wire=lambda line: ask(f"CONSUMER.LIST.{of_stream(line)}", {"offset": 0}),
+    wire=lambda context: ask(f"CONSUMER.LIST.{of_stream(context)}", {"offset": 0}),
 )
 @click.argument("stream", required=False)
 @filtering
@@ -211,14 +214,18 @@ filtering = together(
 async def find(context: Context, stream: str | None, **flags: Any) -> Result:
     """Find the consumers of a stream that match all of the flags."""
     async with context.jetstream() as api:
-        stream, match = await matching(api, stream, flags, context.all)
-    return _listed(stream, match, f"No consumer of {one_line(stream)} matches.")
+        stream, matches = await matching(api, stream, flags, context.all)
+    return _listed(stream, matches, f"No consumer of {one_line(stream)} matches.")
 
 
 async def matching(
     api: Api, stream: str | None, flags: dict[str, Any], all: bool = False
 ) -> tuple[str, list[dict[str, Any]]]:
-    """The stream that is meant, and its consumers that match all of the flags."""
+    """Return the stream's name and the infos of its consumers that match all the filter flags.
+
+    With --invert, those that do not match. Consumers that report no state are left out. Raises CommandError
+    for invalid flags.
+    """
     if flags["pull"] and flags["push"]:
         raise CommandError("--pull and --push exclude each other.", "Use one of them.")
     try:
@@ -229,44 +236,46 @@ async def matching(
         ) from None
     stream = await pick_stream(api, stream, all)
     now = datetime.datetime.now(datetime.UTC)
-    said = {"api_level": None, **flags}
-    heard = [c for c in await consumers(api, stream) if c["num_pending"] is not None]
-    return stream, [c for c in heard if _matches(c, said, leader, now) != flags["invert"]]
+    filters = {"api_level": None, **flags}
+    online = [c for c in await consumers(api, stream) if c["num_pending"] is not None]
+    return stream, [c for c in online if _matches(c, filters, leader, now) != flags["invert"]]
 
 
 def _matches(
-    about: dict[str, Any], flags: dict[str, Any], leader: re.Pattern[str], now: datetime.datetime
+    details: dict[str, Any], flags: dict[str, Any], leader: re.Pattern[str], now: datetime.datetime
 ) -> bool:
-    config = about["config"]
+    """Return whether a consumer's info passes every filter flag that is set; --invert is not applied."""
+    config = details["config"]
     push = bool(config.get("deliver_subject"))
-    cluster = about.get("cluster") or {}
-    pinned = any(g.get("pinned_client_id") for g in about.get("priority_groups") or [])
+    cluster = details.get("cluster") or {}
+    pinned = any(g.get("pinned_client_id") for g in details.get("priority_groups") or [])
     level = int(config.get("metadata", {}).get("_nats.req.level", 0))
-    last = about["delivered"].get("last_active", about["created"])
+    last = details["delivered"].get("last_active", details["created"])
     tests = [
         not flags["pull"] or not push,
         not flags["push"] or push,
-        not flags["bound"] or bool(about.get("push_bound")),
+        not flags["bound"] or bool(details.get("push_bound")),
         not flags["pinned"] or pinned,
         flags["leader"] is None or leader.search(cluster.get("leader", "")) is not None,
         flags["api_level"] is None or level >= flags["api_level"],
         flags["idle"] is None or _age(last, now) >= flags["idle"],
-        flags["created"] is None or _age(about["created"], now) >= flags["created"],
+        flags["created"] is None or _age(details["created"], now) >= flags["created"],
     ]
     tests += [
-        flags[name] is None or about[field] <= flags[name]
+        flags[name] is None or details[field] <= flags[name]
         for name, field in (
             ("waiting", "num_waiting"), ("ack_pending", "num_ack_pending"), ("pending", "num_pending"),
         )
     ]  # fmt: skip
     if flags["expression"]:
-        holds = condition(flags["expression"], ("config", "state", "info", "Info"))
-        tests.append(holds({"config": config, "state": about, "info": about, "Info": about}))
+        predicate = condition(flags["expression"], ("config", "state", "info", "Info"))
+        tests.append(predicate({"config": config, "state": details, "info": details, "Info": details}))
     tests.append(flags["replicas"] is None or max(1, config.get("num_replicas", 1)) <= flags["replicas"])
     return all(tests)
 
 
 def _age(text: str, now: datetime.datetime) -> float:
+    """Return the seconds from the RFC 3339 timestamp `text` to `now`."""
     return now.timestamp() - unix_time(text)
 
 

@@ -1,4 +1,4 @@
-"""Live handles on streams: `nats consumer sub`, and `nats sub` with the flags that name a stream."""
+"""Background reads from streams: `nats consumer sub`, and `nats sub` with JetStream flags."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from natslab.commands.jobs.stream_readers import (
 from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import CommandError
 
-#: Flags of `sub` that say where in a stream it begins, with the delivery policy each means.
+#: The deliver policy for each flag of `sub` that sets a start position.
 _STARTS = {
     "start_sequence": "by_start_sequence",
     "all": "all",
@@ -45,7 +45,7 @@ _NOT_WITH = {
 
 _PULL = {"batch": 200, "expires": 5 * 10**9}
 
-#: Why, of `nats sub` with a flag that asks for a stream.
+#: The --explain text of `nats sub` with JetStream flags.
 WHY = (
     "A stream is read through a consumer. Without --durable it is one of its own that acknowledges "
     "nothing, goes away afterwards, and is made anew after the last message if it breaks (ordered). "
@@ -53,26 +53,27 @@ WHY = (
 )
 
 
-def wire(line: Context) -> list[str]:
-    """What such a line sends."""
+def wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, with which `nats sub` reads from a stream."""
     config = {"ack_policy": "none", "deliver_policy": "all"}
     return [
-        *ask(f"CONSUMER.CREATE.{of_stream(line)}", {"config": config}),
-        *ask(f"CONSUMER.MSG.NEXT.{of_stream(line)}.<its name>", _PULL),
+        *ask(f"CONSUMER.CREATE.{of_stream(context)}", {"config": config}),
+        *ask(f"CONSUMER.MSG.NEXT.{of_stream(context)}.<its name>", _PULL),
     ]
 
 
 def asked(flags: dict[str, Any]) -> bool:
-    """Whether the flags of `sub` ask for a stream."""
+    """Return whether any flag of `sub` is set that makes it read from a stream."""
     return any(flags[name] for name in STREAM_FLAGS)
 
 
 async def reader_for(
     context: Context, subjects: tuple[str, ...], flags: dict[str, Any], limit: int, api: Api
 ) -> Reader:
-    """The reader that the flags of `sub` ask for. Raises NatslabError when they make no sense.
+    """Return the stream reader that the flags of `sub` select. Raises NatslabError for invalid flags.
 
-    `limit`: messages after which it need ask for no more; 0 = never.
+    The reader stops requesting after `limit` messages (0: never). May create a durable consumer, and sets
+    `flags["ack"]` to False if there is nothing to acknowledge.
     """
     reader = await _reader(context, subjects, flags, api)
     reader.limit = 0 if flags["ignore_subject"] else limit
@@ -80,9 +81,13 @@ async def reader_for(
 
 
 async def _reader(context: Context, subjects: tuple[str, ...], flags: dict[str, Any], api: Api) -> Reader:
-    for name, why in _NOT_WITH.items():
+    """Validate the flags of `sub` and return a durable, direct or ordered reader for the stream.
+
+    Sets `flags["ack"]` to False if there is nothing to acknowledge. Raises CommandError.
+    """
+    for name, problem in _NOT_WITH.items():
         if flags[name]:
-            raise CommandError(why, f"Leave out --{name.replace('_', '-')}.")
+            raise CommandError(problem, f"Leave out --{name.replace('_', '-')}.")
     stream, durable = flags["stream"], flags["durable"]
     if not subjects and not stream:
         raise CommandError(
@@ -110,11 +115,12 @@ async def _reader(context: Context, subjects: tuple[str, ...], flags: dict[str, 
 
 
 def _start(subjects: tuple[str, ...], flags: dict[str, Any]) -> Start:
-    said = [name for name in _STARTS if flags[name]]
-    if len(said) > 1:
-        both = " and ".join(f"--{name.replace('_', '-')}" for name in said[:2])
+    """Return the start position that the flags of `sub` select, by default all. Raises CommandError."""
+    given = [name for name in _STARTS if flags[name]]
+    if len(given) > 1:
+        both = " and ".join(f"--{name.replace('_', '-')}" for name in given[:2])
         raise CommandError(f"{both} exclude each other.", "Use one of them.")
-    name = said[0] if said else "all"
+    name = given[0] if given else "all"
     start = Start(_STARTS[name], subjects, flags["terminate_at_end"])
     if name == "start_sequence":
         text = str(flags[name])
@@ -136,12 +142,16 @@ def _start(subjects: tuple[str, ...], flags: dict[str, Any]) -> Start:
 async def _durable(
     context: Context, api: Api, stream: str, durable: str, start: Start, flags: dict[str, Any]
 ) -> Reader:
-    about = await maybe(api, stream, durable)
+    """Return a push or pull reader for the durable consumer, which is created if it does not exist.
+
+    Sets `flags["ack"]` to False if the consumer takes no acks.
+    """
+    state = await maybe(api, stream, durable)
     notes = []
-    if about is None:
+    if state is None:
         config = {**start.config(), "name": durable, "durable_name": durable, "ack_policy": "explicit"}
         try:
-            about = await api.call(
+            state = await api.call(
                 f"CONSUMER.CREATE.{stream}.{durable}",
                 {"stream_name": stream, "config": config, "action": "create"},
             )
@@ -151,17 +161,17 @@ async def _durable(
     else:
         if any(flags[name] for name in _STARTS):
             notes.append(f"{durable} was there already and goes on where it was.")
-        there = about["config"]
-        filters = there.get("filter_subjects") or [there.get("filter_subject")]
+        existing = state["config"]
+        filters = existing.get("filter_subjects") or [existing.get("filter_subject")]
         if start.subjects and sorted(start.subjects) != sorted(filter(None, filters)):
-            shown = ", ".join(filter(None, filters)) or "everything"
-            notes.append(f"{durable} was there already and takes {one_line(shown)}.")
-    if about["config"]["ack_policy"] == "none":
+            filter_text = ", ".join(filter(None, filters)) or "everything"
+            notes.append(f"{durable} was there already and takes {one_line(filter_text)}.")
+    if state["config"]["ack_policy"] == "none":
         flags["ack"] = False
     elif not flags["ack"]:
         notes.append("without --ack nothing is acknowledged, and everything comes again.")
     reader: Reader
-    if about["config"].get("deliver_subject"):
+    if state["config"].get("deliver_subject"):
         reader = Pushed(context, stream, durable, flags["queue"], start.at_end)
     else:
         reader = Pulled(context, stream, durable, start.at_end)
@@ -176,7 +186,7 @@ async def _durable(
         "Of a pull consumer: pull requests, one after the other. Of a push consumer: a subscription to the "
         "subject to which the server publishes its messages. Each is acknowledged on its reply subject."
     ),
-    wire=lambda line: ask(f"CONSUMER.MSG.NEXT.{named(line)}", _PULL),
+    wire=lambda context: ask(f"CONSUMER.MSG.NEXT.{named(context)}", _PULL),
 )
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
@@ -206,27 +216,28 @@ async def sub(
         "ack": ack,
         "raw": raw,
     }
-    what = " > ".join(one_line(name) for name in (stream, consumer) if name)
-    handle = Subscribed(context, f"consumer sub {what}".rstrip(), count or 0, flags)
+    label = " > ".join(one_line(name) for name in (stream, consumer) if name)
+    handle = Subscribed(context, f"consumer sub {label}".rstrip(), count or 0, flags)
 
-    async def make(api: Api) -> Reader:
-        name, of = await pick(api, stream, consumer, context.all)
-        config = (await info(api, name, of))["config"]
+    async def open_reader(api: Api) -> Reader:
+        """Look up the consumer and return a push or pull reader for it; turn acks off if it takes none."""
+        source, name = await pick(api, stream, consumer, context.all)
+        config = (await info(api, source, name))["config"]
         if config["ack_policy"] == "none":
             flags["ack"] = False
         reader: Reader
         if config.get("deliver_subject"):
-            reader = Pushed(context, name, of, deliver_group)
+            reader = Pushed(context, source, name, deliver_group)
         elif deliver_group is not None:
             impossible(
-                f"{of} is a pull consumer and has no queue group: everybody who asks shares it.",
+                f"{name} is a pull consumer and has no queue group: everybody who asks shares it.",
                 "Leave out --deliver-group.",
             )
         else:
-            reader = Pulled(context, name, of)
+            reader = Pulled(context, source, name)
         reader.limit = handle.limit
         return reader
 
-    await handle.read(make)
+    await handle.read(open_reader)
     await handle.waited(wait)
     return handle
