@@ -1,1 +1,1 @@
-"""`nats context`: logins by name, as the nats command line keeps them."""
+"""`nats context`: named connection settings, stored in the same files as the nats CLI's."""

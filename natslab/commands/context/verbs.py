@@ -1,4 +1,4 @@
-"""`nats context`: logins by name, as the nats command line keeps them."""
+"""`nats context`: add, list, select, validate and remove the contexts shared with the nats CLI."""
 
 from __future__ import annotations
 
@@ -52,8 +52,8 @@ _SAVING = together(
 def add(context: Context, name: str, description: str | None, select: bool, embed: bool) -> Facts:
     """Keep the flags of the line that say where to connect and as whom, or change a context that is there."""
     base = name if name in stored.names() else context.common.get("context")
-    facts = stored.load(base, or_file=base != name) if base else {}
-    return _save(context, name, facts, description, select, embed)
+    settings = stored.load(base, or_file=base != name) if base else {}
+    return _save(context, name, settings, description, select, embed)
 
 
 @CONTEXT.verb("copy", "cp", example="%nats context copy lab lab2 --user joe --password s3cret", records="")
@@ -64,46 +64,53 @@ def copy(
     context: Context, source: str, name: str, description: str | None, select: bool, embed: bool
 ) -> Facts:
     """Make a context from another, with the flags of the line changed."""
-    facts = stored.load(source, or_file=True)
+    settings = stored.load(source, or_file=True)
     if name in stored.names():
         raise CommandError(
             f"There is a context {one_line(name, 60)} already.",
             f"Take another name, or remove it: {command('%nats context rm', name, flags='-f')}",
         )
-    return _save(context, name, facts, description, select, embed)
+    return _save(context, name, settings, description, select, embed)
 
 
 def _save(
-    context: Context, name: str, facts: dict[str, Any], description: str | None, select: bool, embed: bool
+    context: Context, name: str, settings: dict[str, Any], description: str | None, select: bool, embed: bool
 ) -> Facts:
-    said = context.common
+    """Merge the command's connection flags into `settings`, save them as context `name` and show it.
+
+    `select` makes it the selected context; `embed` stores the contents of credential files instead of their
+    paths. Raises CommandError if two kinds of credentials are given.
+    """
+    flags = context.common
     given = [kind for kind in stored.LOGINS if context.given & {*kind}]
     if len(given) > 1:
         raise CommandError(
             f"--{given[0][0]} and --{given[1][0]} are two logins.", "A context has one: leave out the other."
         )
-    if given:  # it takes the place of one of another kind
-        facts |= {stored.FIELDS[key]: "" for kind in stored.LOGINS if kind not in given for key in kind}
-        facts["nsc"] = ""
+    if given:  # new credentials replace those of any other kind
+        settings |= {stored.FIELDS[key]: "" for kind in stored.LOGINS if kind not in given for key in kind}
+        settings["nsc"] = ""
         if context.given & stored.SHADOWED_BY_URL:
-            facts["url"] = without_credentials(facts.get("url") or "")  # they would take precedence
+            # credentials in the URL would win
+            settings["url"] = without_credentials(settings.get("url") or "")
     for key, field in stored.FIELDS.items():
-        if key in context.given or (key == "tlsfirst" and said.get("tls_first")):
-            value = said.get(key) or said.get("tls_first")
-            facts[field] = locations.stored_path(value) if isinstance(value, Path) else value
-    if "user" in context.given and not facts.get("password"):
-        facts["token"], facts["user"] = facts["user"], ""  # as the CLI: a user without a password is a token
-    facts["url"] = facts.get("url") or stored.DEFAULT_URL
+        if key in context.given or (key == "tlsfirst" and flags.get("tls_first")):
+            value = flags.get(key) or flags.get("tls_first")
+            settings[field] = locations.stored_path(value) if isinstance(value, Path) else value
+    if "user" in context.given and not settings.get("password"):
+        # as in the CLI, a user without a password is a token
+        settings["token"], settings["user"] = settings["user"], ""
+    settings["url"] = settings.get("url") or stored.DEFAULT_URL
     if description is not None:
-        facts["description"] = description
+        settings["description"] = description
     if embed:
         for flag_name in ("creds", "nkey", "jwt", "seed"):
-            location = facts.get(field := stored.FIELDS[flag_name]) or ""
+            location = settings.get(field := stored.FIELDS[flag_name]) or ""
             scheme = locations.scheme_of(location)
             if scheme == "file" or (location and not scheme and flag_name in stored.FILES):
                 content = locations.read(location, flag_name).encode()
-                facts[field] = stored.EMBEDDED + base64.b64encode(content).decode()
-    stored.save(name, facts)
+                settings[field] = stored.EMBEDDED + base64.b64encode(content).decode()
+    stored.save(name, settings)
     if select:
         stored.select(name)
     return _shown(name)
@@ -115,32 +122,32 @@ def _save(
 @switch("--names", help="only the names")
 def contexts(context: Context, completion: bool, names: bool) -> Names | Rows | Text:
     """List the contexts; a star marks the selected one."""
-    found, chosen, notes = {}, stored.selected(), []
+    loaded, selected, notes = {}, stored.selected(), []
     for name in stored.names():
         try:
-            found[name] = stored.load(name)
+            loaded[name] = stored.load(name)
         except NatslabError as e:
             notes.append(e.what)
     if names:
-        return Names(list(found), "There is no context.")
-    starred = {name: f"{name}*" if name == chosen else name for name in found}
+        return Names(list(loaded), "There is no context.")
+    starred = {name: f"{name}*" if name == selected else name for name in loaded}
     if completion:
         return Text(
             "\n".join(
                 f"{starred[n].replace(':', chr(92) + ':')}:{f.get('description', '')}"
-                for n, f in found.items()
+                for n, f in loaded.items()
             )
         )
-    rows = [[starred[name], str(facts.get("description", ""))] for name, facts in found.items()]
-    listed = Rows(
+    rows = [[starred[name], str(settings.get("description", ""))] for name, settings in loaded.items()]
+    result = Rows(
         "Known Contexts",
         ["Name", "Description"],
         rows,
-        [{"name": name, **_without_secrets(facts)} for name, facts in found.items()],
+        [{"name": name, **_without_secrets(settings)} for name, settings in loaded.items()],
         "There is no context.",
     )
-    listed.notes += notes
-    return listed
+    result.notes += notes
+    return result
 
 
 @CONTEXT.verb("rm", "remove", example="%nats context rm lab -f", records="")
@@ -148,7 +155,7 @@ def contexts(context: Context, completion: bool, names: bool) -> Names | Rows | 
 @FORCE
 def rm(context: Context, name: str, force: bool) -> Text:
     """Remove a context."""
-    if not stored.path_of(name).is_file():  # a damaged one can be removed
+    if not stored.path_of(name).is_file():  # a damaged context can still be removed
         stored.load(name)
     need_force(
         force,
@@ -175,10 +182,10 @@ def select(context: Context, name: str | None) -> Facts:
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")
 def unselect(context: Context) -> Text:
     """Select none."""
-    chosen = stored.selected()
+    selected = stored.selected()
     stored.select("")
     return Text(
-        f"The context {one_line(chosen, 60)} is no longer selected." if chosen else "None was selected."
+        f"The context {one_line(selected, 60)} is no longer selected." if selected else "None was selected."
     )
 
 
@@ -197,10 +204,10 @@ def previous(context: Context) -> Facts:
 @_CONNECT
 async def info(context: Context, name: str | None, connect: bool) -> Facts:
     """Show a context, without its secrets; the selected one when none is named."""
-    shown = _shown(_named(name))
+    result = _shown(_named(name))
     if connect:
-        shown.sections[""].append(("Connection", await _tried(_named(name)) or "OK"))
-    return shown
+        result.sections[""].append(("Connection", await _tried(_named(name)) or "OK"))
+    return result
 
 
 @CONTEXT.verb("validate", example="%nats context validate --connect", records="")
@@ -209,15 +216,15 @@ async def info(context: Context, name: str | None, connect: bool) -> Facts:
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
     """Check one context or all: that their files are there, and with --connect that they let one in."""
     rows = []
-    for one in [name] if name else stored.names():
+    for candidate in [name] if name else stored.names():
         try:
-            line = _line_for(one)
-            line.credentials()
-            line.tls_options()
-            trouble = await _tried(one) if connect else ""
+            probe = _line_for(candidate)
+            probe.credentials()
+            probe.tls_options()
+            problem = await _tried(candidate) if connect else ""
         except NatslabError as e:
-            trouble = e.what
-        rows.append([one, trouble or "OK"])
+            problem = e.what
+        rows.append([candidate, problem or "OK"])
     result = Rows(
         "", ["Name", "State"], rows, [{"name": n, "state": s} for n, s in rows], "There is no context."
     )
@@ -227,21 +234,25 @@ async def validate(context: Context, name: str | None, connect: bool) -> Rows:
 
 
 def _named(name: str | None) -> str:
-    if not (found := name or stored.selected()):
+    """Return `name`, or else the selected context's name. Raises CommandError if there is neither."""
+    if not (resolved := name or stored.selected()):
         raise CommandError(
             "No context is selected.", "Name one: %nats context info NAME; all: %nats context ls"
         )
-    return found
+    return resolved
 
 
 def _line_for(name: str) -> Context:
-    """Return a command that connects with the context alone, so that no variable's secret goes to it."""
+    """Return a command Context that connects with stored context `name` alone, with a 2 s timeout.
+
+    Environment variables are ignored, so that their secrets are not sent to that server.
+    """
     flags = stored.flags_of(name, {}, environment=False)
     return Context("context", "nats context", {**flags, "timeout": 2.0}, None)
 
 
 async def _tried(name: str) -> str:
-    """Why it does not let one in; "" when it does."""
+    """Connect with stored context `name` and return the error message, or "" on success."""
     try:
         async with _line_for(name).client("natslab"):
             return ""
@@ -250,8 +261,9 @@ async def _tried(name: str) -> str:
 
 
 def _shown(name: str) -> Facts:
-    facts = stored.load(name)
-    shown = _without_secrets(facts)
+    """Load stored context `name` and return the command result that shows it with secrets masked."""
+    settings = stored.load(name)
+    masked = _without_secrets(settings)
     labels = {
         "description": "Description", "url": "Server URLs", "user": "Username", "password": "Password",
         "token": "Token", "creds": "Credentials", "user_jwt": "User JWT", "user_seed": "User Seed",
@@ -260,31 +272,32 @@ def _shown(name: str) -> Facts:
         "jetstream_domain": "JS Domain", "inbox_prefix": "Inbox Prefix", "color_scheme": "Color Scheme",
         "nsc": "NSC Lookup", "socks_proxy": "SOCKS5 Proxy",
     }  # fmt: skip
-    pairs = [(label, str(shown[field])) for field, label in labels.items() if shown.get(field)]
-    result = _Shown({"": pairs}, {"name": name, **shown})
+    pairs = [(label, str(masked[field])) for field, label in labels.items() if masked.get(field)]
+    result = _Shown({"": pairs}, {"name": name, **masked})
     result.heading = f"NATS Configuration Context {one_line(name, 60)}"
     return result
 
 
 class _Shown(Facts):
-    """A context; its secrets are in its file, and in JSON for other programs."""
+    """A result that shows a stored context; only `cli_json` includes its secrets."""
 
     @property
     def title(self) -> str:
-        """NATS Configuration Context NAME."""
+        """The heading "NATS Configuration Context NAME"."""
         return self.heading
 
     def cli_json(self) -> Any:
-        """All that the file says."""
+        """Read the context's file and return its name and all its settings, including secrets."""
         return {"name": self.facts["name"], **stored.load(self.facts["name"])}
 
 
-def _without_secrets(facts: dict[str, Any]) -> dict[str, Any]:
+def _without_secrets(settings: dict[str, Any]) -> dict[str, Any]:
+    """Return a copy of a context's settings with passwords, tokens, seeds and embedded files masked."""
     return {
         k: "****" if v and k in _SECRET
         else "embedded" if locations.scheme_of(v) == "data"
         else without_credentials(v, "****@") if v and k in ("url", "socks_proxy")
-        else hidden(v) if v and k in ("creds", "nkey")  # a seed in place of its file
+        else hidden(v) if v and k in ("creds", "nkey")  # may be a seed instead of a path
         else v
-        for k, v in facts.items()
+        for k, v in settings.items()
     }  # fmt: skip
