@@ -1,4 +1,4 @@
-"""`nats schema`: what the JSON of JetStream's API and of services looks like."""
+"""`nats schema`: JSON Schemas of the messages of the JetStream API and of services."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""The messages of JetStream's API and of services by their type, and their JSON Schema.
+"""The message types of the JetStream API and of services, and their JSON Schemas.
 
-From the tables of configurations and reports. Servers add fields with time, so unknown ones are no fault.
+The schemas are built from natslab's field tables. New server versions add fields, so unknown fields are
+allowed.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ _USED: Known = {"memory": SIZE, "storage": SIZE, "streams": INT, "consumers": IN
 _SERVICE: Known = {"name": TEXT, "id": TEXT, "version": TEXT, "metadata": WORDS}
 _ENDPOINT: Known = {"name": TEXT, "subject": TEXT, "queue_group": TEXT}
 
-#: A type, and what must be there: the rest may be left out.
+#: For each message type, its fields and the names of the required ones.
 _JETSTREAM: dict[str, tuple[Known, tuple[str, ...]]] = {
     "account_info_response": ({**_USED, "domain": TEXT}, ("memory", "storage", "streams", "consumers")),
     "consumer_create_request": (
@@ -116,33 +117,35 @@ _MICRO: dict[str, tuple[Known, tuple[str, ...]]] = {
         ("name", "id", "version", "started"),
     ),
 }
-MESSAGES = {f"io.nats.jetstream.api.v1.{name}": said for name, said in _JETSTREAM.items()} | {
-    f"io.nats.micro.v1.{name}": said for name, said in _MICRO.items()
+MESSAGES = {f"io.nats.jetstream.api.v1.{name}": spec for name, spec in _JETSTREAM.items()} | {
+    f"io.nats.micro.v1.{name}": spec for name, spec in _MICRO.items()
 }
 
 
 def schema(type: str) -> dict[str, Any]:
-    """The JSON Schema of a type that is in MESSAGES. An answer may be an error instead."""
-    known, required = MESSAGES[type]
-    answer = type.endswith("_response")
-    fields = {**({"type": TEXT, "error": _ERROR} if answer else {}), **known}
-    made: dict[str, Any] = {
+    """Return the JSON Schema of a type in MESSAGES; a response's schema also accepts an API error."""
+    declared, required = MESSAGES[type]
+    is_response = type.endswith("_response")
+    fields = {**({"type": TEXT, "error": _ERROR} if is_response else {}), **declared}
+    document: dict[str, Any] = {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
         "$id": type,
         **_object(fields),
     }
-    if answer and required:
-        made["anyOf"] = [{"required": list(required)}, {"required": ["error"]}]
+    if is_response and required:
+        document["anyOf"] = [{"required": list(required)}, {"required": ["error"]}]
     elif required:
-        made["required"] = list(required)
-    return made
+        document["required"] = list(required)
+    return document
 
 
-def _object(known: Known) -> dict[str, Any]:
-    return {"type": "object", "properties": {name: _kind(kind) for name, kind in known.items()}}
+def _object(fields: Known) -> dict[str, Any]:
+    """Return the JSON Schema of an object with these fields, none of them required."""
+    return {"type": "object", "properties": {name: _kind(kind) for name, kind in fields.items()}}
 
 
 def _kind(kind: Any) -> dict[str, Any]:
+    """Return the JSON Schema of a field type; {} (any value) for a type without an equivalent."""
     if isinstance(kind, Mapping):
         return {**_object(kind), "type": ["object", "null"]}
     if isinstance(kind, Each):

@@ -1,4 +1,4 @@
-"""`nats schema search|info|validate|request`."""
+"""`nats schema search|info|validate|request`: list and show schemas, and validate JSON with them."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _TYPE = click.argument("schema")
 
 
 class Facts(Text):
-    """Text that is JSON or YAML already."""
+    """A result with preformatted text and, for JSON output, a schema or a list of validation errors."""
 
-    def __init__(self, words: str, facts: Any) -> None:
-        super().__init__(words)
-        self.facts = facts
+    def __init__(self, text: str, data: Any) -> None:
+        super().__init__(text)
+        self.facts = data
 
     def json(self) -> Any:
-        """The facts."""
+        """Return the schema, or the list of validation errors."""
         return self.facts
 
 
@@ -39,12 +39,12 @@ class Facts(Text):
 def search(context: Context, pattern: str) -> Names:
     """List the types of messages that match a regular expression."""
     try:
-        found = [name for name in MESSAGES if re.search(pattern, name, re.IGNORECASE)]
+        names = [name for name in MESSAGES if re.search(pattern, name, re.IGNORECASE)]
     except re.error as e:
         raise CommandError(
             f"{one_line(pattern, 60)!r} is no regular expression: {e}.", "Write a part of the name: stream"
         ) from None
-    return Names(found, "No type of message is called so.")
+    return Names(names, "No type of message is called so.")
 
 
 @SCHEMA.verb(
@@ -54,12 +54,12 @@ def search(context: Context, pattern: str) -> Names:
 @switch("--yaml", help="as YAML")
 def info(context: Context, schema: str, yaml: bool) -> Facts:
     """Show the JSON Schema of a type of message."""
-    found = _known(schema)
+    document = _known(schema)
     if not yaml:
-        return Facts(json.dumps(found, indent=2), found)
-    import yaml as written  # slow to load
+        return Facts(json.dumps(document, indent=2), document)
+    import yaml as pyyaml  # slow to load
 
-    return Facts(written.safe_dump(found, sort_keys=False).rstrip(), found)
+    return Facts(pyyaml.safe_dump(document, sort_keys=False).rstrip(), document)
 
 
 @SCHEMA.verb(
@@ -72,10 +72,10 @@ def info(context: Context, schema: str, yaml: bool) -> Facts:
 @click.argument("file")
 def validate(context: Context, schema: str, file: str) -> Facts:
     """Check a JSON file against a type of message."""
-    known = _known(schema)
+    document = _known(schema)
     try:
         content = read_stream(sys.stdin.buffer) if file == "-" else read_bytes(Path(file).expanduser())
-        said = load_json(decoded(content))
+        instance = load_json(decoded(content))
     except OSError as e:
         raise CommandError(
             f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check its name."
@@ -86,7 +86,7 @@ def validate(context: Context, schema: str, file: str) -> Facts:
         ) from None
     except ValueError as e:
         raise CommandError(f"{one_line(file, 200)} is no JSON: {e}.", "Mend it there.") from None
-    return _judged(said, known, file)
+    return _judged(instance, document, file)
 
 
 @SCHEMA.verb("request", "req", example="%nats schema request '$JS.API.INFO'", records="")
@@ -97,41 +97,46 @@ def validate(context: Context, schema: str, file: str) -> Facts:
 async def request(context: Context, subject: str, body: str, schema: str | None, show: bool) -> Facts:
     """Ask, and check the answer against the type that it says it has."""
     async with context.client() as client:
-        answer = await client.request(subject, body.encode(), timeout=context.timeout)
+        reply = await client.request(subject, body.encode(), timeout=context.timeout)
     try:
-        said = load_json(answer.data)
-        type = str(said["type"])
+        instance = load_json(reply.data)
+        type = str(instance["type"])
     except (ValueError, KeyError, TypeError):
         raise CommandError("The answer does not say of which type it is.", "See it: %nats request") from None
     if schema is not None and type != schema:
         raise CommandError(
             f"The answer is a {one_line(type, 100)}.", "Leave out --schema to check it as that."
         )
-    result = _judged(said, _known(type), "The answer")
+    result = _judged(instance, _known(type), "The answer")
     if show:
-        result.notes.append(one_line(answer.data, 2000))
+        result.notes.append(one_line(reply.data, 2000))
     return result
 
 
 def _known(type: str) -> dict[str, Any]:
+    """Return the JSON Schema of a message type. Raises CommandError if the type is unknown."""
     if type not in MESSAGES:
-        near = [name for name in MESSAGES if type.rpartition(".")[2] in name]
+        similar = [name for name in MESSAGES if type.rpartition(".")[2] in name]
         raise CommandError(
             f"{one_line(type, 100)} is no type that natslab knows.",
-            f"Did you mean {near[0]}?" if len(near) == 1 else "See them: %nats schema search",
+            f"Did you mean {similar[0]}?" if len(similar) == 1 else "See them: %nats schema search",
         )
     return schema(type)
 
 
-def _judged(said: Any, known: dict[str, Any], what: str) -> Facts:
+def _judged(instance: Any, document: dict[str, Any], label: str) -> Facts:
+    """Validate `instance` against the schema `document` and return a result that lists the errors.
+
+    `label` names the instance in the text. The exit status is 1 if it is invalid.
+    """
     from jsonschema import Draft202012Validator  # slow to load
 
-    faults = [
-        f"{'.'.join(map(str, one.absolute_path)) or 'it'}: {one_line(one.message, 200)}"
-        for one in Draft202012Validator(known).iter_errors(said)
+    errors = [
+        f"{'.'.join(map(str, error.absolute_path)) or 'it'}: {one_line(error.message, 200)}"
+        for error in Draft202012Validator(document).iter_errors(instance)
     ]
-    if not faults:
-        return Facts(f"{one_line(what, 200)} is a valid {known['$id']}", [])
-    result = Facts("\n".join([f"{one_line(what, 200)} is no valid {known['$id']}:", "", *faults]), faults)
+    if not errors:
+        return Facts(f"{one_line(label, 200)} is a valid {document['$id']}", [])
+    result = Facts("\n".join([f"{one_line(label, 200)} is no valid {document['$id']}:", "", *errors]), errors)
     result.exits(1)
     return result
