@@ -1,1 +1,1 @@
-"""Servers: lists, reports, checks, requests."""
+"""`nats server`: list, monitor, check and administer servers."""

@@ -1,4 +1,4 @@
-"""`nats server account`: one account as the servers know it, and an end of all that it stores."""
+"""`nats server account`: show an account as the servers report it, or purge its streams."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ ACCOUNT = SERVER.group(
     group_flags=JSON,
 )
 
-_PAUSE = 0.02  # seconds between two looks whether the streams have gone
+_PAUSE = 0.02  # seconds between checks that the streams are gone
 
 
 @ACCOUNT.verb(
@@ -44,28 +44,28 @@ _PAUSE = 0.02  # seconds between two looks whether the streams have gone
 async def info(context: Context, account: str, host: str | None, archive: Path | None) -> Facts:
     """Show who is connected in an account, and what it gives to others and takes from them."""
     servers = Servers(context, host=host)
-    answers = await _about(servers, account)
-    one = answers[0].facts["account_detail"]
-    details = [a.facts["account_detail"] for a in answers]
+    replies = await _about(servers, account)
+    first = replies[0].facts["account_detail"]
+    details = [a.facts["account_detail"] for a in replies]
     clients, leafs = (
         sum(int(d.get(f"{kind}_connections") or 0) for d in details) for kind in ("client", "leafnode")
     )
     pairs = [
-        ("System account", "yes" if one.get("is_system") else "no"),
+        ("System account", "yes" if first.get("is_system") else "no"),
         ("JetStream", "on" if any(d.get("jetstream_enabled") for d in details) else "off"),
         ("Connections", f"{clients:,}"),
         ("Leafnodes", f"{leafs:,}"),
     ]
     sections = {f"Account {one_line(account)}": pairs}
-    for heading, found in (
-        ("Exports", sorted((str(e["subject"]), _to(e)) for e in one.get("exports") or [])),
-        ("Imports", sorted((str(i["subject"]), _from(i)) for i in one.get("imports") or [] if not _own(i))),
+    for heading, entries in (
+        ("Exports", sorted((str(e["subject"]), _to(e)) for e in first.get("exports") or [])),
+        ("Imports", sorted((str(i["subject"]), _from(i)) for i in first.get("imports") or [] if not _own(i))),
     ):
-        if found:
-            sections[heading] = [(one_line(subject), said) for subject, said in found]
-    made = Facts(sections, {**one, "servers": [a.json() for a in answers]})
-    made.notes += servers.silent(answers)
-    return made
+        if entries:
+            sections[heading] = [(one_line(subject), text) for subject, text in entries]
+    result = Facts(sections, {**first, "servers": [a.json() for a in replies]})
+    result.notes += servers.silent(replies)
+    return result
 
 
 @ACCOUNT.verb(
@@ -76,10 +76,10 @@ async def info(context: Context, account: str, host: str | None, archive: Path |
         "The leader of the meta group, or the server that is alone, removes every stream of the account; "
         "asked in the system account."
     ),
-    wire=lambda line: [
+    wire=lambda context: [
         *polled("ACCOUNTZ"),
         *requested("$SYS.REQ.SERVER.PING.JSZ"),
-        *ask(f"ACCOUNT.PURGE.{value_of(line, 'account')}"),
+        *ask(f"ACCOUNT.PURGE.{value_of(context, 'account')}"),
     ],
 )
 @click.argument("account")
@@ -91,46 +91,46 @@ async def purge(context: Context, account: str, force: bool) -> Text:
     names = await _streams(servers, account)
     if not names:
         return Text(f"{one_line(account)} has no streams.", account=account, streams=[])
-    few = listed(names) if len(names) <= 5 else f"{listed(names[:4])} and {len(names) - 4} more streams"
+    summary = listed(names) if len(names) <= 5 else f"{listed(names[:4])} and {len(names) - 4} more streams"
     need_force(
         force,
-        f"purge would remove {few} of {one_line(account)} for good.",
+        f"purge would remove {summary} of {one_line(account)} for good.",
         command("%nats server account purge", account, flags="-f"),
     )
     subject = f"ACCOUNT.PURGE.{context.accounts.key(account)}"
     async with context.system() as system:
         await Api(system, timeout=context.timeout, heard=context.heard()).call(subject)
-    end = time.monotonic() + context.timeout
+    deadline = time.monotonic() + context.timeout
     while left := await _streams(servers, account):
-        if time.monotonic() >= end:
+        if time.monotonic() >= deadline:
             raise Timeout(
                 f"{listed(left)} of {one_line(account)} {'is' if len(left) == 1 else 'are'} still there.",
                 "%nats server report jetstream shows the servers.",
                 subject,
             )
         await asyncio.sleep(_PAUSE)
-    return Text(f"{few} of {one_line(account)} {'was' if len(names) == 1 else 'were'} removed.",
+    return Text(f"{summary} of {one_line(account)} {'was' if len(names) == 1 else 'were'} removed.",
                 account=account, streams=names)  # fmt: skip
 
 
 async def _about(servers: Servers, account: str) -> list[Answer]:
-    """What each server says of the account. Raises CommandError when none knows it."""
-    answers = await servers.raw("ACCOUNTZ", {"account": account})
-    found = [a for a in answers if a.facts.get("account_detail")]
-    if not found:
-        known = {str(name) for a in await servers.ask("ACCOUNTZ") for name in a.facts.get("accounts") or []}
-        raise CommandError(f"There is no account {one_line(account, 40)}.", available(sorted(known)))
-    return found
+    """Return the ACCOUNTZ replies of the servers that know the account. Raises CommandError if none do."""
+    replies = await servers.raw("ACCOUNTZ", {"account": account})
+    matches = [a for a in replies if a.facts.get("account_detail")]
+    if not matches:
+        names = {str(name) for a in await servers.ask("ACCOUNTZ") for name in a.facts.get("accounts") or []}
+        raise CommandError(f"There is no account {one_line(account, 40)}.", available(sorted(names)))
+    return matches
 
 
 async def _streams(servers: Servers, account: str) -> list[str]:
-    """The streams of the account that any server has."""
-    answers = await servers.ask("JSZ", {"accounts": True, "streams": True})
+    """Ask all servers for the account's streams and return their sorted, distinct names."""
+    replies = await servers.ask("JSZ", {"accounts": True, "streams": True})
     return sorted(
         {
             str(stream["name"])
-            for one in answers
-            for detail in one.facts.get("account_details") or []
+            for reply in replies
+            for detail in reply.facts.get("account_details") or []
             if detail.get("name") == account
             for stream in detail.get("stream_detail") or []
         }
@@ -138,17 +138,19 @@ async def _streams(servers: Servers, account: str) -> list[str]:
 
 
 def _to(export: dict[str, Any]) -> str:
+    """Return an export's type and who may import it, such as "stream, to everybody"."""
     approved = [str(name) for name in export.get("approved_accounts") or []]
-    others = "accounts with an activation token" if export.get("token_req") else "everybody"
-    return f"{export.get('type', '')}, to {listed(sorted(approved)) if approved else others}"
+    audience = "accounts with an activation token" if export.get("token_req") else "everybody"
+    return f"{export.get('type', '')}, to {listed(sorted(approved)) if approved else audience}"
 
 
-def _from(taken: dict[str, Any]) -> str:
-    local = str(taken.get("local_subject") or "")
-    here = f", as {local}" if local and local != taken.get("subject") else ""
-    return f"{taken.get('type', '')}, from {taken.get('account', '')}{here}"
+def _from(entry: dict[str, Any]) -> str:
+    """Return an import's type, source account and any different local subject: "stream, from A, as x"."""
+    local = str(entry.get("local_subject") or "")
+    alias = f", as {local}" if local and local != entry.get("subject") else ""
+    return f"{entry.get('type', '')}, from {entry.get('account', '')}{alias}"
 
 
-def _own(taken: dict[str, Any]) -> bool:
-    """Whether every account has it from the server: its questions about itself, and JetStream."""
-    return taken.get("account") == "SYS" and str(taken.get("subject", "")).startswith(("$SYS.", "$JS.API"))
+def _own(entry: dict[str, Any]) -> bool:
+    """Return whether the import is one that the server adds to every account, for $SYS or $JS.API."""
+    return entry.get("account") == "SYS" and str(entry.get("subject", "")).startswith(("$SYS.", "$JS.API"))

@@ -1,4 +1,4 @@
-"""Asking every server at once, over the system account, and who of the lab did not answer."""
+"""Send a monitoring request to all servers over the system account, and note which did not reply."""
 
 from __future__ import annotations
 
@@ -28,27 +28,31 @@ from natslab.tape.subject import matches
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-_GAP = 0.3  # seconds without a further answer that end the wait
-_EXPECTED_GAP = 1.5  # the same while a known number of answers is incomplete: a busy or distant server
+_GAP = 0.3  # seconds of silence after a reply that end the wait
+_EXPECTED_GAP = 1.5  # used instead while expected replies are missing: a server may be busy or far away
 
 
-#: Why, of most verbs of servers.
+#: The --explain text of most `nats server` commands.
 ALL = "A request to all servers at once, in the system account; each answers for itself."
 
 
-def polled(what: str) -> list[str]:
-    """That request, as `--explain` shows it."""
-    return [f"SUB {INBOX} 1", *requested(f"$SYS.REQ.SERVER.PING.{what}")]
+def polled(endpoint: str) -> list[str]:
+    """Return the protocol lines, for `--explain`, that request an endpoint such as VARZ from all servers."""
+    return [f"SUB {INBOX} 1", *requested(f"$SYS.REQ.SERVER.PING.{endpoint}")]
 
 
 class Answer:
-    """What one server said: its `name`, `cluster` and `id`, and the `data`, fields as attributes."""
+    """One server's reply to a monitoring request.
 
-    def __init__(self, said: Mapping[str, Any], rtt: float) -> None:
-        self.reply = dict(said)
-        self.server: dict[str, Any] = said.get("server") or {}
-        self.facts: dict[str, Any] = said.get("data") or said.get("statsz") or {}
-        self.error: str = str((said.get("error") or {}).get("description", ""))
+    `server` is the server's identity, `facts` the reported data as a dict, `error` the error description or
+    "", `reply` the whole message and `rtt` the round-trip time in seconds.
+    """
+
+    def __init__(self, reply: Mapping[str, Any], rtt: float) -> None:
+        self.reply = dict(reply)
+        self.server: dict[str, Any] = reply.get("server") or {}
+        self.facts: dict[str, Any] = reply.get("data") or reply.get("statsz") or {}
+        self.error: str = str((reply.get("error") or {}).get("description", ""))
         self.rtt = rtt
 
     @property
@@ -58,24 +62,24 @@ class Answer:
 
     @property
     def cluster(self) -> str:
-        """The cluster that it belongs to; "" for a server alone."""
+        """The name of the server's cluster; "" for a standalone server."""
         return str(self.server.get("cluster", ""))
 
     @property
     def id(self) -> str:
-        """What the servers call each other."""
+        """The server's unique ID."""
         return str(self.server.get("id", ""))
 
     @property
     def data(self) -> Node:
-        """What it said, as attributes."""
+        """The reported data, with its fields as attributes."""
         return Node(self.facts)
 
     def __repr__(self) -> str:
         return f"<answer of {self.name}>"
 
     def json(self) -> dict[str, Any]:
-        """As it came over the wire."""
+        """Return a dict with "server" and either "data" or, if the request failed, "error"."""
         return {
             "server": self.server,
             **({"error": self.error} if self.error else {"data": self.facts}),
@@ -85,47 +89,51 @@ class Answer:
 async def ask_all(
     context: Context,
     system: Client,
-    what: str,
+    endpoint: str,
     body: Mapping[str, Any],
     expect: int,
     first: float,
-    about: str = "SERVER",
+    scope: str = "SERVER",
 ) -> list[Answer]:
-    """What every server answers to `$SYS.REQ.SERVER.PING.<what>`, by name.
+    """Request `$SYS.REQ.<scope>.PING.<endpoint>` and return the replies, sorted by server name.
 
-    About "ACCOUNT" any user may ask: each then tells of the account of that user.
-
-    Waits for `expect` answers, or until no more come; `first` seconds for the first. Raises ClientError
-    when none comes.
+    With scope "ACCOUNT", any user may send it, and the servers report on that user's account. Waits up to
+    `first` seconds for the first reply, then for `expect` replies (0: until they stop arriving). Raises
+    Timeout if there is none.
     """
-    subject = f"$SYS.REQ.{about}.PING.{what}"
-    if context.elsewhere and what not in SMALL:
-        answers = await _paged(context, system, about, what, body, expect)
+    subject = f"$SYS.REQ.{scope}.PING.{endpoint}"
+    if context.elsewhere and endpoint not in SMALL:
+        replies = await _paged(context, system, scope, endpoint, body, expect)
     else:
-        answers = await _gather(context, system, subject, body, expect, first, gzip=bool(context.elsewhere))
-    if not answers:
+        replies = await _gather(context, system, subject, body, expect, first, gzip=bool(context.elsewhere))
+    if not replies:
         raise Timeout(
             f"No server answered {subject}.",
             "Only users of the system account may ask; without --user the lab's own is used."
             if context.elsewhere or context.lab_user
             else "%natslab status shows the servers.",
         )
-    return sorted(answers, key=lambda a: (a.name, a.id))
+    return sorted(replies, key=lambda a: (a.name, a.id))
 
 
 async def _paged(
     context: Context, client: Client, scope: str, report: str, body: Mapping[str, Any], expect: int
 ) -> list[Answer]:
-    """Request a report from external servers so that no reply can close a leafnode connection."""
+    """Request a report from external servers in pages and return up to `expect` replies (0: all).
+
+    Paging keeps a large reply from closing a leafnode connection. Notes on omitted data are added to
+    `context.notes`; raises ClientError if everything was omitted.
+    """
 
     async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
-        answers = await _gather(context, client, subject, options, 0, context.timeout, names, gzip=True)
-        return list({answer.id: answer.reply for answer in answers if answer.id}.values())
+        """Publish one request and return the raw reply of each server, waiting for those in `names`."""
+        results = await _gather(context, client, subject, options, 0, context.timeout, names, gzip=True)
+        return list({reply.id: reply.reply for reply in results if reply.id}.values())
 
     subject = f"$SYS.REQ.{scope}.PING"
-    # Not only `expect` of them: the first to answer need not be those that a filter selects.
-    roll = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
-    servers = [answer.server for answer in roll if answer.id]
+    # Collect all replies, not just `expect`: the first ones may not be those that a filter selects.
+    roll_call = await _gather(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
+    servers = [reply.server for reply in roll_call if reply.id]
     watcher = context.attached.survey.system if context.attached else None
     varz: dict[str, Json] = context.attached.survey.round.varz if context.attached else {}
     several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
@@ -133,11 +141,11 @@ async def _paged(
         replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
         varz = {reply["server"]["id"]: reply.get("data") or {} for reply in replies}
     pager = Pager(send, client._server_info, servers, varz, scope)
-    answers = [Answer(reply, 0.0) for reply in await pager.request(report, body)]
+    results = [Answer(reply, 0.0) for reply in await pager.request(report, body)]
     context.notes += [note for note in pager.omitted if note not in context.notes]
-    if pager.omitted and not answers:
+    if pager.omitted and not results:
         raise ClientError(pager.omitted[0])
-    return answers[: expect or None]
+    return results[: expect or None]
 
 
 async def _gather(
@@ -151,12 +159,15 @@ async def _gather(
     *,
     gzip: bool = False,
 ) -> list[Answer]:
-    """Publish one request; collect `expect` replies, or those of the servers `names`, or all until a gap."""
+    """Publish one request and return the replies in order of arrival; [] if none comes in `first` seconds.
+
+    Stops once the servers in `names` have replied, or else after `expect` replies or a gap.
+    """
     awaited = list(names)  # servers of different clusters may have the same name
     inbox = system.new_inbox()
     sub = await system.subscribe(inbox)
-    begun = time.monotonic()
-    answers: list[Answer] = []
+    started = time.monotonic()
+    replies: list[Answer] = []
     payload = json.dumps(context.accounts.keyed(body)).encode() if body else b""
     try:
         await system.publish(
@@ -164,30 +175,30 @@ async def _gather(
         )
         if context.trace_on:
             context.trace.append(f">>> {subject}: {payload.decode() or '(nothing)'}")
-        while awaited if names else (not expect or len(answers) < expect):
-            left = begun + (context.timeout if answers else first) - time.monotonic()
-            if answers and not names:
-                left = min(left, _EXPECTED_GAP if expect else _GAP)
-            if left <= 0:
+        while awaited if names else (not expect or len(replies) < expect):
+            remaining = started + (context.timeout if replies else first) - time.monotonic()
+            if replies and not names:
+                remaining = min(remaining, _EXPECTED_GAP if expect else _GAP)
+            if remaining <= 0:
                 break
             try:
-                msg = await sub.next_msg(left)
+                msg = await sub.next_msg(remaining)
             except nats.errors.TimeoutError:
                 break
             if not msg.data:
-                break  # 503: nobody there, or no right to ask
+                break  # 503: no responders, or no permission
             if (reply := decode_reply(msg.data)) is None:
                 continue
             if context.trace_on:
                 text = json.dumps(reply) if gzip else msg.data.decode("utf-8", "replace")
                 context.trace.append(f"<<< {text[:2000]}")
-            answers.append(Answer(context.accounts.named(reply), time.monotonic() - begun))
-            if answers[-1].name in awaited:
-                awaited.remove(answers[-1].name)
+            replies.append(Answer(context.accounts.named(reply), time.monotonic() - started))
+            if replies[-1].name in awaited:
+                awaited.remove(replies[-1].name)
     finally:
         if not system.is_closed:
             await sub.unsubscribe()
-    return answers
+    return replies
 
 
 LIMIT = click.argument("limit", required=False, type=NUMBER)
@@ -203,26 +214,27 @@ _LIMITING = together(
 
 
 def limiting(run: F) -> F:
-    """The flags that say which servers a report is about, and whether it is made again and again."""
+    """Decorate a report command with the flags that select servers, and with --watch, which repeats it."""
 
     @functools.wraps(run)
-    async def maybe_again(context: Context, *, watch: int | None, **said: Any) -> Any:
+    async def run_or_watch(context: Context, *, watch: int | None, **flags: Any) -> Any:
+        """Run the report once, or start a background job that repeats it every `watch` seconds."""
         if watch is None:
-            return await run(context, **said)
-        return await Watching(context, "report", lambda: run(context, **said), watch).go()
+            return await run(context, **flags)
+        return await Watching(context, "report", lambda: run(context, **flags), watch).go()
 
-    return _LIMITING(cast("F", maybe_again))
+    return _LIMITING(cast("F", run_or_watch))
 
 
 class Servers:
-    """The servers that a report or request is about, and who of them was silent.
+    """Sends monitoring requests to a selection of servers, or reads their replies from --archive.
 
     Parameters
     ----------
-    line: the line that asks.
-    expect: so many answers are waited for; 0: as many as the lab has servers that can answer.
-    host, cluster, tags: only servers for which that is so; "" and () are all.
-    host_is: the name of the server's field that `host` is about.
+    context: the running command.
+    expect: the number of replies to wait for; 0 means one from each lab server that can reply.
+    host, cluster, tags: filters on the servers; an empty one matches all.
+    host_is: the server field that `host` is compared with.
     """
 
     def __init__(
@@ -236,91 +248,108 @@ class Servers:
     ) -> None:
         self.line = context
         self.expect = expect or 0
-        said = {host_is: host, "cluster": cluster, "tags": list(tags)}
-        self.filter = {k: v for k, v in said.items() if v}
+        filters = {host_is: host, "cluster": cluster, "tags": list(tags)}
+        self.filter = {k: v for k, v in filters.items() if v}
 
     async def ask(self, what: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
-        """Their answers by name; those that refuse are left out. Raises ClientError when all refuse."""
+        """Request the monitoring endpoint `what` and return the successful replies, sorted by server name.
+
+        Raises ClientError if all replies are errors.
+        """
         return self.accepted(await self.raw(what, body))
 
-    async def raw(self, what: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
-        """The same with the refusals among them."""
-        line = self.line
-        if archive := line.values.get("archive"):
-            return self._stored(Capture(archive), what, body or {})
+    async def raw(self, endpoint: str, body: Mapping[str, Any] | None = None) -> list[Answer]:
+        """Request a monitoring endpoint and return all replies, errors included, sorted by server name.
+
+        Raises ClientError or CommandError if no server replies.
+        """
+        context = self.line
+        if archive := context.values.get("archive"):
+            return self._stored(Capture(archive), endpoint, body or {})
         try:
-            async with line.system() as system:
+            async with context.system() as system:
                 expect = self.expect
-                if not expect and not self.filter and not line.elsewhere:
-                    expect = len(states_of(line)) - len(absent(line))
-                # It may be that no server is as the filter says.
-                first = min(line.timeout, 1.0) if self.filter and not line.elsewhere else line.timeout
-                asked = {**(body or {}), **self.filter}
-                return await ask_all(line, system, what, asked, expect, first)
+                if not expect and not self.filter and not context.elsewhere:
+                    expect = len(states_of(context)) - len(absent(context))
+                # The filter may match no server, so do not wait long.
+                first = (
+                    min(context.timeout, 1.0) if self.filter and not context.elsewhere else context.timeout
+                )
+                options = {**(body or {}), **self.filter}
+                return await ask_all(context, system, endpoint, options, expect, first)
         except ClientError as e:
             raise self._nobody(e) from None
 
-    def _stored(self, capture: Capture, what: str, body: Mapping[str, Any]) -> list[Answer]:
-        """What they had answered when the archive was made, of those that the filter chooses."""
-        account = str(body.get("account") or "") if what in ("ACCOUNTZ", "RAFTZ") else ""
-        # What STATSZ says is in VARZ too.
-        said = capture.answers("VARZ" if what == "STATSZ" else what, account)
+    def _stored(self, capture: Capture, endpoint: str, body: Mapping[str, Any]) -> list[Answer]:
+        """Return the archived replies of an endpoint from the servers that match the filter, by name.
+
+        Problems with the archive are added to the command's; raises CommandError if no reply could be read.
+        """
+        account = str(body.get("account") or "") if endpoint in ("ACCOUNTZ", "RAFTZ") else ""
+        # VARZ contains the data of STATSZ.
+        archived = capture.answers("VARZ" if endpoint == "STATSZ" else endpoint, account)
         self.line.problems += capture.problems
-        if capture.problems and not said:
+        if capture.problems and not archived:
             raise CommandError(capture.problems[0], "Make the archive again: %nats audit gather")
-        answers = sorted((Answer(one, 0.0) for one in said), key=lambda a: (a.name, a.id))
+        replies = sorted((Answer(entry, 0.0) for entry in archived), key=lambda a: (a.name, a.id))
         wanted = {"name" if k == "server_name" else k: v for k, v in self.filter.items()}
         tags = set(wanted.pop("tags", ()))
-        answers = [a for a in answers if tags <= set(a.server.get("tags") or ())]
-        answers = [a for a in answers if all(a.server.get(k) == v for k, v in wanted.items())]
-        for answer in answers if what == "CONNZ" else ():
-            answer.facts["connections"] = [
-                one for one in answer.facts.get("connections") or [] if _asked_for(one, body)
+        replies = [a for a in replies if tags <= set(a.server.get("tags") or ())]
+        replies = [a for a in replies if all(a.server.get(k) == v for k, v in wanted.items())]
+        for reply in replies if endpoint == "CONNZ" else ():
+            reply.facts["connections"] = [
+                conn for conn in reply.facts.get("connections") or [] if _asked_for(conn, body)
             ]
-        return answers
+        return replies
 
     def _nobody(self, error: ClientError) -> ClientError | CommandError:
+        """Return a CommandError that names the filter if one was used on a lab, else `error` unchanged."""
         if not self.filter or self.line.elsewhere:
             return error
-        said = " and ".join(
+        criteria = " and ".join(
             f"{'tags' if k == 'tags' else 'cluster' if k == 'cluster' else 'name'} "
             f"{', '.join(v) if isinstance(v, list) else v}"
             for k, v in self.filter.items()
         )
-        return CommandError(f"No server with the {said} answers.", available(states_of(self.line)))
+        return CommandError(f"No server with the {criteria} answers.", available(states_of(self.line)))
 
     @staticmethod
-    def accepted(answers: list[Answer]) -> list[Answer]:
-        """Those that did not refuse. Raises ClientError, with their words, when all did."""
-        good = [a for a in answers if not a.error]
-        if answers and not good:
-            names = listed(sorted({a.name for a in answers}))
-            raise ClientError(f"{names} refused: {answers[0].error}.", "Look at the flags.")
-        return good
+    def accepted(replies: list[Answer]) -> list[Answer]:
+        """Return the replies that are not errors. Raises ClientError if there are only errors."""
+        successful = [a for a in replies if not a.error]
+        if replies and not successful:
+            names = listed(sorted({a.name for a in replies}))
+            raise ClientError(f"{names} refused: {replies[0].error}.", "Look at the flags.")
+        return successful
 
-    def silent(self, answers: Iterable[Answer]) -> list[str]:
-        """A note for each server of the lab that did not answer, with the reason."""
+    def silent(self, replies: Iterable[Answer]) -> list[str]:
+        """Return a note, with the reason if known, for each lab server that is missing from the replies.
+
+        Returns [] for an external system, and if a filter or an expected count was given.
+        """
         if self.line.elsewhere or self.filter or self.expect:
             return []
-        names = {a.name for a in answers}
-        away = absent(self.line)
+        names = {a.name for a in replies}
+        unreachable = absent(self.line)
         notes = []
         for name in states_of(self.line):
             if name not in names:
-                why = f": it is {away[name]}" if name in away else ""
-                ask = f". --on {name} asks it" if away.get(name) == APART else ""
-                notes.append(f"{name} did not answer{why}{ask}.")
+                reason = f": it is {unreachable[name]}" if name in unreachable else ""
+                hint = f". --on {name} asks it" if unreachable.get(name) == APART else ""
+                notes.append(f"{name} did not answer{reason}{hint}.")
         return notes
 
 
 def _asked_for(connection: Mapping[str, Any], body: Mapping[str, Any]) -> bool:
-    """Whether CONNZ would have told of the connection."""
+    """Return whether an archived connection passes the filters in the CONNZ request `body`."""
     subject = body.get("filter_subject")
-    heard = [*(connection.get("subscriptions_list") or [])]
-    heard += [one["subject"] for one in connection.get("subscriptions_list_detail") or []]
+    subjects = [*(connection.get("subscriptions_list") or [])]
+    subjects += [detail["subject"] for detail in connection.get("subscriptions_list_detail") or []]
     return (
-        body.get("state") != 1  # closed ones are not kept
+        body.get("state") != 1  # archives contain no closed connections
         and body.get("acc") in (None, connection.get("account"))
         and body.get("user") in (None, connection.get("authorized_user"))
-        and (not subject or any(matches(one, subject) or matches(subject, one) for one in heard))
+        and (
+            not subject or any(matches(pattern, subject) or matches(subject, pattern) for pattern in subjects)
+        )
     )

@@ -1,4 +1,4 @@
-"""`nats server check`: connection, request, server, meta and credential, for monitoring systems."""
+"""`nats server check connection|request|server|meta|credential`: checks for monitoring systems."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ CHECK = SERVER.group(
 
 
 def span(limit: float) -> str:
-    """A limit in seconds as it was typed, more or less: 500ms, 2s."""
+    """Format a threshold in seconds the way a user would type it, such as "500ms" or "2s"."""
     return f"{limit * 1000:g}ms" if limit < 1 else f"{limit:g}s"
 
 
 def expression(text: str, flag: str) -> re.Pattern[str]:
-    """A regular expression. Raises CommandError."""
+    """Compile a regular expression. Raises CommandError, which names `flag`, if it is invalid."""
     try:
         return re.compile(text)
     except (re.error, OverflowError, RecursionError) as e:
@@ -82,39 +82,39 @@ def expression(text: str, flag: str) -> re.Pattern[str]:
     help="warn when a message to us takes so long",
 )
 @flag("--req-critical", type=DURATION, default="1s", show_default=True, help="critical")
-async def connection(context: Context, **said: Any) -> Check:
+async def connection(context: Context, **flags: Any) -> Check:
     """Connect, and see how long that, a PING and a message take."""
-    check = Check("Connection", "connection", said)
-    began = time.monotonic()
+    check = Check("Connection", "connection", flags)
+    started = time.monotonic()
     try:
         client = await context.open("natslab check")
     except (NatslabError, TimeoutError) as e:
         check.say("critical", f"connection failed: {e.what if isinstance(e, NatslabError) else 'timeout'}")
         return check.done()
     try:
-        took = {"connect": time.monotonic() - began}
-        began = time.monotonic()
+        took = {"connect": time.monotonic() - started}
+        started = time.monotonic()
         await client.flush(timeout=max(1, int(context.timeout)))
-        took["rtt"] = time.monotonic() - began
+        took["rtt"] = time.monotonic() - started
         inbox = client.new_inbox()
         sub = await client.subscribe(inbox)
-        began = time.monotonic()
+        started = time.monotonic()
         await client.publish(inbox, b"check")
         await sub.next_msg(context.timeout)
-        took["req"] = time.monotonic() - began
+        took["req"] = time.monotonic() - started
     except (nats.errors.Error, TimeoutError):
         check.say("critical", "the server does not answer")
         return check.done()
     finally:
         await client.close()
-    words = {"connect": "connected", "rtt": "PING answered", "req": "message came back"}
-    for name, passed in took.items():
-        warn, crit = said[f"{name}_warn"], said[f"{name}_critical"]
-        over = crit if passed >= crit else warn if passed >= warn else 0.0
-        what = f"{words[name]} {'later than' if over else 'within'} {span(over or warn)}"
-        check.say("critical" if passed >= crit else "warning" if over else "ok", what)
+    labels = {"connect": "connected", "rtt": "PING answered", "req": "message came back"}
+    for name, elapsed in took.items():
+        warn, crit = flags[f"{name}_warn"], flags[f"{name}_critical"]
+        exceeded = crit if elapsed >= crit else warn if elapsed >= warn else 0.0
+        message = f"{labels[name]} {'later than' if exceeded else 'within'} {span(exceeded or warn)}"
+        check.say("critical" if elapsed >= crit else "warning" if exceeded else "ok", message)
         check.perf.append(
-            Perf(f"{name}_time", passed, f"Seconds until: {words[name]}", "s", warn, crit, steady=False)
+            Perf(f"{name}_time", elapsed, f"Seconds until: {labels[name]}", "s", warn, crit, steady=False)
         )
     return check.done()
 
@@ -124,7 +124,7 @@ async def connection(context: Context, **said: Any) -> Check:
     "req",
     example="%nats server check request --subject help.me --match-payload yes",
     records="",
-    wire=lambda line: requested(value_of(line, "subject")),
+    wire=lambda context: requested(value_of(context, "subject")),
 )
 @flag("--subject", required=True, help="ask here")
 @flag("--payload", default="", help="with this payload")
@@ -135,17 +135,18 @@ async def connection(context: Context, **said: Any) -> Check:
 @flag("--response-warn", type=DURATION, help="warn when it takes so long")
 async def request(
     context: Context, subject: str, payload: str, headers: tuple[str, ...], match_payload: str | None,
-    match_headers: tuple[str, ...], response_critical: float | None, response_warn: float | None, **said: Any,
+    match_headers: tuple[str, ...], response_critical: float | None, response_warn: float | None,
+    **flags: Any,
 ) -> Check:  # fmt: skip
     """Ask a service something, and see what it answers."""
     check_subject(subject)
-    check = Check("Request", "request", said)
-    wanted = expression(match_payload or "", "--match-payload")
+    check = Check("Request", "request", flags)
+    pattern = expression(match_payload or "", "--match-payload")
     sent = {k.strip(): v.strip() for k, _, v in (h.partition(":") for h in headers)}
-    began = time.monotonic()
+    started = time.monotonic()
     async with context.client() as client:
         try:
-            answer = await client.request(
+            reply = await client.request(
                 subject, payload.encode(), timeout=context.timeout, headers=sent or None
             )
         except nats.errors.NoRespondersError:
@@ -154,13 +155,13 @@ async def request(
         except (nats.errors.TimeoutError, TimeoutError):
             check.say("critical", f"no answer within {span(context.timeout)}")
             return check.done()
-    took = time.monotonic() - began
-    if match_payload and wanted.search(answer.data.decode("utf-8", "replace")) is None:
+    took = time.monotonic() - started
+    if match_payload and pattern.search(reply.data.decode("utf-8", "replace")) is None:
         check.say("critical", f"the payload does not match {match_payload}")
     for text in match_headers:
         key, _, value = text.partition(":")
-        found = (answer.headers or {}).get(key.strip())
-        if found is None or expression(value.strip(), "--match-headers").search(str(found)) is None:
+        actual = (reply.headers or {}).get(key.strip())
+        if actual is None or expression(value.strip(), "--match-headers").search(str(actual)) is None:
             check.say("critical", f"the header {key.strip()} does not match {value.strip()}")
     check.limits(
         f"answer {'later than' if took >= (response_warn or response_critical or took + 1) else 'within'} "
@@ -181,7 +182,7 @@ async def request(
     "server",
     example="%nats server check server --name n1 --js-required",
     records="",
-    wire=lambda line: requested("$SYS.REQ.SERVER.PING.VARZ", {"server_name": line.values["name"]}),
+    wire=lambda context: requested("$SYS.REQ.SERVER.PING.VARZ", {"server_name": context.values["name"]}),
 )
 @flag("--name", required=True, help="this server")
 @flag("--cpu-warn", type=NUMBER, help="warn at so many percent of a processor")
@@ -200,41 +201,41 @@ async def request(
 @flag("--tls-cert-warn", type=DURATION, help="warn when its certificate expires so soon")
 @flag("--tls-cert-crit", type=DURATION, help="critical")
 async def server(
-    context: Context, name: str, auth_required: bool, tls_required: bool, js_required: bool, **said: Any
+    context: Context, name: str, auth_required: bool, tls_required: bool, js_required: bool, **options: Any
 ) -> Check:
     """Look at one server."""
-    check = Check(name, "server", said)
+    check = Check(name, "server", options)
     try:
-        answers = await Servers(context, host=name).ask("VARZ")
+        replies = await Servers(context, host=name).ask("VARZ")
     except (ClientError, CommandError, LabError) as e:
         check.say("critical", e.what.rstrip("."))
         return check.done()
-    found = next((a for a in answers if a.name == name), None)
-    if found is None:
-        check.say("critical", f"another server answered: {answers[0].name}")
+    reply = next((a for a in replies if a.name == name), None)
+    if reply is None:
+        check.say("critical", f"another server answered: {replies[0].name}")
         return check.done()
-    varz = found.facts
-    for asked, have, words in (
+    varz = reply.facts
+    for required, enabled, feature in (
         (js_required, bool((varz.get("jetstream") or {}).get("config")), "JetStream"),
         (tls_required, varz.get("tls_required"), "TLS"),
         (auth_required, varz.get("auth_required"), "authentication"),
     ):
-        if asked:
-            check.say("ok" if have else "critical", f"{words} is {'on' if have else 'off'}")
-    for key, flags, unit, help in (
+        if required:
+            check.say("ok" if enabled else "critical", f"{feature} is {'on' if enabled else 'off'}")
+    for key, prefix, unit, help in (
         ("cpu", "cpu", "%", "Processor usage in percent"),
         ("mem", "mem", "B", "Memory usage in bytes"),
         ("connections", "conn", "", "Connections"),
         ("subscriptions", "subs", "", "Subscriptions"),
     ):
         value = float(varz.get(key) or 0)
-        warn, crit = said[f"{flags}_warn"], said[f"{flags}_critical"]
+        warn, crit = options[f"{prefix}_warn"], options[f"{prefix}_critical"]
         check.perf.append(Perf(key, value, help, unit, warn or 0, crit or 0, steady=False))
-        inverted = flags in ("conn", "subs") and warn is not None and crit is not None and crit < warn
+        inverted = prefix in ("conn", "subs") and warn is not None and crit is not None and crit < warn
         check.limits(f"{help}: {value:g}", value, warn, crit, more_is_worse=not inverted)
-    _certificate(check, varz, said["tls_cert_warn"], said["tls_cert_crit"])
+    _certificate(check, varz, options["tls_cert_warn"], options["tls_cert_crit"])
     up = seconds(str(varz.get("uptime", ""))) or 0.0
-    warn, crit = said["uptime_warn"], said["uptime_critical"]
+    warn, crit = options["uptime_warn"], options["uptime_critical"]
     check.perf.append(Perf("uptime", up, "Uptime in seconds", "s", warn or 0, crit or 0, steady=False))
     check.limits(f"up for {'less' if up <= max(warn or 0, crit or 0) else 'more'} than "
                  f"{span(max(warn or 0, crit or 0))}", up, warn, crit, more_is_worse=False)  # fmt: skip
@@ -251,23 +252,23 @@ async def server(
 @flag("--expect", type=NUMBER, required=True, help="so many servers")
 @flag("--lag-critical", type=NUMBER, required=True, help="critical when one lags by more operations")
 @flag("--seen-critical", type=DURATION, required=True, help="critical when one was not heard of for so long")
-async def meta(context: Context, expect: int, lag_critical: int, seen_critical: float, **said: Any) -> Check:
+async def meta(context: Context, expect: int, lag_critical: int, seen_critical: float, **flags: Any) -> Check:
     """Look at the meta group of JetStream, as its leader tells it."""
-    check = Check("JetStream Meta Cluster", "meta", said)
-    answers = await Servers(context).ask("JSZ")
+    check = Check("JetStream Meta Cluster", "meta", flags)
+    replies = await Servers(context).ask("JSZ")
     group: dict[str, Any] = next(
-        (m for a in answers if (m := a.facts.get("meta_cluster") or {}) and m.get("leader") == a.name),
+        (m for a in replies if (m := a.facts.get("meta_cluster") or {}) and m.get("leader") == a.name),
         {},
     )
     if not group:
-        known = any(a.facts.get("meta_cluster") for a in answers)
-        check.say("critical", "nobody leads it" if known else "there is none: the server is alone")
+        clustered = any(a.facts.get("meta_cluster") for a in replies)
+        check.say("critical", "nobody leads it" if clustered else "there is none: the server is alone")
         return check.done()
     peers = group.get("replicas") or []
     check.perf.append(Perf("peers", len(peers) + 1, "Configured RAFT peers", "", expect, expect))
     if len(peers) + 1 != expect:
         check.say("critical", f"{len(peers) + 1} peers of expected {expect}")
-    for key, words, wrong in (
+    for key, label, failing in (
         ("offline", "offline", [p for p in peers if p.get("offline")]),
         ("not_current", "not current", [p for p in peers if not p.get("current")]),
         ("inactive", f"not heard of for {span(seen_critical)}",
@@ -275,28 +276,31 @@ async def meta(context: Context, expect: int, lag_critical: int, seen_critical: 
         ("lagged", f"lag by more than {lag_critical}",
          [p for p in peers if int(p.get("lag") or 0) > lag_critical]),
     ):  # fmt: skip
-        check.perf.append(Perf(f"peer_{key}", len(wrong), f"RAFT peers {words}"))
-        if wrong:
-            check.say("critical", f"{len(wrong)} {words}")
+        check.perf.append(Perf(f"peer_{key}", len(failing), f"RAFT peers {label}"))
+        if failing:
+            check.say("critical", f"{len(failing)} {label}")
     if check.ok:
         check.say("ok", f"{len(peers) + 1} peers led by {group['leader']}")
     return check.done()
 
 
 def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: float | None) -> None:
-    """Until when the server's TLS certificate is valid."""
+    """Add a message about the expiry of the server's TLS certificate to `check`.
+
+    `warn` and `crit` are thresholds in seconds before the expiry; nothing is added if neither is set.
+    """
     if not (warn or crit):
         return
     stamp = str(varz.get("tls_cert_not_after") or "")
     if not stamp or stamp.startswith("0001-"):
         check.say("critical", "it has no TLS certificate")
         return
-    left = moment(stamp).timestamp() - time.time()
-    if left < 0:
+    remaining = moment(stamp).timestamp() - time.time()
+    if remaining < 0:
         check.say("critical", "the TLS certificate has expired")
         return
     for level, limit in (("critical", crit), ("warning", warn)):
-        if limit and left <= limit:
+        if limit and remaining <= limit:
             check.say(level, f"the TLS certificate expires in less than {span(limit)}")
             return
     check.say("ok", "the TLS certificate is valid")
@@ -314,10 +318,10 @@ def _certificate(check: Check, varz: dict[str, Any], warn: float | None, crit: f
 @switch("--require-expiry", default=True, help="it must expire some day")
 async def credential(
     context: Context, credential: Path, validity_warn: float | None, validity_critical: float | None,
-    require_expiry: bool, **said: Any,
+    require_expiry: bool, **flags: Any,
 ) -> Check:  # fmt: skip
     """Look at a credentials file: until when it is valid. Nothing is sent."""
-    check = Check("Credential", "credential", said)
+    check = Check("Credential", "credential", flags)
     try:
         token = await asyncio.to_thread(login_files.jwt, credential)
     except ClientError as e:
@@ -334,13 +338,13 @@ async def credential(
     if not expires:
         check.say("critical" if require_expiry else "ok", "never expires")
         return check.done()
-    left = expires - time.time()
+    remaining = expires - time.time()
     check.perf.append(Perf("expiry", expires, "Unix time of its end", "s", steady=False))
-    if left <= 0:
+    if remaining <= 0:
         check.say("critical", "expired")
-    elif validity_critical and left <= validity_critical:
+    elif validity_critical and remaining <= validity_critical:
         check.say("critical", f"expires in less than {span(validity_critical)}")
-    elif validity_warn and left <= validity_warn:
+    elif validity_warn and remaining <= validity_warn:
         check.say("warning", f"expires in less than {span(validity_warn)}")
     else:
         check.say("ok", "valid")
@@ -348,6 +352,7 @@ async def credential(
 
 
 def _claims(token: str) -> dict[str, Any]:
+    """Return the claims of a JWT without verifying its signature."""
     body = token.split(".")[1]
-    said: dict[str, Any] = load_json(base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)))
-    return said
+    claims: dict[str, Any] = load_json(base64.urlsafe_b64decode(body + "=" * (-len(body) % 4)))
+    return claims

@@ -1,4 +1,4 @@
-"""`nats server check`: stream, consumer, message, jetstream and kv."""
+"""`nats server check stream|consumer|message|jetstream|kv`: JetStream checks for monitoring systems."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _NO_MESSAGE = 10037
     "stream",
     example="%nats server check stream --stream ORDERS --peer-expect 3",
     records="",
-    wire=lambda line: ask(f"STREAM.INFO.{value_of(line, 'stream')}"),
+    wire=lambda context: ask(f"STREAM.INFO.{value_of(context, 'stream')}"),
 )
 @flag("--stream", required=True, help="this stream")
 @flag("--lag-critical", type=NUMBER, help="critical when a source or mirror lags by so many messages")
@@ -45,57 +45,62 @@ _NO_MESSAGE = 10037
     "--subjects-warn", type=_OFF, help="warn at so many subjects; no more than these, when critical is less"
 )
 @flag("--subjects-critical", type=_OFF, help="critical")
-async def stream(context: Context, stream: str, **said: Any) -> Check:
+async def stream(context: Context, stream: str, **flags: Any) -> Check:
     """Look at a stream: replicas, messages, subjects, and how far it is behind what it copies.
 
     Metadata of the stream says it too: io.nats.monitor.lag-critical and so on, for what the line leaves out.
     """
-    check = Check(check_name(stream, "stream"), "stream", said)
+    check = Check(check_name(stream, "stream"), "stream", flags)
     async with context.jetstream() as api:
         try:
             info = (await info_of(api, stream)).facts
         except ClientError as e:
             check.say("critical", e.what.rstrip("."))
             return check.done()
-    judge_stream(check, info, said)
+    judge_stream(check, info, flags)
     return check.done()
 
 
-def judge_stream(check: Check, info: Mapping[str, Any], said: Mapping[str, Any]) -> None:
-    """Hold what the server says of a stream against the limits of the line and of its metadata."""
-    said = _with_metadata(said, info["config"].get("metadata") or {})
-    _replicas(check, info.get("cluster") or {}, said)
+def judge_stream(check: Check, info: Mapping[str, Any], flags: Mapping[str, Any]) -> None:
+    """Check a stream's info against the thresholds, and add the messages and metrics to `check`.
+
+    Thresholds that the flags leave unset come from the stream's `io.nats.monitor.*` metadata.
+    """
+    flags = _with_metadata(flags, info["config"].get("metadata") or {})
+    _replicas(check, info.get("cluster") or {}, flags)
     messages = int(info["state"]["messages"])
-    if said["msgs_warn"] or said["msgs_critical"]:
+    if flags["msgs_warn"] or flags["msgs_critical"]:
         check.perf.append(
-            _perf("messages", messages, "Messages stored", said["msgs_warn"], said["msgs_critical"])
+            _perf("messages", messages, "Messages stored", flags["msgs_warn"], flags["msgs_critical"])
         )
-        check.limits(f"{messages:,} messages", messages, said["msgs_warn"], said["msgs_critical"], False)
+        check.limits(f"{messages:,} messages", messages, flags["msgs_warn"], flags["msgs_critical"], False)
     subjects = int(info["state"].get("num_subjects") or 0)
-    warn, crit = said["subjects_warn"] or 0, said["subjects_critical"] or 0
+    warn, crit = flags["subjects_warn"] or 0, flags["subjects_critical"] or 0
     if warn > 0 or crit > 0:
         check.perf.append(_perf("subjects", subjects, "Subjects of stored messages", warn, crit))
         check.limits(f"{subjects:,} subjects", subjects, warn, crit, more_is_worse=warn < crit)
-    _sources(check, info, said)
+    _sources(check, info, flags)
 
 
 def _perf(name: str, value: float, help: str, warn: float | None = 0, crit: float | None = 0) -> Perf:
+    """Return a metric without a unit; a threshold of None becomes 0."""
     return Perf(name, value, help, "", warn or 0, crit or 0)
 
 
-def _with_metadata(said: Mapping[str, Any], metadata: Mapping[str, str]) -> dict[str, Any]:
-    """What the line leaves out, from the metadata io.nats.monitor.* of the stream or consumer."""
-    out = dict(said)
+def _with_metadata(flags: Mapping[str, Any], metadata: Mapping[str, str]) -> dict[str, Any]:
+    """Return a copy of the flags with unset thresholds filled in from `io.nats.monitor.*` metadata."""
+    merged = dict(flags)
     for key, text in metadata.items():
         name = key.removeprefix("io.nats.monitor.").replace("-", "_")
-        if key.startswith("io.nats.monitor.") and name in out and not (out[name] or 0) > 0:
-            found = seconds(text)
-            out[name] = found if "seen" in name or "last" in name else int(found or 0)
-    return out
+        if key.startswith("io.nats.monitor.") and name in merged and not (merged[name] or 0) > 0:
+            value = seconds(text)
+            merged[name] = value if "seen" in name or "last" in name else int(value or 0)
+    return merged
 
 
-def _replicas(check: Check, cluster: Mapping[str, Any], said: Mapping[str, Any]) -> None:
-    expect = said["peer_expect"]
+def _replicas(check: Check, cluster: Mapping[str, Any], flags: Mapping[str, Any]) -> None:
+    """Add messages on a stream's leader and its replicas' count, lag and activity to `check`."""
+    expect = flags["peer_expect"]
     if not cluster.get("name"):
         if expect and expect > 1:
             check.say("critical", "it is not in a cluster")
@@ -110,7 +115,7 @@ def _replicas(check: Check, cluster: Mapping[str, Any], said: Mapping[str, Any])
         check.say(
             "ok" if n == expect else "critical", f"{n} replicas" + (f" of {expect}" if n != expect else "")
         )
-    lag, seen = said["peer_lag_critical"], said["peer_seen_critical"]
+    lag, seen = flags["peer_lag_critical"], flags["peer_seen_critical"]
     _count(check, [p for p in peers if p.get("offline")], "replicas offline", "")
     if lag:
         _count(
@@ -121,23 +126,25 @@ def _replicas(check: Check, cluster: Mapping[str, Any], said: Mapping[str, Any])
         _count(check, late, f"replicas not heard of for {span(seen)}", "replicas are active")
 
 
-def _count(check: Check, wrong: Sequence[Any], bad: str, good: str) -> None:
-    if wrong:
-        check.say("critical", f"{len(wrong)} {bad}")
+def _count(check: Check, failing: Sequence[Any], bad: str, good: str) -> None:
+    """Add the critical "<count> <bad>" to `check` if `failing` is not empty, else the OK `good`, if any."""
+    if failing:
+        check.say("critical", f"{len(failing)} {bad}")
     elif good:
         check.say("ok", good)
 
 
-def _sources(check: Check, info: Mapping[str, Any], said: Mapping[str, Any]) -> None:
+def _sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, Any]) -> None:
+    """Add messages and metrics on the count, lag and activity of a stream's sources or mirror to `check`."""
     mirror = [info["mirror"]] if info.get("mirror") else []
     sources = info.get("sources") or []
-    least, most = said["min_sources"], said["max_sources"]
+    minimum, maximum = flags["min_sources"], flags["max_sources"]
     n = len(sources)
-    if least is not None or most is not None:
-        check.perf.append(_perf("sources", n, "Sources", least, most))
-        wrong = (least and n < least) or (most and n > most)
-        check.say("critical" if wrong else "ok", f"{n} source{'' if n == 1 else 's'}")
-    lag, seen = said["lag_critical"], said["seen_critical"]
+    if minimum is not None or maximum is not None:
+        check.perf.append(_perf("sources", n, "Sources", minimum, maximum))
+        out_of_range = (minimum and n < minimum) or (maximum and n > maximum)
+        check.say("critical" if out_of_range else "ok", f"{n} source{'' if n == 1 else 's'}")
+    lag, seen = flags["lag_critical"], flags["seen_critical"]
     for kind, origins in (("mirror", mirror), ("sources", sources)):
         if not origins:
             continue
@@ -146,7 +153,7 @@ def _sources(check: Check, info: Mapping[str, Any], said: Mapping[str, Any]) -> 
             check.perf.append(_perf(f"{kind}_lagged", len(behind), f"Of the {kind}, how many lag"))
             _count(check, behind, f"of the {kind} lag by {lag} or more", f"{kind} current")
         if seen:
-            # -1 is never.
+            # An `active` of -1 means never seen.
             late = [o for o in origins if not 0 <= int(o.get("active") or 0) < seen * 1e9]
             check.perf.append(_perf(f"{kind}_inactive", len(late), f"Of the {kind}, how many are silent"))
             _count(check, late, f"of the {kind} not heard of for {span(seen)}", f"{kind} active")
@@ -155,7 +162,7 @@ def _sources(check: Check, info: Mapping[str, Any], said: Mapping[str, Any]) -> 
 @CHECK.verb(
     "consumer", records="",
     example="%nats server check consumer --stream ORDERS --consumer W --outstanding-ack-critical 10",
-    wire=lambda line: ask(f"CONSUMER.INFO.{value_of(line, 'stream')}.{value_of(line, 'consumer')}"),
+    wire=lambda context: ask(f"CONSUMER.INFO.{value_of(context, 'stream')}.{value_of(context, 'consumer')}"),
 )  # fmt: skip
 @flag("--stream", required=True, help="of this stream")
 @flag("--consumer", required=True, help="this consumer")
@@ -171,56 +178,60 @@ def _sources(check: Check, info: Mapping[str, Any], said: Mapping[str, Any]) -> 
 @flag("--last-ack-critical", type=DURATION, default="0s", help="critical when no ack came for so long")
 @flag("--redelivery-critical", type=_OFF, default=-1, help="critical at so many redelivered messages")
 @switch("--pinned", help="each priority group must be pinned to a client")
-async def consumer(context: Context, stream: str, consumer: str, pinned: bool, **said: Any) -> Check:
+async def consumer(context: Context, stream: str, consumer: str, pinned: bool, **flags: Any) -> Check:
     """Look at a consumer: how much waits, and since when nothing moves.
 
     Metadata of the consumer says it too: io.nats.monitor.waiting-critical and so on.
     """
-    check = Check(f"{check_name(stream, 'stream')}_{check_name(consumer, 'consumer')}", "consumer", said)
+    check = Check(f"{check_name(stream, 'stream')}_{check_name(consumer, 'consumer')}", "consumer", flags)
     async with context.jetstream() as api:
         try:
             info = await consumer_info(api, stream, consumer)
         except ClientError as e:
             check.say("critical", e.what.rstrip("."))
             return check.done()
-    judge_consumer(check, info, said, pinned)
+    judge_consumer(check, info, flags, pinned)
     if check.ok and not check.oks:
         check.say("ok", "it is there")
     return check.done()
 
 
 def judge_consumer(
-    check: Check, info: Mapping[str, Any], said: Mapping[str, Any], pinned: bool = False
+    check: Check, info: Mapping[str, Any], flags: Mapping[str, Any], pinned: bool = False
 ) -> None:
-    """The same of a consumer."""
-    said = _with_metadata(said, info["config"].get("metadata") or {})
-    for name, field, words, limit in (
+    """Check a consumer's info against the thresholds, and add the messages and metrics to `check`.
+
+    Thresholds that the flags leave unset come from the consumer's `io.nats.monitor.*` metadata. With
+    `pinned`, each priority group must be pinned to a client.
+    """
+    flags = _with_metadata(flags, info["config"].get("metadata") or {})
+    for name, field, label, limit in (
         ("ack_pending", "num_ack_pending", "Ack Pending", "outstanding_ack_critical"),
         ("pull_waiting", "num_waiting", "Waiting Pulls", "waiting_critical"),
         ("pending", "num_pending", "Unprocessed Messages", "unprocessed_critical"),
         ("redelivered", "num_redelivered", "Redelivered", "redelivery_critical"),
     ):
-        value, crit = int(info[field]), max(0, said[limit] or 0)
-        check.perf.append(_perf(name, value, words, 0, crit))
-        check.limits(f"{words}: {value:,}", value, None, crit)
-    for name, field, words, limit in (
+        value, crit = int(info[field]), max(0, flags[limit] or 0)
+        check.perf.append(_perf(name, value, label, 0, crit))
+        check.limits(f"{label}: {value:,}", value, None, crit)
+    for name, field, label, limit in (
         ("last_delivery", "delivered", "delivery", "last_delivery_critical"),
         ("last_ack", "ack_floor", "ack", "last_ack_critical"),
     ):
         stamp = (info.get(field) or {}).get("last_active")
         ago = time.time() - moment(stamp).timestamp() if stamp else None
-        crit = said[limit] or 0
+        crit = flags[limit] or 0
         if ago is not None:
-            check.perf.append(Perf(name, ago, f"Seconds since the last {words}", "s", 0, crit, steady=False))
+            check.perf.append(Perf(name, ago, f"Seconds since the last {label}", "s", 0, crit, steady=False))
         if crit > 0:
             late = ago is None or ago >= crit
-            what = f"no {words} for {span(crit)}" if late and ago is not None else f"no {words} yet"
-            check.say("critical" if late else "ok", what if late else f"{words} within {span(crit)}")
+            problem = f"no {label} for {span(crit)}" if late and ago is not None else f"no {label} yet"
+            check.say("critical" if late else "ok", problem if late else f"{label} within {span(crit)}")
     if pinned:
         groups = info.get("priority_groups") or []
-        free = [g["group"] for g in groups if not g.get("pinned_client_id")]
-        if not groups or free:
-            check.say("critical", f"not pinned: {', '.join(free)}" if free else "it pins nobody")
+        unpinned = [g["group"] for g in groups if not g.get("pinned_client_id")]
+        if not groups or unpinned:
+            check.say("critical", f"not pinned: {', '.join(unpinned)}" if unpinned else "it pins nobody")
         else:
             check.say("ok", f"{len(groups)} pinned")
 
@@ -229,8 +240,8 @@ def judge_consumer(
     "message",
     example="%nats server check message --stream ORDERS --subject orders.eu --age-critical 1h",
     records="",
-    wire=lambda line: ask(
-        f"STREAM.MSG.GET.{value_of(line, 'stream')}", {"last_by_subj": line.values["subject"]}
+    wire=lambda context: ask(
+        f"STREAM.MSG.GET.{value_of(context, 'stream')}", {"last_by_subj": context.values["subject"]}
     ),
 )
 @flag("--stream", required=True, help="in this stream")
@@ -242,21 +253,21 @@ def judge_consumer(
 async def message(
     context: Context, stream: str, subject: str, age_warn: float | None, age_critical: float | None,
     content: str,
-    body_timestamp: bool, **said: Any,
+    body_timestamp: bool, **flags: Any,
 ) -> Check:  # fmt: skip
     """Look at the last message of a subject: how old it is, and what is in it."""
-    check = Check("Stream Message", "message", said)
-    wanted = expression(content, "--content")
+    check = Check("Stream Message", "message", flags)
+    pattern = expression(content, "--content")
     async with context.jetstream() as api:
         try:
-            found = (
+            stored = (
                 await api.call(f"STREAM.MSG.GET.{check_name(stream, 'stream')}", {"last_by_subj": subject})
             )["message"]
         except JetStreamError as e:
             check.say("critical", "no message found" if e.code == _NO_MESSAGE else e.what.rstrip("."))
             return check.done()
-    data = base64.b64decode(found.get("data") or "")
-    at = moment(found["time"]).timestamp()
+    data = base64.b64decode(stored.get("data") or "")
+    at = moment(stored["time"]).timestamp()
     if body_timestamp:
         try:
             at = float(int(data.strip()))
@@ -274,7 +285,7 @@ async def message(
         if limit and age > limit:
             check.say(level, f"older than {span(limit)}")
             break
-    if wanted.search(data.decode("utf-8", "replace")) is None:
+    if pattern.search(data.decode("utf-8", "replace")) is None:
         check.say("critical", f"does not match {content}")
     if check.ok:
         check.say("ok", f"valid message on {one_line(stream)} > {one_line(subject)}")
@@ -317,82 +328,87 @@ async def message(
     help="critical when one lags by more",
 )
 async def jetstream(
-    context: Context, replicas: bool, replica_seen_critical: float, replica_lag_critical: int, **said: Any
+    context: Context, replicas: bool, replica_seen_critical: float, replica_lag_critical: int, **options: Any
 ) -> Check:
     """Look at what the account uses of JetStream, and whether the replicas of its streams are well."""
-    check = Check("JetStream", "jetstream", said)
+    check = Check("JetStream", "jetstream", options)
     async with context.jetstream() as api:
         try:
             info = await api.call("INFO")
-            silent: list[str] = []
-            streams = await list_streams(api, None, silent) if replicas else []
+            unavailable: list[str] = []
+            streams = await list_streams(api, None, unavailable) if replicas else []
         except ClientError as e:
             check.say("critical", f"JetStream is not available: {e.what.rstrip('.')}")
             return check.done()
     limits = info.get("limits") or {}
-    for name, field, limit, unit, flags in (
+    for name, field, limit, unit, prefix in (
         ("memory", "memory", "max_memory", "B", "mem"),
         ("storage", "storage", "max_storage", "B", "store"),
         ("streams", "streams", "max_streams", "", "streams"),
         ("consumers", "consumers", "max_consumers", "", "consumers"),
     ):
-        used, most = int(info.get(field) or 0), int(limits.get(limit) or -1)
-        share = int(100 * used / most) if most > 0 else 0
-        warn, crit = said[f"{flags}_warn"], said[f"{flags}_critical"]
+        used, maximum = int(info.get(field) or 0), int(limits.get(limit) or -1)
+        percent = int(100 * used / maximum) if maximum > 0 else 0
+        warn, crit = options[f"{prefix}_warn"], options[f"{prefix}_critical"]
         check.perf += [
             Perf(name, used, f"{name.capitalize()} in use", unit),
             Perf(
                 f"{name}_pct",
-                share,
+                percent,
                 f"{name.capitalize()} in use, in percent",
                 "%",
                 max(0, warn),
                 max(0, crit),
             ),
         ]
-        if warn >= 0 and crit >= 0 and share > warn:
-            check.say("critical" if share > crit else "warning", f"{share}% {name}")
+        if warn >= 0 and crit >= 0 and percent > warn:
+            check.say("critical" if percent > crit else "warning", f"{percent}% {name}")
     if replicas:
-        _health(check, streams, silent, replica_seen_critical, replica_lag_critical)
+        _health(check, streams, unavailable, replica_seen_critical, replica_lag_critical)
     if check.ok:
         check.say("ok", f"{_many(info, 'stream')}, {_many(info, 'consumer')}")
     return check.done()
 
 
-def _many(info: Mapping[str, Any], what: str) -> str:
-    return counted(int(info.get(f"{what}s") or 0), what)
+def _many(info: Mapping[str, Any], noun: str) -> str:
+    """Return the account's number of streams or consumers with its noun, such as "3 streams"."""
+    return counted(int(info.get(f"{noun}s") or 0), noun)
 
 
 def _health(
-    check: Check, streams: Sequence[Mapping[str, Any]], silent: Sequence[str], seen: float, lag: int
+    check: Check, streams: Sequence[Mapping[str, Any]], unavailable: Sequence[str], seen: float, lag: int
 ) -> None:
-    """Whether each stream with several replicas has them all, and all are well."""
-    wrong: dict[str, list[str]] = {
-        "no_leader": list(silent),
+    """Add metrics on the replicated streams' health to `check`, and a critical that lists unhealthy ones.
+
+    The streams named in `unavailable` count as leaderless. A replica is unhealthy if it is offline, inactive
+    for over `seen` seconds or over `lag` operations behind.
+    """
+    failing: dict[str, list[str]] = {
+        "no_leader": list(unavailable),
         "missing_replicas": [],
         "lagged": [],
         "not_seen": [],
         "fail": [],
     }
-    for one in streams:
-        name, wanted = one["config"]["name"], int(one["config"].get("num_replicas") or 1)
-        cluster = one.get("cluster") or {}
+    for info in streams:
+        name, wanted = info["config"]["name"], int(info["config"].get("num_replicas") or 1)
+        cluster = info.get("cluster") or {}
         peers = cluster.get("replicas") or []
-        if wanted == 1 or name in silent:
+        if wanted == 1 or name in unavailable:
             continue
         if not cluster.get("leader"):
-            wrong["no_leader"].append(name)
+            failing["no_leader"].append(name)
         elif len(peers) + 1 != wanted:
-            wrong["missing_replicas"].append(name)
+            failing["missing_replicas"].append(name)
         elif any(p.get("offline") for p in peers):
-            wrong["fail"].append(name)
+            failing["fail"].append(name)
         elif any(int(p.get("active") or 0) > seen * 1e9 for p in peers):
-            wrong["not_seen"].append(name)
+            failing["not_seen"].append(name)
         elif any(int(p.get("lag") or 0) > lag for p in peers):
-            wrong["lagged"].append(name)
-    bad = sorted({n for names in wrong.values() for n in names})
+            failing["lagged"].append(name)
+    bad = sorted({n for names in failing.values() for n in names})
     check.perf.append(Perf("replicas_ok", len(streams) - len(bad), "Streams whose replicas are well"))
-    for key, names in wrong.items():
+    for key, names in failing.items():
         check.perf.append(
             Perf(f"replicas_{key}", len(names), f"Streams with replicas: {key.replace('_', ' ')}")
         )
@@ -404,7 +420,7 @@ def _health(
     "kv",
     example="%nats server check kv --bucket CFG --key lock",
     records="",
-    wire=lambda line: ask(f"STREAM.INFO.KV_{value_of(line, 'bucket')}"),
+    wire=lambda context: ask(f"STREAM.INFO.KV_{value_of(context, 'bucket')}"),
 )
 @flag("--bucket", required=True, help="this bucket")
 @flag(
@@ -416,17 +432,17 @@ def _health(
 @flag("--values-warn", type=_OFF, default=-1, help="warn")
 @flag("--key", help="this key must have a value")
 async def kv(
-    context: Context, bucket: str, values_critical: int, values_warn: int, key: str | None, **said: Any
+    context: Context, bucket: str, values_critical: int, values_warn: int, key: str | None, **flags: Any
 ) -> Check:
     """Look at a bucket: how many values it holds, and whether a key has one."""
-    check = Check(check_bucket(bucket), "kv", said)
+    check = Check(check_bucket(bucket), "kv", flags)
     if key is not None:
         check_key(key)
     async with context.jetstream() as api:
         try:
             store = await KeyValue.open(api, bucket)
             values = int(store.info["state"]["messages"])
-            there = key is None or await _has(api, bucket, key)
+            exists = key is None or await _has(api, bucket, key)
         except ClientError as e:
             check.say("critical", e.what.rstrip("."))
             return check.done()
@@ -435,7 +451,7 @@ async def kv(
     check.limits(f"{values:,} values", values, warn, crit, more_is_worse=not warn or not crit or warn < crit)
     if key is not None:
         check.say(
-            "ok" if there else "critical", f"{one_line(key)} {'has a value' if there else 'has no value'}"
+            "ok" if exists else "critical", f"{one_line(key)} {'has a value' if exists else 'has no value'}"
         )
     if check.ok and not check.oks:
         check.say("ok", f"{values:,} values")
@@ -443,11 +459,12 @@ async def kv(
 
 
 async def _has(api: Api, bucket: str, key: str) -> bool:
+    """Return whether the key's last message in the bucket exists and is not a delete or expiry marker."""
     try:
-        found = await api.call(f"STREAM.MSG.GET.KV_{bucket}", {"last_by_subj": f"$KV.{bucket}.{key}"})
+        response = await api.call(f"STREAM.MSG.GET.KV_{bucket}", {"last_by_subj": f"$KV.{bucket}.{key}"})
     except JetStreamError as e:
         if e.code != _NO_MESSAGE:
             raise
         return False
-    headers = base64.b64decode(found["message"].get("hdrs") or "")
+    headers = base64.b64decode(response["message"].get("hdrs") or "")
     return b"KV-Operation:" not in headers and b"Nats-Marker-Reason:" not in headers

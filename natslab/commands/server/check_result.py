@@ -1,4 +1,4 @@
-"""What a health check found: in words, and as Nagios, Prometheus, JSON or a table would have it."""
+"""The result of a health check, rendered for Nagios or Prometheus, as JSON or as a table."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ CODES = {"OK": 0, "WARNING": 1, "CRITICAL": 2}
 
 @dataclass(frozen=True)
 class Perf:
-    """One number that a check looked at, and the limits it was held against."""
+    """One metric of a health check, with its warning and critical thresholds (0 if unset)."""
 
     name: str
     value: float
@@ -33,10 +33,10 @@ class Perf:
     unit: str = ""  # "", s, B or %
     warn: float = 0.0
     crit: float = 0.0
-    steady: bool = True  # whether equal lines give equal numbers
+    steady: bool = True  # whether the value is the same on every run
 
     def nagios(self) -> str:
-        """name=value;warn;crit"""
+        """Return the metric as Nagios performance data: `name=value`, then `;warn;crit` if either is set."""
         number = f"{self.value:.4f}" if self.unit == "s" else _decimal(self.value)
         limits = f";{_decimal(self.warn)};{_decimal(self.crit)}" if self.warn or self.crit else ""
         return f"{nagios_label(self.name)}={number}{self.unit}{limits}"
@@ -48,12 +48,12 @@ def _decimal(value: float) -> str:
 
 
 class Check(Result):
-    """A check: `.status` is OK, WARNING or CRITICAL, `.ok` whether all is well.
+    """The result of a health check: `.status` is OK, WARNING or CRITICAL, and `.ok` is true for OK.
 
-    `criticals`, `warnings` and `oks` are sentences; `perf` the numbers behind them.
+    `criticals`, `warnings` and `oks` hold the messages, and `perf` the metrics.
     """
 
-    def __init__(self, name: str, suite: str, said: dict[str, Any]) -> None:
+    def __init__(self, name: str, suite: str, flags: dict[str, Any]) -> None:
         super().__init__()
         self.name = name
         self.suite = suite
@@ -61,52 +61,54 @@ class Check(Result):
         self.warnings: list[str] = []
         self.oks: list[str] = []
         self.perf: list[Perf] = []
-        self.format = str(said["format"])
-        self.namespace = str(said["namespace"])
-        self._outfile: Path | None = said["outfile"]
+        self.format = str(flags["format"])
+        self.namespace = str(flags["namespace"])
+        self._outfile: Path | None = flags["outfile"]
 
     @property
     def status(self) -> str:
-        """The worst of what was found."""
+        """The worst level among the messages: "CRITICAL", "WARNING" or "OK"."""
         return "CRITICAL" if self.criticals else "WARNING" if self.warnings else "OK"
 
     @property
     def ok(self) -> bool:
-        """Whether all is well."""
+        """Whether there is no warning and no critical message."""
         return self.status == "OK"
 
     @property
     def exit_status(self) -> int:
-        """0, 1 for a warning, 2 when it is critical, as plugins have it; Prometheus reads the text."""
+        """The Nagios exit code: 0 for OK, 1 for WARNING, 2 for CRITICAL; always 0 in Prometheus format."""
         return 0 if self.format == "prometheus" else CODES[self.status]
 
     def say(self, level: str, text: str) -> None:
-        """Add a sentence at the level critical, warning or ok."""
+        """Append `text` to the messages of `level`, which is "critical", "warning" or "ok"."""
         {"critical": self.criticals, "warning": self.warnings, "ok": self.oks}[level].append(text)
 
     def limits(
         self, what: str, value: float, warn: float | None, crit: float | None, more_is_worse: bool = True
     ) -> None:
-        """Hold a number against its limits; nothing is said where there are none.
+        """Add the message `what` as critical, warning or ok, depending on the threshold `value` has reached.
 
-        Where fewer is worse the limits stand the other way round.
+        Nothing is added if neither threshold is set. With `more_is_worse` false, the thresholds are lower
+        bounds.
         """
         if not (warn or crit):
             return
 
-        def over(limit: float | None) -> bool:
+        def reached(limit: float | None) -> bool:
+            """Return whether the threshold is set and `value` has reached it."""
             return bool(limit) and (value >= limit if more_is_worse else value <= limit)  # type: ignore[operator]
 
-        self.say("critical" if over(crit) else "warning" if over(warn) else "ok", what)
+        self.say("critical" if reached(crit) else "warning" if reached(warn) else "ok", what)
 
     def text(self) -> str:
-        """In the format that was asked for; times and loads only where they are asked for."""
+        """Return the result in the format selected by --format; the Nagios format omits varying metrics."""
         return {"nagios": self._nagios, "json": self._json, "prometheus": self._prometheus}.get(
             self.format, self._table
         )()
 
     def json(self) -> Any:
-        """Status, sentences and numbers, with the CLI's names."""
+        """Return the status, messages and metrics as a dict with the nats CLI's keys."""
         return {
             "status": self.status,
             "check_suite": self.suite,
@@ -121,26 +123,29 @@ class Check(Result):
         }
 
     def done(self) -> Check:
-        """Write it where --outfile says; returns itself. Raises ServerError."""
+        """Write the result to --outfile, if given, and return `self`. Raises ServerError if writing fails."""
         if self._outfile is not None:
             write(self._outfile, self.text() + "\n")
             self.notes.append(f"it was written to {self._outfile}.")
         return self
 
     def _nagios(self) -> str:
-        said = [
+        """Return the Nagios line: status, name and messages, then the metrics that are stable across runs."""
+        messages = [
             *(f"Crit:{t}" for t in self.criticals),
             *(f"Warn:{t}" for t in self.warnings),
             *(f"OK:{t}" for t in self.oks),
         ]
-        line = nagios_text(one_line(" ".join([self.status, self.name, *said]), 2000))
-        numbers = " ".join(p.nagios() for p in self.perf if p.steady)
-        return f"{line} | {numbers}" if numbers else line
+        line = nagios_text(one_line(" ".join([self.status, self.name, *messages]), 2000))
+        metrics = " ".join(p.nagios() for p in self.perf if p.steady)
+        return f"{line} | {metrics}" if metrics else line
 
     def _json(self) -> str:
+        """Return the result as JSON text."""
         return json_text(self.json())
 
     def _prometheus(self) -> str:
+        """Return the metrics and the status code as gauges in Prometheus text format."""
         item = prometheus_label(self.name)
         lines = []
         for p in sorted(self.perf, key=lambda p: p.name):
@@ -159,22 +164,23 @@ class Check(Result):
         return "\n".join(lines)
 
     def _table(self) -> str:
-        said = [
+        """Return the status line, followed by text tables of the messages and the metrics."""
+        messages = [
             *(["OK", t] for t in self.oks),
             *(["Warning", t] for t in self.warnings),
             *(["Critical", t] for t in self.criticals),
         ]
-        numbers = [
+        metrics = [
             [p.name, _decimal(p.value), p.unit, _decimal(p.crit), _decimal(p.warn), p.help] for p in self.perf
         ]
-        heads = ["Metric", "Value", "Unit", "Critical Threshold", "Warning Threshold", "Description"]
+        columns = ["Metric", "Value", "Unit", "Critical Threshold", "Warning Threshold", "Description"]
         parts = [f"{escape_line(self.name)}: {self.status}"]
-        parts += ["Status Detail\n\n" + rows_text(["Status", "Message"], said)] if said else []
-        parts += ["Check Metrics\n\n" + rows_text(heads, numbers)] if numbers else []
+        parts += ["Status Detail\n\n" + rows_text(["Status", "Message"], messages)] if messages else []
+        parts += ["Check Metrics\n\n" + rows_text(columns, metrics)] if metrics else []
         return "\n\n".join(parts)
 
 
-#: The flags of the whole group.
+#: The output flags of all `server check` commands.
 formatting = together(
     flag(
         "--format", type=click.Choice(["nagios", "json", "prometheus", "text"]), default="nagios",

@@ -1,4 +1,4 @@
-"""`nats server cluster` (also `raft`): the meta group, which decides where streams are; and connections."""
+"""`nats server cluster` (or `raft`): manage the JetStream meta group and balance connections."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ CLUSTER = SERVER.group(
     "cluster", "r", "raft", help="The meta group of JetStream, and connections in a cluster."
 )
 
-_SETTLE = 12.0  # seconds until the servers have elected somebody
+_SETTLE = 12.0  # seconds to wait for a new meta leader
 
 
 _META = (
@@ -36,44 +36,52 @@ _META = (
 
 
 async def _meta(servers: Servers) -> tuple[Lead, dict[str, Any]]:
-    """Who leads the meta group, as itself says; of two, who was elected last. With its report."""
-    answers = await servers.ask("RAFTZ")
+    """Return the meta group's leadership and its leader's RAFTZ report; the highest term wins.
+
+    Without a leader the report is {}, and the leadership's `cluster` is "" if there is no meta group at all.
+    """
+    replies = await servers.ask("RAFTZ")
     best: dict[str, Any] = {}
-    where: Answer | None = None
-    for one in answers:
-        for account in one.facts.values():
+    leader: Answer | None = None
+    for reply in replies:
+        for account in reply.facts.values():
             group = account.get("_meta_") if isinstance(account, dict) else None
             if group and group.get("state") == "LEADER" and group.get("term", 0) > best.get("term", -1):
-                best, where = group, one
-    if where is None:
-        known = any(isinstance(a, dict) and "_meta_" in a for one in answers for a in one.facts.values())
-        return Lead(cluster="?" if known else ""), {}
-    peers = sorted({where.name, *(str(p.get("name", "")) for p in (best.get("peers") or {}).values())} - {""})
-    return Lead(where.name, str(best.get("term", "")), tuple(peers), where.cluster or "?"), best
+                best, leader = group, reply
+    if leader is None:
+        clustered = any(
+            isinstance(a, dict) and "_meta_" in a for reply in replies for a in reply.facts.values()
+        )
+        return Lead(cluster="?" if clustered else ""), {}
+    peers = sorted(
+        {leader.name, *(str(p.get("name", "")) for p in (best.get("peers") or {}).values())} - {""}
+    )
+    return Lead(leader.name, str(best.get("term", "")), tuple(peers), leader.cluster or "?"), best
 
 
 def _alone() -> CommandError:
+    """Return the error saying that a standalone server has no meta group."""
     return CommandError(
         "There is no meta group: a server alone decides alone.", "In a cluster: %natslab up --servers 3"
     )
 
 
 def _api(context: Context, system: Any) -> Api:
-    """The API of the system account, which has neither prefix nor domain."""
+    """Return a JetStream API client on the system connection, which uses no prefix or domain."""
     return Api(system, timeout=context.timeout, heard=context.heard())
 
 
 def _place(cluster: str | None, tags: tuple[str, ...], host: str | None, **_: Any) -> dict[str, Any] | None:
-    """The body of the step-down: where the next leader should be."""
-    place = {"cluster": cluster, "tags": list(tags), "preferred": host}
-    place = {k: v for k, v in place.items() if v}
-    return {"placement": place} if place else None
+    """Return the body of a step-down request with the next leader's placement, or None if none is given."""
+    placement = {"cluster": cluster, "tags": list(tags), "preferred": host}
+    placement = {k: v for k, v in placement.items() if v}
+    return {"placement": placement} if placement else None
 
 
 @CLUSTER.verb(
     "step-down", "stepdown", "sd", "elect", "down", "d", example="%nats server raft step-down --host n2",
     why=f"{_META}, to let another lead; the others vote at once.",
-    wire=lambda line: [*polled("RAFTZ"), *ask("META.LEADER.STEPDOWN", _place(**line.values))],
+    wire=lambda context: [*polled("RAFTZ"), *ask("META.LEADER.STEPDOWN", _place(**context.values))],
 )  # fmt: skip
 @flag("--cluster", help="the next leader should be in this cluster")
 @many("--tags", help="… on a server with this tag")
@@ -86,16 +94,17 @@ async def step_down(
     """Let another server lead the meta group, and wait until it does."""
     servers = Servers(context)
 
-    async def look(_: float) -> Lead:
+    async def fetch_lead(_: float) -> Lead:
+        """Request RAFTZ and return the meta group's current leadership."""
         return (await _meta(servers))[0]
 
-    before = await look(0.0)
+    before = await fetch_lead(0.0)
     if not before.cluster:
         raise _alone()
     before = (
         before
         if before.leader
-        else await until(look, lambda now: bool(now.leader), context.timeout) or before
+        else await until(fetch_lead, lambda now: bool(now.leader), context.timeout) or before
     )
     if not before.leader:
         raise Timeout(
@@ -107,11 +116,11 @@ async def step_down(
         raise CommandError(f"{one_line(host, 40)} is not in the meta group.", available(before.peers))
     if host == before.leader:
         return Led("the meta group", host, host, 0.0)
-    began = time.monotonic()
+    started = time.monotonic()
     async with context.system() as system:
         await _api(context, system).call("META.LEADER.STEPDOWN", _place(cluster, tags, host))
     after = await until(
-        look, lambda lead: bool(lead.leader) and int(lead.since) > int(before.since), context.election
+        fetch_lead, lambda lead: bool(lead.leader) and int(lead.since) > int(before.since), context.election
     )
     if after is None:
         raise Timeout(
@@ -119,10 +128,10 @@ async def step_down(
             "An election takes up to 10 s; %nats server report jetstream shows who leads.",
             "META.LEADER.STEPDOWN",
         )
-    made = Led("the meta group", before.leader, after.leader, time.monotonic() - began)
+    result = Led("the meta group", before.leader, after.leader, time.monotonic() - started)
     if host and after.leader != host:
-        made.notes.append(f"{host} was preferred, and the servers elected {after.leader}.")
-    return made
+        result.notes.append(f"{host} was preferred, and the servers elected {after.leader}.")
+    return result
 
 
 @CLUSTER.verb(
@@ -173,17 +182,18 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     async with context.system() as system:
         await _api(context, system).call("SERVER.REMOVE", {"peer": peer})
 
-    async def look(_: float) -> Lead:
+    async def fetch_lead(_: float) -> Lead:
+        """Request RAFTZ and return the meta group's current leadership."""
         return (await _meta(servers))[0]
 
-    after = await until(look, lambda now: bool(now.leader) and peer not in now.peers, _SETTLE)
-    made = Text(
+    after = await until(fetch_lead, lambda now: bool(now.leader) and peer not in now.peers, _SETTLE)
+    result = Text(
         f"{peer} was removed from the meta group", removed=peer, peers=list(after.peers if after else ())
     )
     if after is not None:
         n = len(after.peers)
-        made.notes.append(f"{n} server{'s' if n != 1 else ''} decide now, and {n // 2 + 1} must agree.")
-    return made
+        result.notes.append(f"{n} server{'s' if n != 1 else ''} decide now, and {n // 2 + 1} must agree.")
+    return result
 
 
 @CLUSTER.verb(
@@ -225,29 +235,34 @@ async def balance(
     )
     servers = Servers(context, host=server_name, cluster=cluster)
     body = {"auth": True, "acc": account, "filter_subject": subject, "limit": 16_384}
-    answers = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
-    held = {a.name: [c for c in a.facts.get("connections") or [] if _movable(c, kind, idle)] for a in answers}
-    ids = {a.name: a.id for a in answers}
-    total = sum(map(len, held.values()))
-    most = math.ceil(total / len(held)) if held else 0
-    away = [(name, c) for name, them in sorted(held.items()) for c in them[: max(0, len(them) - most)]]
+    replies = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
+    by_server = {
+        a.name: [c for c in a.facts.get("connections") or [] if _movable(c, kind, idle)] for a in replies
+    }
+    ids = {a.name: a.id for a in replies}
+    total = sum(map(len, by_server.values()))
+    quota = math.ceil(total / len(by_server)) if by_server else 0
+    surplus = [
+        (name, c) for name, conns in sorted(by_server.items()) for c in conns[: max(0, len(conns) - quota)]
+    ]
     moved = []
-    for i, (name, one) in enumerate(away):
+    for i, (name, conn) in enumerate(surplus):
         if i:
-            await asyncio.sleep(duration / len(away))
-        await tell(context, ids[name], "KICK", {"cid": one["cid"]}, name)
-        moved.append({"server": name, "name": one.get("name", ""), "cid": one["cid"]})
+            await asyncio.sleep(duration / len(surplus))
+        await tell(context, ids[name], "KICK", {"cid": conn["cid"]}, name)
+        moved.append({"server": name, "name": conn.get("name", ""), "cid": conn["cid"]})
     n = len(moved)
-    they = "was" if n == 1 else "were"
-    said = (
-        f"{n} of {total} connections {they} sent away, so that no server has more than {most}"
+    verb = "was" if n == 1 else "were"
+    summary = (
+        f"{n} of {total} connections {verb} sent away, so that no server has more than {quota}"
         if n
-        else f"{total} connections are spread evenly: no server has more than {most}"
+        else f"{total} connections are spread evenly: no server has more than {quota}"
     )
-    return Text(said, moved=moved, before={name: len(them) for name, them in held.items()})
+    return Text(summary, moved=moved, before={name: len(conns) for name, conns in by_server.items()})
 
 
 def _movable(connection: dict[str, Any], kind: tuple[str, ...], idle: float | None) -> bool:
+    """Return whether a connection is not natslab's, is of a kind in `kind`, and was idle `idle` seconds."""
     if str(connection.get("name", "")).startswith(OURS):
         return False
     if str(connection.get("kind") or "Client") not in kind:

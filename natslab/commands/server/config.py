@@ -22,18 +22,21 @@ from natslab.errors import CommandError, ServerError
 CONFIG = SERVER.group("config", help="The configuration of servers.")
 
 
-async def one_of(context: Context, servers: Servers, name: str, what: str) -> Answer:
-    """The answer of the server with that name or id. Raises CommandError, or ServerError for a silent one."""
+async def one_of(context: Context, servers: Servers, name: str, endpoint: str) -> Answer:
+    """Request a monitoring endpoint and return the reply of the server with that name or ID.
+
+    Raises ServerError if that lab server is down or frozen, and CommandError if there is no such server.
+    """
     state = states_of(context).get(name, "")
     if state in ("down", "frozen"):
-        act = "restart" if state == "down" else "thaw"
-        raise ServerError(f"{name} is {state}.", f"%natslab {act} {name}")
-    answers = await servers.ask(what)
-    for one in answers:
-        if name in (one.name, one.id):
-            return one
+        remedy = "restart" if state == "down" else "thaw"
+        raise ServerError(f"{name} is {state}.", f"%natslab {remedy} {name}")
+    replies = await servers.ask(endpoint)
+    for reply in replies:
+        if name in (reply.name, reply.id):
+            return reply
     raise CommandError(
-        f"There is no server called {one_line(name, 60)!r}.", available([a.name for a in answers])
+        f"There is no server called {one_line(name, 60)!r}.", available([a.name for a in replies])
     )
 
 
@@ -49,14 +52,14 @@ async def one_of(context: Context, servers: Servers, name: str, what: str) -> An
 async def reload(context: Context, id: str, force: bool) -> Text:
     """Let a server read its configuration again; %natslab reload gives it a new one."""
     servers = Servers(context)
-    one = await one_of(context, servers, id, "STATSZ")
+    server = await one_of(context, servers, id, "STATSZ")
     need_force(
         force,
-        f"reload would let {one.name} read its configuration again.",
-        f"%nats server config reload {quoted(one.name)} -f",
+        f"reload would let {server.name} read its configuration again.",
+        f"%nats server config reload {quoted(server.name)} -f",
     )
-    await tell(context, one.id, "RELOAD", {}, one.name)
-    return Text(f"{one.name} read its configuration again", server=one.name)
+    await tell(context, server.id, "RELOAD", {}, server.name)
+    return Text(f"{server.name} read its configuration again", server=server.name)
 
 
 @SERVER.verb(
@@ -71,31 +74,31 @@ async def reload(context: Context, id: str, force: bool) -> Text:
 async def graph(context: Context, server: str, jetstream: bool) -> Facts:
     """Show as bars what a server uses at this moment; it differs from run to run."""
     servers = Servers(context)
-    one = await one_of(context, servers, server, "VARZ")
-    varz = one.facts
+    reply = await one_of(context, servers, server, "VARZ")
+    varz = reply.facts
     js = varz.get("jetstream") or {}
     config, stats = js.get("config") or {}, js.get("stats") or {}
     pairs: list[tuple[str, str]] = []
     if jetstream:
-        for head, used, most in (
+        for label, used, maximum in (
             ("Memory", stats.get("memory", 0), config.get("max_memory", 0)),
             ("Storage", stats.get("storage", 0), config.get("max_storage", 0)),
         ):
-            pairs.append((head, f"{bar(used, most)} {size(used)} of {size(most)}"))
+            pairs.append((label, f"{bar(used, maximum)} {size(used)} of {size(maximum)}"))
         api = stats.get("api") or {}
         pairs.append(("API requests", f"{api.get('total', 0):,}"))
         pairs.append(("RAFT groups", f"{stats.get('ha_assets', 0):,}"))
     else:
         cores = max(1, int(varz.get("cores") or 1))
-        most = int(varz.get("max_connections") or 0)
-        held = int(varz.get("connections") or 0)
+        maximum = int(varz.get("max_connections") or 0)
+        count = int(varz.get("connections") or 0)
         pairs += [
             ("CPU", f"{bar(varz.get('cpu', 0), 100 * cores)} {varz.get('cpu', 0):g} %"),
             ("Memory", size(int(varz.get("mem") or 0))),
-            ("Connections", f"{bar(held, most)} {held:,} of {most:,}"),
+            ("Connections", f"{bar(count, maximum)} {count:,} of {maximum:,}"),
             ("Subscriptions", f"{varz.get('subscriptions', 0):,}"),
             ("Messages in", f"{varz.get('in_msgs', 0):,}"),
             ("Messages out", f"{varz.get('out_msgs', 0):,}"),
         ]
-    facts: dict[str, Any] = {"name": one.name, "varz": varz}
-    return Facts({f"Server {one.name}": pairs}, facts)
+    data: dict[str, Any] = {"name": reply.name, "varz": varz}
+    return Facts({f"Server {reply.name}": pairs}, data)

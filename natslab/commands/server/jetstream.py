@@ -1,4 +1,4 @@
-"""`nats server report jetstream` and `downgrade`: what each server stores, who leads, which API is needed."""
+"""`nats server report jetstream|downgrade`: storage and leaders per server, and required API levels."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from natslab.commands.server.ask import ALL, ARCHIVE, LIMIT, Answer, Servers, li
 from natslab.commands.server.report import REPORT, asked
 from natslab.servers.cluster.upgrading import required_level
 
-_MOST = 10_000  # accounts of one server in one answer
+_MOST = 10_000  # accounts per reply
 
 
 @dataclass
 class _Store:
-    """What one server stores: of all accounts, or of one."""
+    """The JetStream usage of one server, for all accounts or for one; `memory` and `file` are bytes."""
 
-    answer: Answer
+    reply: Answer
     streams: int
     consumers: int
     messages: int
@@ -35,53 +35,62 @@ class _Store:
 
     @property
     def meta(self) -> dict[str, Any]:
-        return self.answer.facts.get("meta_cluster") or {}
+        """The server's report of the meta group; empty for a standalone server."""
+        return self.reply.facts.get("meta_cluster") or {}
 
     @property
     def api(self) -> int:
-        return int((self.answer.facts.get("api") or {}).get("total") or 0)
+        """The number of JetStream API requests that the server has handled."""
+        return int((self.reply.facts.get("api") or {}).get("total") or 0)
 
     @property
     def errors(self) -> int:
-        return int((self.answer.facts.get("api") or {}).get("errors") or 0)
+        """The number of JetStream API requests that failed on the server."""
+        return int((self.reply.facts.get("api") or {}).get("errors") or 0)
 
     @property
     def pending(self) -> int:
+        """The number of requests that are queued for the meta group on this server."""
         return int(self.meta.get("pending") or 0)
 
     @property
     def domain(self) -> str:
-        return str((self.answer.facts.get("config") or {}).get("domain") or "")
+        """The server's JetStream domain, or ""."""
+        return str((self.reply.facts.get("config") or {}).get("domain") or "")
 
     @property
-    def leads(self) -> bool:
-        return bool(self.meta) and self.meta.get("leader") == self.answer.name
+    def is_leader(self) -> bool:
+        """Whether this server is the meta leader."""
+        return bool(self.meta) and self.meta.get("leader") == self.reply.name
 
     @classmethod
-    def of(cls, answer: Answer, account: str | None) -> _Store:
-        said = answer.facts
+    def of(cls, reply: Answer, account: str | None) -> _Store:
+        """Return the usage in a JSZ reply: the server's totals, or those of `account` on that server."""
+        jsz = reply.facts
         if account is None:
             return cls(
-                answer,
-                int(said.get("streams") or 0),
-                int(said.get("consumers") or 0),
-                int(said.get("messages") or 0),
-                int(said.get("bytes") or 0),
-                int(said.get("memory") or 0),
-                int(said.get("storage") or 0),
+                reply,
+                int(jsz.get("streams") or 0),
+                int(jsz.get("consumers") or 0),
+                int(jsz.get("messages") or 0),
+                int(jsz.get("bytes") or 0),
+                int(jsz.get("memory") or 0),
+                int(jsz.get("storage") or 0),
             )
-        one: dict[str, Any] = next(
-            (a for a in said.get("account_details") or [] if a.get("name") == account), {}
+        detail: dict[str, Any] = next(
+            (a for a in jsz.get("account_details") or [] if a.get("name") == account), {}
         )
-        streams = one.get("stream_detail") or []
+        streams = detail.get("stream_detail") or []
         states = [s.get("state") or {} for s in streams]
-        # What the account uses is told of the whole cluster; what is on this server its streams tell.
-        held = {"memory": 0, "file": 0}
+        # The account's usage covers the whole cluster, so sum up the streams on this server instead.
+        by_storage = {"memory": 0, "file": 0}
         for stream, state in zip(streams, states, strict=True):
-            held[str((stream.get("config") or {}).get("storage", "file"))] += int(state.get("bytes") or 0)
-        memory, file = held["memory"], held["file"]
+            by_storage[str((stream.get("config") or {}).get("storage", "file"))] += int(
+                state.get("bytes") or 0
+            )
+        memory, file = by_storage["memory"], by_storage["file"]
         return cls(
-            answer,
+            reply,
             len(states),
             sum(int(s.get("consumer_count") or 0) for s in states),
             sum(int(s.get("messages") or 0) for s in states),
@@ -92,16 +101,20 @@ class _Store:
 
 
 def _number(head: str, key: str, *sorts: str, steady: bool = True, bytes: bool = False) -> Column:
+    """Return a sortable column that shows the row's attribute `key` as a count, or as a byte size.
+
+    `sorts` are the --sort values that select it; a column that is not `steady` varies between runs.
+    """
     show = size if bytes else "{:,}".format
     return Column(head, lambda s: show(getattr(s, key)), steady, sorts, rank=lambda s: getattr(s, key))
 
 
 _COLUMNS = [
     Column(
-        "Server", lambda s: s.answer.name + ("*" if s.leads else ""), keys=("name",),
-        rank=lambda s: s.answer.name,
+        "Server", lambda s: s.reply.name + ("*" if s.is_leader else ""), keys=("name",),
+        rank=lambda s: s.reply.name,
     ),
-    Column("Cluster", lambda s: s.answer.cluster, keys=("cluster",)),
+    Column("Cluster", lambda s: s.reply.cluster, keys=("cluster",)),
     Column("Domain", lambda s: s.domain),
     _number("Streams", "streams", "streams"),
     _number("Consumers", "consumers", "consumers"),
@@ -136,61 +149,61 @@ _SORTS = [
 @full
 async def jetstream(
     context: Context, limit: int | None, account: str | None, sort: str, compact: bool, leaders: bool,
-    reverse: bool, full: bool, **said: Any,
+    reverse: bool, full: bool, **flags: Any,
 ) -> Report:  # fmt: skip
     """Show what each server stores, and the meta group that decides where; its leader is starred."""
-    servers = asked(context, limit, said)
+    servers = asked(context, limit, flags)
     body: dict[str, Any] = {"limit": _MOST} if account or leaders else {}
     if account:
         body |= {"account": account, "streams": True, "consumer": True, "config": True}
     elif leaders:
         body |= {"accounts": True, "streams": True, "consumer": True}
-    answers = await servers.ask("JSZ", body)
-    stores = [_Store.of(a, account) for a in answers]
-    rows = ordered(stores, _COLUMNS, sort, reverse, lambda s: (s.answer.cluster, s.answer.name))
+    replies = await servers.ask("JSZ", body)
+    usages = [_Store.of(a, account) for a in replies]
+    rows = ordered(usages, _COLUMNS, sort, reverse, lambda s: (s.reply.cluster, s.reply.name))
     columns = shown(_COLUMNS, full, sort)
-    if not any(s.domain for s in stores):
+    if not any(s.domain for s in usages):
         columns = [c for c in columns if c.head != "Domain"]
     title = "JetStream Summary" + (f" for Account {one_line(account, 40)}" if account else "")
     table = Part.of(title, columns, rows)
-    table.rows.append(_total(columns, stores))
-    parts = [table, *(_meta(s, full) for s in rows if s.leads)]
+    table.rows.append(_total(columns, usages))
+    parts = [table, *(_meta(s, full) for s in rows if s.is_leader)]
     if leaders:
-        parts += _led(answers)
-    made = Report(parts, [a.json() for a in answers])
-    made.notes += servers.silent(answers)
-    sizes = [int(s.meta.get("cluster_size") or 0) for s in stores if s.meta]
-    if sizes and not servers.filter and not any(s.leads for s in stores):
-        size, need = max(sizes), max(sizes) // 2 + 1
-        made.warn(
-            f"nobody leads the meta group: {len(answers)} of its {size} servers answered; it needs {need}."
+        parts += _led(replies)
+    report = Report(parts, [a.json() for a in replies])
+    report.notes += servers.silent(replies)
+    sizes = [int(s.meta.get("cluster_size") or 0) for s in usages if s.meta]
+    if sizes and not servers.filter and not any(s.is_leader for s in usages):
+        size, quorum = max(sizes), max(sizes) // 2 + 1
+        report.warn(
+            f"nobody leads the meta group: {len(replies)} of its {size} servers answered; it needs {quorum}."
         )
-    return made
+    return report
 
 
-def _total(columns: Sequence[Column], stores: Sequence[_Store]) -> list[str]:
-    """The last row: all servers together."""
-    whole = _Store(
+def _total(columns: Sequence[Column], usages: Sequence[_Store]) -> list[str]:
+    """Return the cells of the table's last row, which sums the usage of all servers."""
+    total = _Store(
         Answer({}, 0.0),
-        sum(s.streams for s in stores),
-        sum(s.consumers for s in stores),
-        sum(s.messages for s in stores),
-        sum(s.bytes for s in stores),
-        sum(s.memory for s in stores),
-        sum(s.file for s in stores),
+        sum(s.streams for s in usages),
+        sum(s.consumers for s in usages),
+        sum(s.messages for s in usages),
+        sum(s.bytes for s in usages),
+        sum(s.memory for s in usages),
+        sum(s.file for s in usages),
     )
-    own = {
+    overrides = {
         "Server": "",
-        "API Req": f"{sum(s.api for s in stores):,}",
-        "API Err": f"{sum(s.errors for s in stores):,}",
-        "Pending": f"{sum(s.pending for s in stores):,}",
+        "API Req": f"{sum(s.api for s in usages):,}",
+        "API Err": f"{sum(s.errors for s in usages):,}",
+        "Pending": f"{sum(s.pending for s in usages):,}",
     }
-    return [own[c.head] if c.head in own else c.cell(whole) for c in columns]
+    return [overrides[c.head] if c.head in overrides else c.cell(total) for c in columns]
 
 
-def _meta(store: _Store, full: bool) -> Part:
-    """The meta group, as its leader tells it."""
-    meta = store.meta
+def _meta(leader: _Store, full: bool) -> Part:
+    """Return the table of the meta group's peers, as reported by its leader."""
+    meta = leader.meta
     peers = [
         *(meta.get("replicas") or []),
         {"name": meta["leader"], "peer": meta.get("peer"), "current": True},
@@ -211,29 +224,31 @@ def _meta(store: _Store, full: bool) -> Part:
     )
 
 
-def _assets(answer: Answer) -> Iterator[tuple[str, dict[str, Any], list[dict[str, Any]]]]:
-    """Account, stream and its consumers, of all that a server told."""
-    for account in answer.facts.get("account_details") or []:
+def _assets(reply: Answer) -> Iterator[tuple[str, dict[str, Any], list[dict[str, Any]]]]:
+    """Yield (account name, stream detail, consumer details) for each stream in a JSZ reply."""
+    for account in reply.facts.get("account_details") or []:
         for stream in account.get("stream_detail") or []:
             yield str(account.get("name", "")), stream, list(stream.get("consumer_detail") or [])
 
 
-def _led(answers: Sequence[Answer]) -> list[Part]:
-    """How many streams and consumers each server leads."""
-    streams = dict.fromkeys((a.name for a in answers), 0)
-    held = dict.fromkeys((a.name for a in answers), 0)
-    for answer in answers:
-        for _, stream, consumers in _assets(answer):
-            streams[answer.name] += (stream.get("cluster") or {}).get("leader") == answer.name
-            held[answer.name] += sum((c.get("cluster") or {}).get("leader") == answer.name for c in consumers)
-    clusters = {a.name: a.cluster for a in answers}
+def _led(replies: Sequence[Answer]) -> list[Part]:
+    """Return two tables: the number of streams, and of consumers, that each server leads."""
+    stream_counts = dict.fromkeys((a.name for a in replies), 0)
+    consumer_counts = dict.fromkeys((a.name for a in replies), 0)
+    for reply in replies:
+        for _, stream, consumers in _assets(reply):
+            stream_counts[reply.name] += (stream.get("cluster") or {}).get("leader") == reply.name
+            consumer_counts[reply.name] += sum(
+                (c.get("cluster") or {}).get("leader") == reply.name for c in consumers
+            )
+    clusters = {a.name: a.cluster for a in replies}
     return [
         Part(
             title,
             ["Server", "Cluster", "Leaders"],
             [[name, clusters[name], f"{n:,}"] for name, n in counts.items()],
         )
-        for title, counts in (("Stream Leaders", streams), ("Consumer Leaders", held))
+        for title, counts in (("Stream Leaders", stream_counts), ("Consumer Leaders", consumer_counts))
     ]
 
 
@@ -251,26 +266,26 @@ def _led(answers: Sequence[Answer]) -> list[Part]:
 async def downgrade(context: Context, api: int, all: bool, archive: Path | None, reverse: bool) -> Report:
     """Find the streams and consumers that need a newer API level than `api`, and so a newer server."""
     servers = Servers(context)
-    answers = await servers.ask(
+    replies = await servers.ask(
         "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MOST}
     )
     levels: dict[tuple[str, str, str], int] = {}
-    for answer in answers:
-        for account, stream, consumers in _assets(answer):
+    for reply in replies:
+        for account, stream, consumers in _assets(reply):
             levels[account, str(stream["name"]), ""] = required_level(stream)
-            for one in consumers:
-                levels[account, str(stream["name"]), str(one["name"])] = required_level(one)
-    found = [(key, n) for key, n in sorted(levels.items(), reverse=reverse) if all or n > api]
-    made = Report(
+            for consumer in consumers:
+                levels[account, str(stream["name"]), str(consumer["name"])] = required_level(consumer)
+    assets = [(key, n) for key, n in sorted(levels.items(), reverse=reverse) if all or n > api]
+    report = Report(
         [
             Part(
                 f"What needs more than API level {api}" if not all else "API levels",
                 ["Account", "Stream", "Consumer", "API Level"],
-                [[*key, str(n)] for key, n in found],
+                [[*key, str(n)] for key, n in assets],
             )
         ],
-        [{"account": a, "stream": s, "consumer": c, "level": n} for (a, s, c), n in found],
+        [{"account": a, "stream": s, "consumer": c, "level": n} for (a, s, c), n in assets],
         f"Nothing needs more than API level {api}" if levels else "There is no stream",
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report

@@ -1,4 +1,4 @@
-"""`nats server report`: routes, gateways and leafnodes, as each server knows its own."""
+"""`nats server report routes|gateways|leafnodes`: each server's connections to other servers."""
 
 from __future__ import annotations
 
@@ -19,35 +19,43 @@ from natslab.commands.server.report import REPORT, asked
 
 @dataclass
 class _Link:
-    """One connection to another server, as `server` tells it."""
+    """A route, gateway or leafnode connection; `details` is what `server` reports about it."""
 
     server: Answer
-    facts: dict[str, Any]
-    name: str  # of the server at the other end
-    kind: str = ""  # Inbound or Outbound, of a gateway
-    cluster: str = ""  # at the other end of a gateway
+    details: dict[str, Any]
+    name: str  # the remote server's name
+    kind: str = ""  # gateways only: Inbound or Outbound
+    cluster: str = ""  # gateways only: the remote cluster
     accounts: int = 0
 
     def number(self, key: str) -> int:
-        return int(self.facts.get(key) or 0)
+        """Return the reported field `key` as an int; 0 if it is missing."""
+        return int(self.details.get(key) or 0)
 
-    def said(self, key: str) -> str:
-        return str(self.facts.get(key, ""))
+    def text(self, key: str) -> str:
+        """Return the reported field `key` as a string; "" if it is missing."""
+        return str(self.details.get(key, ""))
 
     @property
     def account(self) -> str:
-        return one_line(self.said("account"), 23)
+        """The connection's account name, truncated for a table cell."""
+        return one_line(self.text("account"), 23)
 
     @property
     def address(self) -> str:
-        return f"{self.said('ip')}:{self.said('port')}"
+        """The remote address as `ip:port`."""
+        return f"{self.text('ip')}:{self.text('port')}"
 
     def json(self) -> dict[str, Any]:
-        """What the server said, with the names of both ends."""
-        return {"server": self.server.name, "to": self.name, **self.facts}
+        """Return the reported fields, plus the names of both ends under "server" and "to"."""
+        return {"server": self.server.name, "to": self.name, **self.details}
 
 
 def _traffic(head: str, key: str, *sorts: str, bytes: bool = False) -> Column:
+    """Return a column that shows a link's counter `key` as a count or byte size; it varies between runs.
+
+    `sorts` are the --sort values that select it.
+    """
     show = size if bytes else "{:,}".format
     return Column(head, lambda r: show(r.number(key)), steady=False, keys=sorts, rank=lambda r: r.number(key))
 
@@ -58,9 +66,9 @@ _ROUTE = [
     Column("Name", lambda r: r.name, keys=("name",)),
     Column("Account", lambda r: r.account, keys=("account",)),
     Column("Address", lambda r: r.address, steady=False),
-    Column("ID", lambda r: f"rid:{r.said('rid')}", steady=False),
-    Column("Uptime", lambda r: r.said("uptime"), steady=False),
-    Column("RTT", lambda r: r.said("rtt"), steady=False),
+    Column("ID", lambda r: f"rid:{r.text('rid')}", steady=False),
+    Column("Uptime", lambda r: r.text("uptime"), steady=False),
+    Column("RTT", lambda r: r.text("rtt"), steady=False),
     _traffic("Subs", "subscriptions", "subs"),
     _traffic("Bytes In", "in_bytes", "in-bytes", bytes=True),
     _traffic("Bytes Out", "out_bytes", "out-bytes", bytes=True),
@@ -82,24 +90,24 @@ _ROUTE = [
 @limiting
 @full
 async def routes(
-    context: Context, limit: int | None, sort: str | None, reverse: bool, full: bool, **said: Any
+    context: Context, limit: int | None, sort: str | None, reverse: bool, full: bool, **flags: Any
 ) -> Report:
     """Show which server is connected with which inside a cluster; each pair is there from both ends."""
-    servers = asked(context, limit, said)
-    answers = await servers.ask("ROUTEZ")
-    found = [
+    servers = asked(context, limit, flags)
+    replies = await servers.ask("ROUTEZ")
+    links = [
         _Link(a, r, str(r.get("remote_name") or r.get("remote_id", "")))
-        for a in answers
+        for a in replies
         for r in a.facts.get("routes") or []
     ]
-    rows = ordered(found, _ROUTE, sort, reverse, lambda r: (r.server.name, r.name, r.account))
-    made = Report(
+    rows = ordered(links, _ROUTE, sort, reverse, lambda r: (r.server.name, r.name, r.account))
+    report = Report(
         [Part.of("Cluster Report", shown(_ROUTE, full, sort), rows)],
         [r.json() for r in rows],
         "There are no routes: no server is connected with another of its cluster",
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report
 
 
 _GATEWAY = [
@@ -110,13 +118,13 @@ _GATEWAY = [
         keys=("cluster",),
         rank=lambda g: (g.server.cluster, g.server.name),
     ),
-    Column("Port", lambda g: g.said("own_port"), steady=False),
+    Column("Port", lambda g: g.text("own_port"), steady=False),
     Column("Kind", lambda g: g.kind),
     Column("Connection", lambda g: g.cluster),
     Column("Address", lambda g: g.address, steady=False),
-    Column("ID", lambda g: f"gid:{g.said('cid')}", steady=False),
-    Column("Uptime", lambda g: g.said("uptime"), steady=False),
-    Column("RTT", lambda g: g.said("rtt"), steady=False),
+    Column("ID", lambda g: f"gid:{g.text('cid')}", steady=False),
+    Column("Uptime", lambda g: g.text("uptime"), steady=False),
+    Column("RTT", lambda g: g.text("rtt"), steady=False),
     Column(
         "Bytes", lambda g: size(g.number("in_bytes" if g.kind == "Inbound" else "out_bytes")), steady=False
     ),
@@ -147,37 +155,38 @@ async def gateways(
     sort: str,
     reverse: bool,
     full: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Report:
     """Show the connections between clusters: each server has one out to every other cluster."""
-    servers = asked(context, limit, said)
+    servers = asked(context, limit, flags)
     body = {"name": filter_name, "accounts": True}
-    answers = await servers.ask("GATEWAYZ", {k: v for k, v in body.items() if v})
-    names = {a.id: a.name for a in answers}
-    found = [g for a in answers for g in _gateways(a, names)]
+    replies = await servers.ask("GATEWAYZ", {k: v for k, v in body.items() if v})
+    names = {a.id: a.name for a in replies}
+    links = [g for a in replies for g in _gateways(a, names)]
     rows = ordered(
-        found, _GATEWAY, sort, reverse, lambda g: (g.server.name, g.kind, g.cluster, g.name, g.said("cid"))
+        links, _GATEWAY, sort, reverse, lambda g: (g.server.name, g.kind, g.cluster, g.name, g.text("cid"))
     )
-    made = Report(
+    report = Report(
         [Part.of("Super Cluster Report", shown(_GATEWAY, full), rows)],
         [{**g.json(), "kind": g.kind, "cluster": g.cluster} for g in rows],
         "There are no gateways: no cluster is connected with another",
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report
 
 
-def _gateways(answer: Answer, names: dict[str, str]) -> Iterator[_Link]:
-    port = answer.facts.get("port", "")
-    inbound = answer.facts.get("inbound_gateways") or {}
-    outbound = {name: [one] for name, one in (answer.facts.get("outbound_gateways") or {}).items()}
-    for kind, gates in (("Inbound", inbound), ("Outbound", outbound)):
-        for cluster, connections in gates.items():
-            for one in connections:
-                facts = {**(one.get("connection") or {}), "own_port": port}
-                other = str(facts.get("name", ""))
-                accounts = len(one.get("accounts") or [])
-                yield _Link(answer, facts, names.get(other, other), kind, cluster, accounts)
+def _gateways(reply: Answer, names: dict[str, str]) -> Iterator[_Link]:
+    """Yield each inbound and outbound gateway connection in a GATEWAYZ reply; `names` maps IDs to names."""
+    port = reply.facts.get("port", "")
+    inbound = reply.facts.get("inbound_gateways") or {}
+    outbound = {name: [gateway] for name, gateway in (reply.facts.get("outbound_gateways") or {}).items()}
+    for kind, by_cluster in (("Inbound", inbound), ("Outbound", outbound)):
+        for cluster, connections in by_cluster.items():
+            for gateway in connections:
+                details = {**(gateway.get("connection") or {}), "own_port": port}
+                remote = str(details.get("name", ""))
+                accounts = len(gateway.get("accounts") or [])
+                yield _Link(reply, details, names.get(remote, remote), kind, cluster, accounts)
 
 
 _LEAF = [
@@ -185,14 +194,14 @@ _LEAF = [
     Column("Name", lambda r: r.name, keys=("name",)),
     Column("Account", lambda r: r.account, keys=("account",)),
     Column("Address", lambda r: r.address, steady=False),
-    Column("RTT", lambda r: r.said("rtt"), steady=False),
+    Column("RTT", lambda r: r.text("rtt"), steady=False),
     _traffic("Msgs In", "in_msgs", "in-msgs"),
     _traffic("Msgs Out", "out_msgs", "out-msgs"),
     _traffic("Bytes In", "in_bytes", "in-bytes", bytes=True),
     _traffic("Bytes Out", "out_bytes", "out-bytes", bytes=True),
     _traffic("Subs", "subscriptions", "subs"),
-    Column("Compressed", lambda r: "yes" if r.said("compression") not in ("", "off") else "no"),
-    Column("Spoke", lambda r: "yes" if r.facts.get("is_spoke") else "no"),
+    Column("Compressed", lambda r: "yes" if r.text("compression") not in ("", "off") else "no"),
+    Column("Spoke", lambda r: "yes" if r.details.get("is_spoke") else "no"),
 ]
 
 
@@ -215,22 +224,22 @@ _LEAF = [
 @full
 async def leafnodes(
     context: Context, limit: int | None, account: str | None, sort: str | None, reverse: bool, full: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Report:  # fmt: skip
     """Show the leafnodes of each server, and, seen from a leafnode, its hub."""
-    servers = asked(context, limit, said)
-    answers = await servers.ask("LEAFZ", {"account": account} if account else None)
-    names = {a.id: a.name for a in answers}
-    found = []
-    for one in answers:
-        for leaf in one.facts.get("leafs") or []:
-            other = str(leaf.get("name", ""))
-            found.append(_Link(one, leaf, names.get(other, other)))
-    rows = ordered(found, _LEAF, sort, reverse, lambda r: (r.server.name, r.name, r.account))
-    made = Report(
+    servers = asked(context, limit, flags)
+    replies = await servers.ask("LEAFZ", {"account": account} if account else None)
+    names = {a.id: a.name for a in replies}
+    links = []
+    for reply in replies:
+        for leaf in reply.facts.get("leafs") or []:
+            remote = str(leaf.get("name", ""))
+            links.append(_Link(reply, leaf, names.get(remote, remote)))
+    rows = ordered(links, _LEAF, sort, reverse, lambda r: (r.server.name, r.name, r.account))
+    report = Report(
         [Part.of("Leafnode Report", shown(_LEAF, full, sort), rows)],
         [r.json() for r in rows],
         "There are no leafnodes",
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report

@@ -1,4 +1,4 @@
-"""`nats server`: what the servers say about themselves, over the system account."""
+"""`nats server list|ping|info|mappings`, and the `nats server` group itself."""
 
 from __future__ import annotations
 
@@ -32,22 +32,25 @@ _KEYS = {
 
 
 async def _varz(context: Context, expect: int = 0) -> list[dict[str, Any]]:
-    """One record for every server: what it says, or for a silent server of the lab only its state."""
+    """Request VARZ and return a summary dict per server, sorted by name, with the full report as "varz".
+
+    A lab server that does not reply gets a dict with only "name" and "state".
+    """
     states = states_of(context)
-    away = absent(context)
-    answers = [] if states and len(away) == len(states) else await Servers(context, expect).ask("VARZ")
-    away = absent(context)  # now it is known which server was asked
-    out = []
-    for answer in answers:
-        data = answer.facts
-        out.append(
+    unreachable = absent(context)
+    replies = [] if states and len(unreachable) == len(states) else await Servers(context, expect).ask("VARZ")
+    unreachable = absent(context)  # again, now that the connected server is known
+    records = []
+    for reply in replies:
+        data = reply.facts
+        records.append(
             {
-                "name": answer.name,
-                "state": states.pop(answer.name, "up"),
-                "cluster": answer.cluster,
-                "version": answer.server.get("ver", ""),
-                "jetstream": bool(answer.server.get("jetstream")),
-                "domain": answer.server.get("domain", ""),
+                "name": reply.name,
+                "state": states.pop(reply.name, "up"),
+                "cluster": reply.cluster,
+                "version": reply.server.get("ver", ""),
+                "jetstream": bool(reply.server.get("jetstream")),
+                "domain": reply.server.get("domain", ""),
                 "connections": data.get("connections", 0),
                 "subscriptions": data.get("subscriptions", 0),
                 "routes": data.get("routes", 0),
@@ -57,13 +60,16 @@ async def _varz(context: Context, expect: int = 0) -> list[dict[str, Any]]:
                 "cpu": data.get("cpu", 0),
                 "cores": data.get("cores", 0),
                 "uptime": data.get("uptime", ""),
-                "rtt": round(answer.rtt, 6),
-                "id": answer.id,
+                "rtt": round(reply.rtt, 6),
+                "id": reply.id,
                 "varz": data,
             }
         )
-    out += [{"name": name, "state": away.get(name, f"{state}, no answer")} for name, state in states.items()]
-    return sorted(out, key=lambda r: str(r["name"]))
+    records += [
+        {"name": name, "state": unreachable.get(name, f"{state}, no answer")}
+        for name, state in states.items()
+    ]
+    return sorted(records, key=lambda r: str(r["name"]))
 
 
 @SERVER.verb(
@@ -100,18 +106,19 @@ async def list_servers(
     result = Rows("", ["Name", "Cluster", "JS", "State", "Routes", "GWs", "Slow"], rows, records)
     result.at_length = [head for head, _ in _LONG], [[cell(r) for _, cell in _LONG] for r in records]
     if context.json:
-        told = await Servers(context, expect).ask("STATSZ")
-        result.for_programs = [{"server": answer.server, "statsz": answer.facts} for answer in told]
+        replies = await Servers(context, expect).ask("STATSZ")
+        result.for_programs = [{"server": reply.server, "statsz": reply.facts} for reply in replies]
     if expect and len(records) < expect:
         result.notes.append(f"{expect} servers were expected, {len(records)} answered.")
     return result
 
 
 def _ms(record: dict[str, Any]) -> str:
+    """Return a server record's round-trip time as "1.234 ms", or "-" if the server did not reply."""
     return f"{1000 * record['rtt']:.3f} ms" if "rtt" in record else "-"
 
 
-#: What a terminal shows of each, with the CLI's headings.
+#: The heading and cell function of each column in a terminal, as in the nats CLI.
 _LONG: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
     ("Name", lambda r: str(r["name"])),
     ("Cluster", lambda r: str(r.get("cluster", ""))),
@@ -131,6 +138,7 @@ _LONG: list[tuple[str, Callable[[dict[str, Any]], str]]] = [
 
 
 def _rank(value: Any) -> tuple[int, float, str]:
+    """Return a sort key that puts numbers, by value, before all other values, by their text."""
     if isinstance(value, (int, float)):
         return 0, float(value), ""
     return 1, 0.0, str(value or "")
@@ -154,10 +162,10 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
         [r["name"], "yes" if "rtt" in r else f"no ({r['state']})", *([r.get("id", "")] if id else [])]
         for r in records
     ]
-    facts = [
+    entries = [
         {"name": r["name"], "state": r["state"], "rtt": r.get("rtt"), "id": r.get("id", "")} for r in records
     ]
-    result = Rows("", columns, rows, facts)
+    result = Rows("", columns, rows, entries)
     timed = [[*row, _ms(record)] for row, record in zip(rows, records, strict=True)]
     result.at_length = [*columns, "RTT"], timed
     if graph:
@@ -184,23 +192,25 @@ async def info(context: Context, server: str | None, archive: Path | None) -> Fa
     states = states_of(context)
     if states:
         if server and server not in states and len(server) < 40:
-            context.lab.server(server)  # raises, with the names there are
+            context.lab.server(server)  # raises an error that lists the valid names
         for name, state in states.items():
             if state in ("down", "frozen") and (server == name or (not server and len(states) == 1)):
                 verb = "restart" if state == "down" else "thaw"
                 raise ServerError(f"{name} is {state}.", f"%natslab {verb} {name}")
     if server in states:
-        context.common = {**context.common, "on": server}  # itself, on whichever side of a cut wire
+        # ask it directly, so that a cut link does not matter
+        context.common = {**context.common, "on": server}
     records = [r for r in await _varz(context) if "varz" in r]
     wanted = server or context.on
-    found = next((r for r in records if not wanted or wanted in (r["name"], r["id"])), None)
-    if found is None:
+    record = next((r for r in records if not wanted or wanted in (r["name"], r["id"])), None)
+    if record is None:
         names = [str(r["name"]) for r in records]
         raise CommandError(f"There is no server called {wanted!r}.", available(names))
-    return _info(found)
+    return _info(record)
 
 
 def _info(record: dict[str, Any]) -> Facts:
+    """Return the command result that shows a server's version, state, limits and JetStream settings."""
     varz = record["varz"]
     js = (varz.get("jetstream") or {}).get("config") or {}
     sections = {
@@ -228,6 +238,7 @@ def _info(record: dict[str, Any]) -> Facts:
 
 
 def _yes(value: Any) -> str:
+    """Return "yes" if the value is truthy, else "no"."""
     return "yes" if value else "no"
 
 
@@ -249,19 +260,19 @@ def mappings(context: Context, source: str | None, dest: str | None, subject: st
             "mappings needs a source and a destination.",
             'For example: %nats server mapping "ord.*" "shop.{{wildcard(1)}}" ord.1',
         )
-    made = Mapping(source, dest)
+    mapping = Mapping(source, dest)
     if subject is None:
         return Text(
             f"{source} → {dest} is a good mapping; add a subject to see where it goes.",
             source=source,
             dest=dest,
         )
-    to = made.apply(subject)
-    if to is None:
+    mapped = mapping.apply(subject)
+    if mapped is None:
         raise CommandError(
             f"{subject} does not match {source}.", "The mapping would leave this subject alone."
         )
-    result = Text(to, source=source, dest=dest, subject=subject, to=to)
-    if "" in to.split("."):
+    result = Text(mapped, source=source, dest=dest, subject=subject, to=mapped)
+    if "" in mapped.split("."):
         result.notes.append("That has an empty token: a stream stores it, and no subscription can name it.")
     return result

@@ -1,6 +1,6 @@
-"""Subject mappings as nats-server applies them: source pattern, destination with functions, subject.
+"""Apply a subject mapping (a source pattern and a destination with functions) as nats-server does.
 
-The server's oddities are kept, such as an empty first token after a split; a test compares the two.
+The server's quirks are reproduced, such as an empty first token after a split; a test compares the two.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from natslab.errors import CommandError
 _HINT = 'For example: %nats server mapping "ord.*.*" "shop.{{wildcard(2)}}.{{wildcard(1)}}" ord.1.2'
 _INTEGER = re.compile(r"[+-]?[0-9]{1,100}")
 _INT32 = 2**31
-#: In the order in which the server tries them. Each word of a name may begin in either case.
+#: The mapping functions, in the order the server tries them. Each word of a name may be capitalised.
 _FUNCTIONS = {
     name.replace(" ", ""): re.compile(
         r"\{\{\s*" + "".join(f"[{w[0]}{w[0].upper()}]{w[1:]}" for w in name.split()) + r"\s*\((.*)\)\s*\}\}",
@@ -28,15 +28,15 @@ _FUNCTIONS = {
     )
 }
 
-#: Makes one token of the destination from those of the subject. They are bytes, as in the server, which
-#: also cuts between two bytes of a letter.
+#: Computes one destination token from the subject's tokens. Tokens are bytes because the server may cut
+#: inside a multi-byte character.
 Piece = Callable[[list[bytes]], bytes]
 
 
 class Mapping:
-    """One mapping from a source pattern to a destination.
+    """A subject mapping from a source pattern to a destination.
 
-    Raises CommandError for what the server would refuse.
+    The constructor raises CommandError for a mapping that the server would reject.
     """
 
     def __init__(self, source: str, dest: str) -> None:
@@ -54,18 +54,22 @@ class Mapping:
         self._pieces = [self._piece(token) for token in tokens if token != ">"]
 
     def apply(self, subject: str) -> str | None:
-        """Where `subject` goes, or None when the source does not match it.
+        """Return the subject that `subject` is mapped to, or None if the source pattern does not match it.
 
-        Raises CommandError for a subject that cannot be published.
+        Raises CommandError if `subject` is not a valid publish subject.
         """
         check_subject(subject)
         if not covers(".".join(self.source), subject):
             return None
-        words = subject.encode().split(b".")
-        rest = words[len(self.source) - 1 :] if self._rest else []
-        return b".".join([*(piece(words) for piece in self._pieces), *rest]).decode(errors="replace")
+        tokens = subject.encode().split(b".")
+        tail = tokens[len(self.source) - 1 :] if self._rest else []
+        return b".".join([*(make(tokens) for make in self._pieces), *tail]).decode(errors="replace")
 
     def _piece(self, token: str) -> Piece:
+        """Return the function that computes one destination token: a literal, `$N` or `{{function(…)}}`.
+
+        Raises CommandError for `*` or an unknown function.
+        """
         if token == "*":
             raise CommandError(
                 f"{self.dest} holds a *, which a destination cannot.",
@@ -74,7 +78,7 @@ class Mapping:
         if token[0] == "$" and _INTEGER.fullmatch(token[1:]) and abs(int(token[1:])) < 2**63:
             return self._function("wildcard", [token[1:]])
         if not _is_call(token):
-            return lambda _words: token.encode()
+            return lambda _tokens: token.encode()
         for name, pattern in _FUNCTIONS.items():
             if call := pattern.search(token):
                 return self._function(name, re.split(r",\s*", call[1], flags=re.ASCII))
@@ -85,36 +89,47 @@ class Mapping:
         )
 
     def _function(self, name: str, arguments: list[str]) -> Piece:
+        """Return the function that computes a token for the mapping function `name` with these arguments.
+
+        Raises CommandError for invalid arguments.
+        """
         count = {"wildcard": 1, "random": 1, "partition": len(arguments)}.get(name, 2)
         if len(arguments) != count:
             raise CommandError(f"{name} takes {'one argument' if count == 1 else 'two arguments'}.", _HINT)
         if name in ("partition", "random"):
             return self._bucket(name, arguments)
-        at = self._index(_integer(name, arguments[0]))
+        index = self._index(_integer(name, arguments[0]))
         if name == "wildcard":
-            return lambda words: words[at]
+            return lambda tokens: tokens[index]
         if name == "split":
             separator = arguments[1]
             if " " in separator:
                 raise CommandError(
                     f"split cannot split at {separator!r}.", "Use a separator that is neither space nor dot."
                 )
-            return lambda words: _split(words[at], separator)
+            return lambda tokens: _split(tokens[index], separator)
         size = _integer(name, arguments[1], -_INT32, _INT32)
-        return lambda words: _CUTS[name](words[at], size) if 0 < size < len(words[at]) else words[at]
+        return lambda tokens: (
+            _CUTS[name](tokens[index], size) if 0 < size < len(tokens[index]) else tokens[index]
+        )
 
     def _bucket(self, name: str, arguments: list[str]) -> Piece:
+        """Return the function that computes the bucket number for a `partition` or `random` call."""
         buckets = _integer(name, arguments[0], end=_INT32) % 2**32 or 1
         if name == "random":
-            return lambda _words: b"%d" % random.randrange(min(buckets, 2**32 - buckets))
+            return lambda _tokens: b"%d" % random.randrange(min(buckets, 2**32 - buckets))
         numbers = [_integer(name, argument) for argument in arguments[1:]]
-        chosen = [self._index(number) for number in numbers] if self._stars or self._rest else []
-        return lambda words: (
-            b"%d" % (_fnv1a(b"".join(words[i] for i in chosen) if chosen else b".".join(words)) % buckets)
+        indexes = [self._index(number) for number in numbers] if self._stars or self._rest else []
+        return lambda tokens: (
+            b"%d" % (_fnv1a(b"".join(tokens[i] for i in indexes) if indexes else b".".join(tokens)) % buckets)
         )
 
     def _index(self, number: int) -> int:
-        """Return the position of a wildcard in a subject. Below 1, the server takes the first token."""
+        """Return the index in a subject of the source's `*` wildcard `number`, counted from 1.
+
+        For a number below 1 the index is 0, as in the server. Raises CommandError if there is no such
+        wildcard.
+        """
         if number > len(self._stars) or not (self._stars or self._rest):
             raise CommandError(
                 f"{self.dest} uses the wildcard number {number}, and the source has {len(self._stars)}.",
@@ -124,15 +139,17 @@ class Mapping:
 
 
 def _check_pattern(pattern: str) -> None:
-    """To the server, a * or > inside a token is an ordinary character."""
+    """Raise CommandError for an invalid pattern; as in the server, `*` and `>` may occur inside a token."""
     check_subject(pattern, wildcards=">" in pattern.split(".")[:-1])
 
 
 def _is_call(token: str) -> bool:
+    """Return whether a destination token is a function call in `{{…}}`."""
     return len(token) > 4 and token.startswith("{{") and token.endswith("}}")
 
 
 def _integer(function: str, text: str, start: int = -(2**63), end: int = 2**63) -> int:
+    """Parse an integer argument of `function`. Raises CommandError unless it is in range(start, end)."""
     digits = text.strip(" ")
     if not _INTEGER.fullmatch(digits) or not start <= int(digits) < end:
         raise CommandError(f"{function}: {text[:40]!r} is not a number that it takes.", _HINT)
@@ -140,6 +157,7 @@ def _integer(function: str, text: str, start: int = -(2**63), end: int = 2**63) 
 
 
 def _fnv1a(data: bytes) -> int:
+    """Return the 32-bit FNV-1a hash of `data`."""
     value = 2166136261
     for byte in data:
         value = ((value ^ byte) * 16777619) & 0xFFFFFFFF
@@ -147,17 +165,21 @@ def _fnv1a(data: bytes) -> int:
 
 
 def _split(text: bytes, separator: str) -> bytes:
-    """Split without empty parts; but the server begins with a dot after two or more leading separators."""
+    """Return `text` split at `separator` (between characters if empty) and joined with dots.
+
+    Empty parts are dropped, but as in the server, two or more leading separators leave a leading dot.
+    """
     parts = text.split(separator.encode()) if separator else [letter.encode() for letter in text.decode()]
     joined = b".".join(filter(None, parts))
     return b"." + joined if joined and parts[:2] == [b"", b""] else joined
 
 
 def _slice(text: bytes, size: int, first: int) -> bytes:
+    """Return `text` with a dot after the first `first` bytes and then after every `size` bytes."""
     return b".".join([text[:first], *(text[i : i + size] for i in range(first, len(text), size))])
 
 
-#: For a size between 0 and the length of the text; any other leaves the text whole.
+#: These apply only if 0 < size < len(text); any other size leaves the token unchanged.
 _CUTS: dict[str, Callable[[bytes, int], bytes]] = {
     "splitfromleft": lambda text, size: text[:size] + b"." + text[size:],
     "splitfromright": lambda text, size: text[:-size] + b"." + text[-size:],

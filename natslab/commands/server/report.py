@@ -1,4 +1,4 @@
-"""`nats server report`: health, connections, accounts, processor and memory, side by side."""
+"""`nats server report health|connections|accounts|cpu|mem`: tables that compare all servers."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ REPORT = SERVER.group(
 
 _TOP = flag("--top", type=NUMBER, default=1000, show_default=True, help="only the so many largest")
 _ALL = switch("--all", "-a", help="also natslab's own connections, which record what happens")
-_MOST = 16_384  # connections of one server in one answer
-OURS = "natslab "  # what the names of natslab's own connections begin with
+_MOST = 16_384  # connections per reply
+OURS = "natslab "  # starts the name of each of natslab's own connections
 
 
-def asked(context: Context, limit: int | None, said: dict[str, Any]) -> Servers:
-    """The servers that a report's flags name."""
-    return Servers(context, limit, said.get("host"), said.get("cluster"), said.get("tags", ()))
+def asked(context: Context, limit: int | None, flags: dict[str, Any]) -> Servers:
+    """Return the Servers selected by a report's --host, --cluster and --tags, expecting `limit` replies."""
+    return Servers(context, limit, flags.get("host"), flags.get("cluster"), flags.get("tags", ()))
 
 
 # --- health ----------------------------------------------------------------------------------------
@@ -56,30 +56,33 @@ def asked(context: Context, limit: int | None, said: dict[str, Any]) -> Servers:
 async def health(
     context: Context, limit: int | None, reverse: bool, js_enabled: bool, server_only: bool,
     account: str | None,
-    stream: str | None, consumer: str | None, **said: Any,
+    stream: str | None, consumer: str | None, **flags: Any,
 ) -> Report:  # fmt: skip
     """Ask every server whether it is well, and what is not."""
-    servers = asked(context, limit, said)
+    servers = asked(context, limit, flags)
     account = account or await usual_account(servers, stream)
-    answers = await servers.raw("HEALTHZ", health_body(js_enabled, server_only, account, stream, consumer))
+    replies = await servers.raw("HEALTHZ", health_body(js_enabled, server_only, account, stream, consumer))
     rows: list[list[str]] = []
-    for one in ordered(answers, [], None, reverse, lambda a: a.name):
-        status = f"{one.facts.get('status', 'error')} ({one.facts.get('status_code', '?')})"
-        rows.append([one.name, one.cluster, str(one.server.get("domain", "")), status, "", one.error])
-        errors = one.facts.get("errors") or []
+    for reply in ordered(replies, [], None, reverse, lambda a: a.name):
+        status = f"{reply.facts.get('status', 'error')} ({reply.facts.get('status_code', '?')})"
+        rows.append([reply.name, reply.cluster, str(reply.server.get("domain", "")), status, "", reply.error])
+        errors = reply.facts.get("errors") or []
         rows += [["", "", "", "", str(e.get("type", "")), str(e.get("error", ""))] for e in errors]
     columns = ["Server", "Cluster", "Domain", "Status", "Type", "Error"]
-    made = Report([Part("Health Report", columns, rows)], [a.json() for a in answers])
-    made.notes += servers.silent(answers)
-    return made
+    report = Report([Part("Health Report", columns, rows)], [a.json() for a in replies])
+    report.notes += servers.silent(replies)
+    return report
 
 
 async def usual_account(servers: Servers, stream: str | None) -> str | None:
-    """The account in which a stream is looked for: the learner's, or the one of a server without accounts."""
+    """Return the account to look for `stream` in: the learner's "A" if a server has it, else "$G".
+
+    Returns None, without a request, if no stream is given.
+    """
     if not stream:
         return None
     accounts = [a.facts.get("accounts") or [] for a in await servers.raw("ACCOUNTZ")]
-    return "A" if any("A" in there for there in accounts) else "$G"
+    return "A" if any("A" in names for names in accounts) else "$G"
 
 
 def health_body(
@@ -90,7 +93,10 @@ def health_body(
     consumer: str | None,
     details: bool = True,
 ) -> dict[str, Any]:
-    """The request for HEALTHZ."""
+    """Return the body of a HEALTHZ request, without unset options.
+
+    Raises CommandError for a consumer without a stream.
+    """
     if consumer and not stream:
         raise CommandError("--consumer needs the stream too.", "Add --stream NAME")
     body = {
@@ -108,34 +114,47 @@ def health_body(
 
 
 class _Connection:
-    """One connection of one server."""
+    """One entry of a CONNZ reply; `details` is what `server` reports about the connection."""
 
-    def __init__(self, server: Answer, facts: dict[str, Any]) -> None:
+    def __init__(self, server: Answer, details: dict[str, Any]) -> None:
         self.server = server
-        self.facts = facts
+        self.details = details
 
     def number(self, key: str) -> int:
-        return int(self.facts.get(key) or 0)
+        """Return the reported field `key` as an int; 0 if it is missing."""
+        return int(self.details.get(key) or 0)
 
     @property
     def name(self) -> str:
-        return str(self.facts.get("name") or self.facts.get("mqtt_client") or "")
+        """The client's name, or its MQTT client ID; "" if it has neither."""
+        return str(self.details.get("name") or self.details.get("mqtt_client") or "")
 
     @property
     def cid(self) -> str:
-        kind = str(self.facts.get("kind") or "Client")
-        return f"{'' if kind == 'Client' else kind[0]}{self.facts.get('cid', '')}"
+        """The connection ID, prefixed with the first letter of its kind unless it is a client."""
+        kind = str(self.details.get("kind") or "Client")
+        return f"{'' if kind == 'Client' else kind[0]}{self.details.get('cid', '')}"
 
     def json(self) -> dict[str, Any]:
-        return {**self.facts, "server": self.server.server}
+        """Return the reported fields, plus the server's identity under "server"."""
+        return {**self.details, "server": self.server.server}
 
     def scope(self) -> dict[str, Any]:
-        """What a condition may be about; the capitals are the command line's other spelling."""
+        """Return the variables of a --filter expression: `conn` and `server`, in all the nats CLI's
+        spellings.
+        """
         names = ("conn", "Conn", "conns", "Conns")
-        return {**dict.fromkeys(names, self.facts), **dict.fromkeys(("server", "Server"), self.server.server)}
+        return {
+            **dict.fromkeys(names, self.details),
+            **dict.fromkeys(("server", "Server"), self.server.server),
+        }
 
 
 def _count(head: str, key: str, sort: str, bytes: bool = False) -> Column:
+    """Return a column that shows a row's counter `key` as a count or byte size; it varies between runs.
+
+    `sort` is the --sort value that selects it.
+    """
     show = size if bytes else "{:,}".format
     return Column(
         head, lambda c: show(c.number(key)), steady=False, keys=(sort,), rank=lambda c: c.number(key)
@@ -147,11 +166,11 @@ _CONNECTION = [
     Column("Name", lambda c: one_line(c.name, 40)),
     Column("Server", lambda c: c.server.name),
     Column("Cluster", lambda c: c.server.cluster),
-    Column("IP", lambda c: f"{c.facts.get('ip', '')}:{c.facts.get('port', '')}", steady=False),
-    Column("Account", lambda c: one_line(str(c.facts.get("account", "")), 46)),
+    Column("IP", lambda c: f"{c.details.get('ip', '')}:{c.details.get('port', '')}", steady=False),
+    Column("Account", lambda c: one_line(str(c.details.get("account", "")), 46)),
     Column(
-        "Uptime", lambda c: str(c.facts.get("uptime", "")), steady=False, keys=("uptime",),
-        rank=lambda c: _newest_first(str(c.facts.get("start", ""))),
+        "Uptime", lambda c: str(c.details.get("uptime", "")), steady=False, keys=("uptime",),
+        rank=lambda c: _newest_first(str(c.details.get("start", ""))),
     ),
     _count("In Msgs", "in_msgs", "in-msgs"),
     _count("Out Msgs", "out_msgs", "out-msgs"),
@@ -159,10 +178,11 @@ _CONNECTION = [
     _count("Out Bytes", "out_bytes", "out-bytes", bytes=True),
     _count("Subs", "subscriptions", "subs"),
 ]  # fmt: skip
-_REASON = Column("Reason", lambda c: str(c.facts.get("reason", "")))
+_REASON = Column("Reason", lambda c: str(c.details.get("reason", "")))
 
 
 def _newest_first(stamp: str) -> tuple[int, ...]:
+    """Return a sort key that orders RFC 3339 timestamps from newest to oldest."""
     return tuple(-ord(c) for c in stamp)
 
 
@@ -196,75 +216,89 @@ SORTS = ["in-bytes", "out-bytes", "in-msgs", "out-msgs", "uptime", "cid", "subs"
 @JSON
 async def connections(
     context: Context, limit: int | None, sort: str, top: int, state: str, closed_reason: str | None,
-    filter: str | None, reverse: bool, full: bool, all: bool, **said: Any,
+    filter: str | None, reverse: bool, full: bool, all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
     """Show the connections of all servers; which is on which server."""
     if filter and closed_reason:
         raise CommandError(
             "--filter and --closed-reason exclude each other.", "In a filter: conn.reason matches 'kicked'"
         )
-    holds = condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None
-    servers = asked(context, limit, said)
-    answers, found, hidden = await connections_of(servers, said, all, state, closed_reason)
-    if holds is not None:
-        found = [c for c in found if holds(c.scope())]
-    given = "sort" in context.given
-    made = connection_report(found, sort, top, reverse, full, state != "open", given)
-    made.notes += [*hidden, *servers.silent(answers)]
-    return made
+    predicate = condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None
+    servers = asked(context, limit, flags)
+    replies, conns, notes = await connections_of(servers, flags, all, state, closed_reason)
+    if predicate is not None:
+        conns = [c for c in conns if predicate(c.scope())]
+    sort_given = "sort" in context.given
+    report = connection_report(conns, sort, top, reverse, full, state != "open", sort_given)
+    report.notes += [*notes, *servers.silent(replies)]
+    return report
 
 
 async def connections_of(
-    servers: Servers, said: dict[str, Any], all: bool, state: str = "open", reason: str | None = None
+    servers: Servers, flags: dict[str, Any], all: bool, state: str = "open", reason: str | None = None
 ) -> tuple[list[Answer], list[_Connection], list[str]]:
-    """What the servers answered, the connections, and a note where natslab's own are left out."""
+    """Request CONNZ and return (replies, matching connections, notes).
+
+    `flags` filters by account, username and subject; `reason` is a regex for the close reason. In a lab,
+    unless `all` is set, natslab's own connections are left out with a note, and unauthenticated open ones
+    silently.
+    """
     body = {
         "auth": True,
         "subscriptions": True,
         "limit": _MOST,
         "state": ["open", "closed", "all"].index(state),
-        "acc": said.get("account"),
-        "user": said.get("username"),
-        "filter_subject": said.get("subject"),
+        "acc": flags.get("account"),
+        "user": flags.get("username"),
+        "filter_subject": flags.get("subject"),
     }
-    answers = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
-    found = [_Connection(a, c) for a in answers for c in a.facts.get("connections") or []]
+    replies = await servers.ask("CONNZ", {k: v for k, v in body.items() if v})
+    conns = [_Connection(a, c) for a in replies for c in a.facts.get("connections") or []]
     if reason is not None:
         try:
-            wanted = re.compile(reason, re.IGNORECASE)
+            pattern = re.compile(reason, re.IGNORECASE)
         except (re.error, OverflowError, RecursionError) as e:
             raise CommandError(
                 f"--closed-reason is no regular expression: {e}.", "For example: --closed-reason kicked"
             ) from None
-        found = [c for c in found if wanted.search(str(c.facts.get("reason", "")))]
+        conns = [c for c in conns if pattern.search(str(c.details.get("reason", "")))]
     if all or servers.line.elsewhere:
-        return answers, found, []
-    ours = [c for c in found if c.name.startswith(OURS)]
-    hidden = ["natslab's own connections are not shown; --all shows them."] if ours else []
-    # Who has not said yet who it is may be one of ours too, or knocks at the wrong door.
-    nobody = [c for c in found if state == "open" and not c.facts.get("account")]
-    return answers, [c for c in found if c not in ours and c not in nobody], hidden
+        return replies, conns, []
+    internal = [c for c in conns if c.name.startswith(OURS)]
+    notes = ["natslab's own connections are not shown; --all shows them."] if internal else []
+    # A connection that has not authenticated yet may be natslab's too, or a stray client.
+    anonymous = [c for c in conns if state == "open" and not c.details.get("account")]
+    return replies, [c for c in conns if c not in internal and c not in anonymous], notes
 
 
 def connection_report(
-    found: Sequence[_Connection], sort: str, most: int, reverse: bool, full: bool, reasons: bool, given: bool
+    conns: Sequence[_Connection],
+    sort: str,
+    top: int,
+    reverse: bool,
+    full: bool,
+    reasons: bool,
+    sort_given: bool,
 ) -> Report:
-    """A row for each connection, and how many each server has."""
-    rows = ordered(found, _CONNECTION, sort, reverse, lambda c: (c.name, c.server.name, c.number("cid")))
-    rows = largest(rows, most, reverse)
-    if not given and not full:  # in the order of what is seen
+    """Return a report with a table of the `top` connections by `sort`, and one of the count per server.
+
+    `reasons` adds a column with the close reason. Without `sort_given` or `full`, rows are listed by name.
+    """
+    rows = ordered(conns, _CONNECTION, sort, reverse, lambda c: (c.name, c.server.name, c.number("cid")))
+    rows = largest(rows, top, reverse)
+    if not sort_given and not full:  # sort by the visible columns
         rows = sorted(rows, key=lambda c: (c.name, c.server.name, c.number("cid")), reverse=reverse)
-    columns = [*shown(_CONNECTION, full, sort if given else None), *([_REASON] if reasons else [])]
-    title = f"Top {len(rows):,} Connections out of {len(found):,} by {sort}"
+    columns = [*shown(_CONNECTION, full, sort if sort_given else None), *([_REASON] if reasons else [])]
+    title = f"Top {len(rows):,} Connections out of {len(conns):,} by {sort}"
     counts: dict[tuple[str, str], int] = {}
-    for one in found:
-        key = one.server.name, one.server.cluster
+    for conn in conns:
+        key = conn.server.name, conn.server.cluster
         counts[key] = counts.get(key, 0) + 1
-    each = [[name, cluster, f"{n:,}"] for (name, cluster), n in sorted(counts.items())]
+    per_server = [[name, cluster, f"{n:,}"] for (name, cluster), n in sorted(counts.items())]
     return Report(
         [
             Part.of(title, columns, rows),
-            Part("Connections per server", ["Server", "Cluster", "Connections"], each),
+            Part("Connections per server", ["Server", "Cluster", "Connections"], per_server),
         ],
         [c.json() for c in rows],
         "There is no connection of that kind",
@@ -272,16 +306,18 @@ def connection_report(
 
 
 class _Account:
-    """What the connections of one account did together."""
+    """The connections of one account, with sums of their counters."""
 
     def __init__(self, name: str) -> None:
         self.name = name
         self.connections: list[_Connection] = []
 
     def number(self, key: str) -> int:
+        """Return the sum of the counter `key` over the account's connections."""
         return sum(c.number(key) for c in self.connections)
 
     def json(self) -> dict[str, Any]:
+        """Return the account's name, connection count, traffic totals and server names as a dict."""
         return {
             "account": self.name,
             "connections": len(self.connections),
@@ -293,8 +329,8 @@ class _Account:
             "server": sorted({c.server.name for c in self.connections}),
         }
 
-    def for_programs(self) -> dict[str, Any]:
-        """The same with all that is known of its connections and servers."""
+    def cli_json(self) -> dict[str, Any]:
+        """Return the account's totals with full connection and server details, in the nats CLI's format."""
         servers = {c.server.name: c.server.server for c in self.connections}
         return {
             **self.json(),
@@ -336,64 +372,65 @@ _ACCOUNT = [
 @JSON
 async def accounts(
     context: Context, account: str | None, limit: int | None, sort: str, top: int, reverse: bool, full: bool,
-    all: bool, **said: Any,
+    all: bool, **flags: Any,
 ) -> Report:  # fmt: skip
     """Show what the connections of each account do; of one account each connection."""
-    servers = asked(context, limit, said)
-    answers, found, hidden = await connections_of(servers, {"account": account}, all)
-    given = "sort" in context.given
+    servers = asked(context, limit, flags)
+    replies, conns, notes = await connections_of(servers, {"account": account}, all)
+    sort_given = "sort" in context.given
     if account is not None:
-        if not found:
+        if not conns:
             raise CommandError(
                 f"The account {one_line(account, 40)} has no connection.",
                 "Which there are: %nats server report accounts",
             )
-        made = connection_report(found, sort, top, reverse, full, False, given)
-        made.notes += [*hidden, *servers.silent(answers)]
-        return made
-    by: dict[str, _Account] = {}
-    for one in found:
-        name = str(one.facts.get("account", ""))
-        by.setdefault(name, _Account(name)).connections.append(one)
-    rows = largest(ordered(by.values(), _ACCOUNT, sort, reverse, lambda a: a.name), top, reverse)
-    if not given and not full:
+        report = connection_report(conns, sort, top, reverse, full, False, sort_given)
+        report.notes += [*notes, *servers.silent(replies)]
+        return report
+    totals: dict[str, _Account] = {}
+    for conn in conns:
+        name = str(conn.details.get("account", ""))
+        totals.setdefault(name, _Account(name)).connections.append(conn)
+    rows = largest(ordered(totals.values(), _ACCOUNT, sort, reverse, lambda a: a.name), top, reverse)
+    if not sort_given and not full:
         rows.sort(key=lambda a: a.name, reverse=reverse)
-    columns = shown(_ACCOUNT, full, sort if given else None)
-    made = Report(
+    columns = shown(_ACCOUNT, full, sort if sort_given else None)
+    report = Report(
         [Part.of(f"{counted(len(rows), 'Account')} Overview", columns, rows)],
         [a.json() for a in rows],
         "No account has a connection",
     )
-    made.for_programs = [a.for_programs() for a in rows]
-    made.notes += [*hidden, *servers.silent(answers)]
-    return made
+    report.for_programs = [a.cli_json() for a in rows]
+    report.notes += [*notes, *servers.silent(replies)]
+    return report
 
 
 # --- processor and memory ---------------------------------------------------------------------------
 
 
 class Usage(Report):
-    """A bar for each server; `.usage` maps its name to the number."""
+    """A report with one bar per server; `.usage` maps each server's name to its value."""
 
     def __init__(self, title: str, usage: dict[str, float], show: Any) -> None:
         self.usage = usage
-        most = max(usage.values(), default=0)
-        rows = [[name, f"{bar(n, most)} {show(n)}"] for name, n in usage.items()]
+        peak = max(usage.values(), default=0)
+        rows = [[name, f"{bar(n, peak)} {show(n)}"] for name, n in usage.items()]
         super().__init__([Part(title, ["Server", "Usage"], rows)], usage)
 
 
-async def _usage(context: Context, limit: int | None, said: dict[str, Any], key: str, reverse: bool) -> Any:
-    servers = asked(context, limit, said)
-    answers = await servers.ask("STATSZ")
-    usage = {a.name: float(a.facts.get(key) or 0) for a in answers}
+async def _usage(context: Context, limit: int | None, flags: dict[str, Any], key: str, reverse: bool) -> Any:
+    """Request STATSZ and return a Usage report of each server's memory (`key` "mem") or CPU ("cpu")."""
+    servers = asked(context, limit, flags)
+    replies = await servers.ask("STATSZ")
+    usage = {a.name: float(a.facts.get(key) or 0) for a in replies}
     usage = dict(sorted(usage.items(), reverse=reverse))
-    made = (
+    report = (
         Usage("Memory Usage", usage, lambda n: size(int(n)))
         if key == "mem"
         else Usage("CPU Usage", usage, lambda n: f"{n:g} %")
     )
-    made.notes += servers.silent(answers)
-    return made
+    report.notes += servers.silent(replies)
+    return report
 
 
 @REPORT.verb(
@@ -405,10 +442,10 @@ async def _usage(context: Context, limit: int | None, said: dict[str, Any], key:
 @LIMIT
 @limiting
 @JSON
-async def cpu(context: Context, limit: int | None, reverse: bool, **said: Any) -> Usage:
+async def cpu(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
     """Show how much of a processor each server uses; it differs from run to run."""
-    made: Usage = await _usage(context, limit, said, "cpu", reverse)
-    return made
+    report: Usage = await _usage(context, limit, flags, "cpu", reverse)
+    return report
 
 
 @REPORT.verb(
@@ -420,7 +457,7 @@ async def cpu(context: Context, limit: int | None, reverse: bool, **said: Any) -
 @LIMIT
 @limiting
 @JSON
-async def mem(context: Context, limit: int | None, reverse: bool, **said: Any) -> Usage:
+async def mem(context: Context, limit: int | None, reverse: bool, **flags: Any) -> Usage:
     """Show how much memory each server uses; it differs from run to run."""
-    made: Usage = await _usage(context, limit, said, "mem", reverse)
-    return made
+    report: Usage = await _usage(context, limit, flags, "mem", reverse)
+    return report

@@ -1,4 +1,4 @@
-"""`nats server request`: what servers answer on their monitoring, as they said it."""
+"""`nats server request`: return the servers' raw replies from their monitoring endpoints."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from natslab.servers.process.disk import write
 
 _CID = Number(1)
 _WAIT = click.argument("wait", required=False, type=NUMBER)
-#: The flags of the whole group.
+#: The flags of all `server request` commands.
 _which = together(
     flag("--limit", type=NUMBER, default=2048, show_default=True, help="at most so many entries"),
     flag("--offset", type=NUMBER, default=0, show_default=True, help="leave out the first so many"),
@@ -47,35 +47,36 @@ REQUEST = SERVER.group(
 
 
 class Answers(Result):
-    """What servers answered: iterating gives each answer, `answers["n1"]` that of n1, with `.data`.
+    """The servers' replies to a monitoring request; `what` is the endpoint and `answers` the replies.
 
-    The JSON differs from run to run, so a cell shows who answered; --json shows all of it.
+    Iterating yields each reply, and `result["n1"]` is the one from n1; its `.data` holds the report. The JSON
+    varies between runs, so a notebook shows only which servers replied, unless --json is given.
     """
 
-    def __init__(self, what: str, answers: Sequence[Answer], facts: Sequence[str] = ()) -> None:
+    def __init__(self, endpoint: str, replies: Sequence[Answer], extra_lines: Sequence[str] = ()) -> None:
         super().__init__()
-        self.what = what
-        self.answers = list(answers)
-        self._facts = list(facts)
+        self.what = endpoint
+        self.answers = list(replies)
+        self._facts = list(extra_lines)
 
     @property
     def names(self) -> list[str]:
-        """The servers that answered."""
+        """The names of the servers that replied."""
         return [a.name for a in self.answers]
 
     def text(self) -> str:
-        """Who answered."""
-        who = listed([one_line(n, 40) for n in self.names])
+        """Return a sentence that names the servers that replied, followed by any extra lines."""
+        names = listed([one_line(n, 40) for n in self.names])
         n = len(self.answers)
-        said = f"{n:,} server{'s' if n != 1 else ''} answered {self.what}: {who}"
-        return "\n".join([said, *self._facts])
+        summary = f"{n:,} server{'s' if n != 1 else ''} answered {self.what}: {names}"
+        return "\n".join([summary, *self._facts])
 
     def json(self) -> Any:
-        """Everything, one entry for each server."""
+        """Return a list with each server's reply as a dict."""
         return [a.json() for a in self.answers]
 
     def terminal(self) -> str:
-        """The JSON of each server on a line of its own."""
+        """Return each server's reply as one line of JSON."""
         return "\n".join(json_text(a.json(), indent=None) for a in self.answers)
 
     def __iter__(self) -> Iterator[Answer]:
@@ -84,25 +85,30 @@ class Answers(Result):
     def __len__(self) -> int:
         return len(self.answers)
 
-    def __getitem__(self, which: int | str) -> Answer:
-        if isinstance(which, int):
-            return self.answers[which]
-        for one in self.answers:
-            if which in (one.name, one.id):
-                return one
-        raise KeyError(which)
+    def __getitem__(self, key: int | str) -> Answer:
+        """Return a reply by index, server name or server ID. Raises KeyError for an unknown name or ID."""
+        if isinstance(key, int):
+            return self.answers[key]
+        for reply in self.answers:
+            if key in (reply.name, reply.id):
+                return reply
+        raise KeyError(key)
 
 
 async def _asked(
-    context: Context, what: str, body: Mapping[str, Any], said: Mapping[str, Any], wait: int | None
+    context: Context, endpoint: str, body: Mapping[str, Any], flags: Mapping[str, Any], wait: int | None
 ) -> Answers:
-    servers = Servers(context, wait, said["name"], said["cluster"], said["tags"])
-    if said.get("host"):
-        servers.filter["host"] = said["host"]
-    answers = await servers.ask(what, {k: v for k, v in body.items() if v not in (None, False, "")})
-    made = Answers(what.lower(), answers)
-    made.notes += servers.silent(answers)
-    return made
+    """Request a monitoring endpoint from the servers that the flags select, and return their replies.
+
+    Unset options in `body` are dropped. `wait` is the number of replies to wait for.
+    """
+    servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
+    if flags.get("host"):
+        servers.filter["host"] = flags["host"]
+    replies = await servers.ask(endpoint, {k: v for k, v in body.items() if v not in (None, False, "")})
+    result = Answers(endpoint.lower(), replies)
+    result.notes += servers.silent(replies)
+    return result
 
 
 @REQUEST.verb(
@@ -116,9 +122,9 @@ async def _asked(
 @_WAIT
 @flag("--account", help="everything about this account")
 @ARCHIVE
-async def accounts(context: Context, wait: int | None, account: str | None, **said: Any) -> Answers:
+async def accounts(context: Context, wait: int | None, account: str | None, **flags: Any) -> Answers:
     """Ask which accounts there are, or about one."""
-    return await _asked(context, "ACCOUNTZ", {"account": account}, said, wait)
+    return await _asked(context, "ACCOUNTZ", {"account": account}, flags, wait)
 
 
 _CONNECTION_SORTS = [
@@ -152,7 +158,7 @@ async def connections(
     context: Context, wait: int | None, sort: str, subscriptions: bool, filter_cid: int | None,
     filter_state: str,
     filter_user: str | None, filter_account: str | None, filter_subject: str | None, filter_empty: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask for the connections."""
     body = {
@@ -160,18 +166,18 @@ async def connections(
         "auth": True,
         "subscriptions": subscriptions,
         "subscriptions_detail": subscriptions,
-        "offset": said["offset"],
-        "limit": said["limit"],
+        "offset": flags["offset"],
+        "limit": flags["limit"],
         "cid": filter_cid,
         "user": filter_user,
         "acc": filter_account,
         "filter_subject": filter_subject,
         "state": ["open", "closed", "all"].index(filter_state),
     }
-    made = await _asked(context, "CONNZ", body, said, wait)
+    result = await _asked(context, "CONNZ", body, flags, wait)
     if filter_empty:
-        made.answers = [a for a in made.answers if a.facts.get("connections")]
-    return made
+        result.answers = [a for a in result.answers if a.facts.get("connections")]
+    return result
 
 
 @REQUEST.verb(
@@ -191,7 +197,7 @@ async def connections(
 @ARCHIVE
 async def gateways(
     context: Context, wait: int | None, filter_name: str | None, filter_account: str | None, accounts: bool,
-    subscriptions: bool, **said: Any,
+    subscriptions: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask for the connections to other clusters."""
     detail = accounts or filter_account is not None
@@ -202,7 +208,7 @@ async def gateways(
         "subscriptions": subscriptions and detail,
         "subscriptions_detail": subscriptions and detail,
     }
-    return await _asked(context, "GATEWAYZ", body, said, wait)
+    return await _asked(context, "GATEWAYZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -216,9 +222,9 @@ async def gateways(
 @switch("--all", default=True, help="also queues in which nothing waits")
 @flag("--filter", help="only queues with this in their name")
 @ARCHIVE
-async def ipqueue(context: Context, all: bool, filter: str | None, **said: Any) -> Answers:
+async def ipqueue(context: Context, all: bool, filter: str | None, **flags: Any) -> Answers:
     """Ask for the queues inside the server."""
-    return await _asked(context, "IPQUEUESZ", {"all": all, "filter": filter}, said, None)
+    return await _asked(context, "IPQUEUESZ", {"all": all, "filter": filter}, flags, None)
 
 
 @REQUEST.verb(
@@ -238,13 +244,13 @@ async def ipqueue(context: Context, all: bool, filter: str | None, **said: Any) 
 @ARCHIVE
 async def healthz(
     context: Context, wait: int | None, js_enabled: bool, server_only: bool, account: str | None,
-    stream: str | None, consumer: str | None, details: bool, **said: Any,
+    stream: str | None, consumer: str | None, details: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask whether the servers are well."""
-    servers = Servers(context, wait, said["name"], said["cluster"], said["tags"])
+    servers = Servers(context, wait, flags["name"], flags["cluster"], flags["tags"])
     account = account or await usual_account(servers, stream)
     body = health_body(js_enabled, server_only, account, stream, consumer, details)
-    return await _asked(context, "HEALTHZ", body, said, wait)
+    return await _asked(context, "HEALTHZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -268,7 +274,7 @@ async def healthz(
 @ARCHIVE
 async def jetstream(
     context: Context, wait: int | None, account: str | None, accounts: bool, streams: bool, consumer: bool,
-    config: bool, raft: bool, leader: bool, stream_leader: bool, all: bool, **said: Any,
+    config: bool, raft: bool, leader: bool, stream_leader: bool, all: bool, **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask what JetStream has."""
     body = {
@@ -280,18 +286,18 @@ async def jetstream(
         "raft": raft,
         "leader_only": leader,
         "stream_leader_only": stream_leader,
-        "offset": said["offset"],
-        "limit": said["limit"],
+        "offset": flags["offset"],
+        "limit": flags["limit"],
     }
     try:
-        return await _asked(context, "JSZ", body, said, wait or (1 if leader else None))
+        return await _asked(context, "JSZ", body, flags, wait or (1 if leader else None))
     except Timeout:
         if not leader:
             raise
         raise Timeout(
             "Nobody leads the meta group, so nobody answers.",
             "Its servers elect a leader, which takes up to 10 s after a failure.",
-            "META.LEADER",  # it is about JetStream: who is missing is said, if somebody is
+            "META.LEADER",  # marks a JetStream timeout, so that unreachable servers get named
         ) from None
 
 
@@ -300,49 +306,52 @@ async def jetstream(
     example="%nats server request kick 12 n1",
     records="fault",
     why="The server ends the connection with that id; the client may connect again.",
-    wire=lambda line: [
+    wire=lambda context: [
         *polled("CONNZ"),
-        *requested("$SYS.REQ.SERVER.….KICK", {"cid": line.values["client"]}),
+        *requested("$SYS.REQ.SERVER.….KICK", {"cid": context.values["client"]}),
     ],
 )
 @click.argument("client", type=_CID)
 @click.argument("server")
-async def kick(context: Context, client: int, server: str, **said: Any) -> Text:
+async def kick(context: Context, client: int, server: str, **flags: Any) -> Text:
     """Let a server disconnect a client, by the id that connections shows; most clients come back."""
     servers = Servers(context)
-    found = await servers.ask("CONNZ", {"cid": client, "auth": True})
-    one = next((a for a in found if server in (a.name, a.id)), None)
-    if one is None:
-        raise CommandError(f"No server {one_line(server, 40)} answers.", available([a.name for a in found]))
-    there_is = next(iter(one.facts.get("connections") or []), None)
-    name = str((there_is or {}).get("name") or "")
-    await tell(context, one.id, "KICK", {"cid": client}, one.name)
-    called = f" ({one_line(name, 40)})" if name else ""
+    replies = await servers.ask("CONNZ", {"cid": client, "auth": True})
+    reply = next((a for a in replies if server in (a.name, a.id)), None)
+    if reply is None:
+        raise CommandError(f"No server {one_line(server, 40)} answers.", available([a.name for a in replies]))
+    conn = next(iter(reply.facts.get("connections") or []), None)
+    name = str((conn or {}).get("name") or "")
+    await tell(context, reply.id, "KICK", {"cid": client}, reply.name)
+    suffix = f" ({one_line(name, 40)})" if name else ""
     return Text(
-        f"{one.name} disconnected the client {client}{called}", server=one.name, cid=client, name=name
+        f"{reply.name} disconnected the client {client}{suffix}", server=reply.name, cid=client, name=name
     )
 
 
-async def tell(context: Context, id: str, what: str, body: Mapping[str, Any], name: str) -> dict[str, Any]:
-    """Ask one server, by its id, to do something. Raises ClientError with its reason when it does not."""
-    subject = f"$SYS.REQ.SERVER.{id}.{what}"
+async def tell(context: Context, id: str, action: str, body: Mapping[str, Any], name: str) -> dict[str, Any]:
+    """Send `$SYS.REQ.SERVER.<id>.<action>`, such as KICK or RELOAD, and return the parsed response.
+
+    Raises ClientError, which calls the server `name`, if it has no responder or the server refuses.
+    """
+    subject = f"$SYS.REQ.SERVER.{id}.{action}"
     data = json.dumps(body).encode() if body else b""
     async with context.system() as system:
         if context.trace_on:
             context.trace.append(f">>> {subject}: {data.decode() or '(nothing)'}")
         try:
-            answer = await system.request(subject, data, timeout=context.timeout)
+            reply = await system.request(subject, data, timeout=context.timeout)
         except nats.errors.NoRespondersError:
             raise ClientError(
                 f"{name} does not answer.", "%nats server list shows which servers do."
             ) from None
         if context.trace_on:
-            context.trace.append(f"<<< {one_line(answer.data)}")
-    said: dict[str, Any] = load_json(answer.data)
-    if error := said.get("error"):
-        why = str(error.get("description", "no reason given")).rstrip(".")
-        raise ClientError(f"{name} refused: {why}.", "Nothing was changed.")
-    return said
+            context.trace.append(f"<<< {one_line(reply.data)}")
+    response: dict[str, Any] = load_json(reply.data)
+    if error := response.get("error"):
+        reason = str(error.get("description", "no reason given")).rstrip(".")
+        raise ClientError(f"{name} refused: {reason}.", "Nothing was changed.")
+    return response
 
 
 @REQUEST.verb(
@@ -356,9 +365,9 @@ async def tell(context: Context, id: str, what: str, body: Mapping[str, Any], na
 @_WAIT
 @switch("--subscriptions", help="with subscriptions")
 @ARCHIVE
-async def leafnodes(context: Context, wait: int | None, subscriptions: bool, **said: Any) -> Answers:
+async def leafnodes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
     """Ask for the leafnodes."""
-    return await _asked(context, "LEAFZ", {"subscriptions": subscriptions}, said, wait)
+    return await _asked(context, "LEAFZ", {"subscriptions": subscriptions}, flags, wait)
 
 
 _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block", "cpu")
@@ -374,27 +383,29 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block", "c
 @click.argument("dir", required=False, type=FILE, default=".")
 @flag("--level", type=NUMBER, help="how much detail, for the servers' own profiler")
 @ARCHIVE
-async def profile(context: Context, profile: str, dir: Path, level: int | None, **said: Any) -> Text:
+async def profile(context: Context, profile: str, dir: Path, level: int | None, **flags: Any) -> Text:
     """Write what the servers' own profiler says to a folder, one file for each server.
 
     There are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
     """
     if profile not in _PROFILES:
         raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available(_PROFILES))
-    answers = await _asked(context, "PROFILEZ", {"name": profile, "debug": level}, said, None)
+    replies = await _asked(context, "PROFILEZ", {"name": profile, "debug": level}, flags, None)
     stamp = time.strftime("%Y%m%d-%H%M%S")
     files = {}
-    for one in answers:
-        if error := one.facts.get("error"):
-            raise ClientError(f"{one.name} refused: {error}.", "Leave out --level, or take another profile.")
-        path = dir / f"{profile}-{stamp}-{one.name}"
-        write(path, base64.b64decode(one.facts.get("profile") or ""))
-        files[one.name] = str(path)
-    made = Text(
-        f"The profile {profile} of {listed(answers.names)} was written to {dir}", profile=profile, files=files
+    for reply in replies:
+        if error := reply.facts.get("error"):
+            raise ClientError(
+                f"{reply.name} refused: {error}.", "Leave out --level, or take another profile."
+            )
+        path = dir / f"{profile}-{stamp}-{reply.name}"
+        write(path, base64.b64decode(reply.facts.get("profile") or ""))
+        files[reply.name] = str(path)
+    result = Text(
+        f"The profile {profile} of {listed(replies.names)} was written to {dir}", profile=profile, files=files
     )
-    made.notes += answers.notes
-    return made
+    result.notes += replies.notes
+    return result
 
 
 @REQUEST.verb(
@@ -407,9 +418,9 @@ async def profile(context: Context, profile: str, dir: Path, level: int | None, 
 @flag("--account", help="groups of this account; otherwise the meta group")
 @flag("--group", help="only this group")
 @ARCHIVE
-async def raft(context: Context, account: str | None, group: str | None, **said: Any) -> Answers:
+async def raft(context: Context, account: str | None, group: str | None, **flags: Any) -> Answers:
     """Ask each server how it sees its RAFT groups: state, term, leader, log."""
-    return await _asked(context, "RAFTZ", {"account": account, "group": group}, said, None)
+    return await _asked(context, "RAFTZ", {"account": account, "group": group}, flags, None)
 
 
 @REQUEST.verb(
@@ -423,10 +434,10 @@ async def raft(context: Context, account: str | None, group: str | None, **said:
 @_WAIT
 @switch("--subscriptions", help="with subscriptions")
 @ARCHIVE
-async def routes(context: Context, wait: int | None, subscriptions: bool, **said: Any) -> Answers:
+async def routes(context: Context, wait: int | None, subscriptions: bool, **flags: Any) -> Answers:
     """Ask for the connections inside the cluster."""
     body = {"subscriptions": subscriptions, "subscriptions_detail": subscriptions}
-    return await _asked(context, "ROUTEZ", body, said, wait)
+    return await _asked(context, "ROUTEZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -444,17 +455,17 @@ async def routes(context: Context, wait: int | None, subscriptions: bool, **said
 @ARCHIVE
 async def subscriptions(
     context: Context, wait: int | None, detail: bool, filter_account: str | None, filter_subject: str | None,
-    **said: Any,
+    **flags: Any,
 ) -> Answers:  # fmt: skip
     """Ask for the subscriptions."""
     body = {
-        "offset": said["offset"],
-        "limit": said["limit"],
+        "offset": flags["offset"],
+        "limit": flags["limit"],
         "subscriptions": detail or filter_subject is not None,
         "account": filter_account,
         "test": filter_subject,
     }
-    return await _asked(context, "SUBSZ", body, said, wait)
+    return await _asked(context, "SUBSZ", body, flags, wait)
 
 
 @REQUEST.verb(
@@ -467,6 +478,6 @@ async def subscriptions(
 )
 @_WAIT
 @ARCHIVE
-async def variables(context: Context, wait: int | None, **said: Any) -> Answers:
+async def variables(context: Context, wait: int | None, **flags: Any) -> Answers:
     """Ask each server how it is configured and what it has done so far."""
-    return await _asked(context, "VARZ", {}, said, wait)
+    return await _asked(context, "VARZ", {}, flags, wait)

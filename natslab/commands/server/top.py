@@ -1,4 +1,4 @@
-"""`nats top`: the connections of one server, looked at again and again."""
+"""`nats top`: poll one server's load and connections."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _SORTS = [
     "cid", "start", "subs", "pending", "msgs_to", "msgs_from", "bytes_to", "bytes_from", "last", "idle",
     "uptime", "stop", "reason", "rtt",
 ]  # fmt: skip
-#: Heading and the field of a connection.
+#: The CONNZ field that each column shows.
 _COLUMNS = {
     "HOST": "", "CID": "cid", "NAME": "name", "SUBS": "subscriptions", "PENDING": "pending_bytes",
     "MSGS_TO": "out_msgs", "MSGS_FROM": "in_msgs", "BYTES_TO": "out_bytes", "BYTES_FROM": "in_bytes",
@@ -38,7 +38,7 @@ _RATES = ("in_msgs", "out_msgs", "in_bytes", "out_bytes")
 
 
 class _Server:
-    """One server, and what it had done when it was last asked."""
+    """Polls one server, and keeps its previous counters to compute rates."""
 
     def __init__(self, context: Context, name: str, flags: Mapping[str, Any]) -> None:
         self._servers = Servers(context, host=name)
@@ -46,52 +46,56 @@ class _Server:
         self._before: tuple[float, Mapping[str, Any]] | None = None
 
     async def look(self) -> Rows:
-        """Its load and traffic, and a row for each connection."""
+        """Request VARZ and CONNZ, and return a table of the connections, titled with the server's load."""
         flags = self._flags
         (server,) = (await self._servers.ask("VARZ"))[:1]
         body = {"limit": flags["conns"], "sort": flags["sort"], "subscriptions": flags["subs"]}
-        (found,) = (await self._servers.ask("CONNZ", body))[:1]
-        connections = [c for c in found.facts.get("connections") or [] if not self._ours(c)]
-        heads = [*_COLUMNS, *(["SUBSCRIPTIONS"] if flags["subs"] else [])]
-        rows = [[self._cell(head, one) for head in heads] for one in connections]
+        (connz,) = (await self._servers.ask("CONNZ", body))[:1]
+        connections = [c for c in connz.facts.get("connections") or [] if not self._ours(c)]
+        headings = [*_COLUMNS, *(["SUBSCRIPTIONS"] if flags["subs"] else [])]
+        rows = [[self._cell(heading, conn) for heading in headings] for conn in connections]
         title = (
             f"{server.name}, version {server.server.get('ver', '')}, up {server.facts.get('uptime', '')}\n"
         )
         return Rows(
             title + self._load(server.facts),
-            heads,
+            headings,
             rows,
             {"server": server.facts, "connections": connections},
         )
 
     def _ours(self, connection: Mapping[str, Any]) -> bool:
+        """Return whether the connection is one of natslab's own; always False on an external server."""
         return not self._servers.line.elsewhere and str(connection.get("name", "")).startswith(OURS)
 
-    def _load(self, facts: Mapping[str, Any]) -> str:
+    def _load(self, varz: Mapping[str, Any]) -> str:
+        """Return three lines on CPU, memory and traffic rates, and keep `varz` for the next call's rates."""
         now = time.monotonic()
-        then, before = self._before or (now, facts)
-        self._before = now, facts
-        passed = max(now - then, 1e-9)
-        rates = {key: (facts.get(key, 0) - before.get(key, 0)) / passed for key in _RATES}
+        then, before = self._before or (now, varz)
+        self._before = now, varz
+        elapsed = max(now - then, 1e-9)
+        rates = {key: (varz.get(key, 0) - before.get(key, 0)) / elapsed for key in _RATES}
         return (
-            f"CPU {facts.get('cpu', 0):g} %, memory {self._bytes(facts.get('mem', 0))}, "
-            f"slow consumers {facts.get('slow_consumers', 0):,}\n"
-            f"In: {facts.get('in_msgs', 0):,} messages, {rates['in_msgs']:,.0f} a second, "
+            f"CPU {varz.get('cpu', 0):g} %, memory {self._bytes(varz.get('mem', 0))}, "
+            f"slow consumers {varz.get('slow_consumers', 0):,}\n"
+            f"In: {varz.get('in_msgs', 0):,} messages, {rates['in_msgs']:,.0f} a second, "
             f"{self._bytes(rates['in_bytes'])} a second\n"
-            f"Out: {facts.get('out_msgs', 0):,} messages, {rates['out_msgs']:,.0f} a second, "
+            f"Out: {varz.get('out_msgs', 0):,} messages, {rates['out_msgs']:,.0f} a second, "
             f"{self._bytes(rates['out_bytes'])} a second"
         )
 
     def _bytes(self, number: float) -> str:
+        """Format a byte count with a unit, or as a plain number with --raw."""
         return f"{number:.0f}" if self._flags["raw"] else size(round(number))
 
-    def _cell(self, head: str, one: Mapping[str, Any]) -> str:
-        if head == "HOST":
-            return f"{one.get('ip', '')}:{one.get('port', '')}"
-        if head == "SUBSCRIPTIONS":
-            return one_line(", ".join(one.get("subscriptions_list") or []), 60)
-        value = one.get(_COLUMNS[head], "")
-        return self._bytes(value) if head in _IN_BYTES else one_line(str(value), 40)
+    def _cell(self, heading: str, conn: Mapping[str, Any]) -> str:
+        """Return the text of a connection's cell in the column `heading`."""
+        if heading == "HOST":
+            return f"{conn.get('ip', '')}:{conn.get('port', '')}"
+        if heading == "SUBSCRIPTIONS":
+            return one_line(", ".join(conn.get("subscriptions_list") or []), 60)
+        value = conn.get(_COLUMNS[heading], "")
+        return self._bytes(value) if heading in _IN_BYTES else one_line(str(value), 40)
 
 
 @NATS.verb(
@@ -116,11 +120,11 @@ async def top(
     **flags: Any,
 ) -> Watching | Rows:  # fmt: skip
     """Watch the connections of a server, and its load."""
-    look: Callable[[], Any] = _Server(context, name, flags).look
+    poll: Callable[[], Any] = _Server(context, name, flags).look
     if output is None:
-        return await Watching(context, "top", look, interval, max(0, max_refresh)).go()
-    found: Rows = await look()
-    text = escape_controls(found.text())
+        return await Watching(context, "top", poll, interval, max(0, max_refresh)).go()
+    result: Rows = await poll()
+    text = escape_controls(result.text())
     if delimiter is not None:
         if len(delimiter) != 1:
             raise CommandError(
@@ -128,9 +132,9 @@ async def top(
             )
         table = io.StringIO()
         csv.writer(table, delimiter=delimiter).writerows(
-            map(csv_cell, row) for row in [found.columns, *found.rows]
+            map(csv_cell, row) for row in [result.columns, *result.rows]
         )
         text = table.getvalue()
     write(output, text + ("" if text.endswith("\n") else "\n"))
-    found.notes.append(f"this was written to {output}.")
-    return found
+    result.notes.append(f"this was written to {output}.")
+    return result

@@ -1,4 +1,4 @@
-"""`nats server watch`: what servers do, looked at again and again."""
+"""`nats server watch`: tables of server, account and JetStream API activity, refreshed every second."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from natslab.commands.server.listing import SERVER
 from natslab.errors import CommandError
 
 _EVERY = 1.0  # seconds
-_MOST = 10_000  # requests of one kind whose times are kept
+_MOST = 10_000  # arrival times kept per kind of request
 
 WATCH = SERVER.group(
     "watch",
@@ -31,7 +31,7 @@ WATCH = SERVER.group(
     why="The servers are asked again every second, over the system account.",
 )
 
-#: Heading, the field of what a server says, and the name of --sort for it.
+#: A column's heading, the dotted path of its field in the server's report, and its --sort value.
 _Column = tuple[str, str, str]
 _JETSTREAM: Sequence[_Column] = (
     ("HA Assets", "jetstream.stats.ha_assets", "assets"),
@@ -71,9 +71,10 @@ _IN_BYTES = ("Memory", "File", "Sent Bytes", "Received Bytes")
 _NUMBER = flag("--number", "-n", type=NUMBER, default="0", help="only so many; 0 is all")
 
 
-def _sorts(columns: Sequence[_Column], usual: str, *more: str) -> Callable[[Any], Any]:
-    names = sorted([*(name for _, _, name in columns if name), *more])
-    return flag("--sort", type=click.Choice(names), default=usual, show_default=True, help="sort by this")
+def _sorts(columns: Sequence[_Column], default: str, *extra: str) -> Callable[[Any], Any]:
+    """Return a --sort option decorator that accepts the columns' sort names and those in `extra`."""
+    names = sorted([*(name for _, _, name in columns if name), *extra])
+    return flag("--sort", type=click.Choice(names), default=default, show_default=True, help="sort by this")
 
 
 @WATCH.verb(
@@ -89,12 +90,13 @@ def _sorts(columns: Sequence[_Column], usual: str, *more: str) -> Callable[[Any]
 async def jetstream(context: Context, sort: str, number: int) -> Watching:
     """Watch what JetStream holds and does on each server."""
 
-    async def look() -> Rows:
-        answers = await Servers(context).ask("STATSZ")
-        found = {a.name: a.facts for a in answers if a.facts.get("jetstream")}
-        return _table("Server", found, _JETSTREAM, sort, number)
+    async def poll() -> Rows:
+        """Request STATSZ and return a table of the servers that have JetStream."""
+        replies = await Servers(context).ask("STATSZ")
+        stats = {a.name: a.facts for a in replies if a.facts.get("jetstream")}
+        return _table("Server", stats, _JETSTREAM, sort, number)
 
-    return await Watching(context, "watch", look, _EVERY).go()
+    return await Watching(context, "watch", poll, _EVERY).go()
 
 
 @WATCH.verb(
@@ -110,12 +112,13 @@ async def jetstream(context: Context, sort: str, number: int) -> Watching:
 async def servers(context: Context, sort: str, number: int) -> Watching:
     """Watch the connections, the traffic and the load of each server."""
 
-    async def look() -> Rows:
-        answers = await Servers(context).ask("STATSZ")
-        found = {a.name: {k: _number_of(v) for k, v in a.facts.items()} for a in answers}
-        return _table("Server", found, _SERVERS, sort, number)
+    async def poll() -> Rows:
+        """Request STATSZ and return a table of each server's connections, load and traffic."""
+        replies = await Servers(context).ask("STATSZ")
+        stats = {a.name: {k: _number_of(v) for k, v in a.facts.items()} for a in replies}
+        return _table("Server", stats, _SERVERS, sort, number)
 
-    return await Watching(context, "watch", look, _EVERY).go()
+    return await Watching(context, "watch", poll, _EVERY).go()
 
 
 @WATCH.verb(
@@ -131,21 +134,24 @@ async def servers(context: Context, sort: str, number: int) -> Watching:
 async def accounts(context: Context, sort: str, number: int) -> Watching:
     """Watch what each account does on all servers together."""
 
-    async def look() -> Rows:
+    async def poll() -> Rows:
+        """Request STATZ and return a table of each account's statistics, summed over all servers."""
         async with context.system() as system:
-            answers = await ask_all(context, system, "STATZ", {}, 0, context.timeout, "ACCOUNT")
-        found: dict[str, dict[str, Any]] = {}
-        for answer in answers:
-            for one in answer.facts.get("account_statz") or []:
-                _add(found.setdefault(str(one.get("name") or one.get("acc")), {}), {**one, "servers": 1})
-        return _table("Account", found, _ACCOUNTS, sort, number)
+            replies = await ask_all(context, system, "STATZ", {}, 0, context.timeout, "ACCOUNT")
+        totals: dict[str, dict[str, Any]] = {}
+        for reply in replies:
+            for stats in reply.facts.get("account_statz") or []:
+                _add(
+                    totals.setdefault(str(stats.get("name") or stats.get("acc")), {}), {**stats, "servers": 1}
+                )
+        return _table("Account", totals, _ACCOUNTS, sort, number)
 
-    return await Watching(context, "watch", look, _EVERY).go()
+    return await Watching(context, "watch", poll, _EVERY).go()
 
 
-def _add(total: dict[str, Any], more: Mapping[str, Any]) -> None:
-    """Add the numbers, also those further in."""
-    for key, value in more.items():
+def _add(total: dict[str, Any], stats: Mapping[str, Any]) -> None:
+    """Add the numbers in `stats` to those in `total`, in place, recursing into nested dicts."""
+    for key, value in stats.items():
         if isinstance(value, dict):
             _add(total.setdefault(key, {}), value)
         elif isinstance(value, (int, float)):
@@ -153,31 +159,36 @@ def _add(total: dict[str, Any], more: Mapping[str, Any]) -> None:
 
 
 def _number_of(value: Any) -> Any:
-    """Of a list how many there are: routes, gateways."""
+    """Return the length of a list, such as the routes or gateways, and any other value unchanged."""
     return len(value) if isinstance(value, list) else value
 
 
-def _table(head: str, found: Mapping[str, Any], columns: Sequence[_Column], sort: str, number: int) -> Rows:
-    """The largest first."""
-    by = next((where for _, where, name in columns if name == sort), "")
-    names = sorted(found)
-    if by:
-        names.sort(key=lambda name: -_at(found[name], by))
+def _table(head: str, stats: Mapping[str, Any], columns: Sequence[_Column], sort: str, number: int) -> Rows:
+    """Return a table with a row per name in `stats`, limited to the first `number` rows (0: all).
+
+    Rows are sorted by the `sort` column, largest first, or else by name. `head` titles the name column.
+    """
+    sort_path = next((path for _, path, name in columns if name == sort), "")
+    names = sorted(stats)
+    if sort_path:
+        names.sort(key=lambda name: -_at(stats[name], sort_path))
     names = names[: number or None]
     rows = [
-        [one_line(name, 40), *(_cell(title, _at(found[name], where)) for title, where, _ in columns)]
+        [one_line(name, 40), *(_cell(title, _at(stats[name], path)) for title, path, _ in columns)]
         for name in names
     ]
-    return Rows("", [head, *(title for title, _, _ in columns)], rows, {name: found[name] for name in names})
+    return Rows("", [head, *(title for title, _, _ in columns)], rows, {name: stats[name] for name in names})
 
 
-def _at(facts: Any, where: str) -> float:
-    for key in where.split("."):
-        facts = (facts or {}).get(key)
-    return facts or 0
+def _at(data: Any, path: str) -> float:
+    """Return the number at a dotted path such as `sent.msgs` in nested dicts; 0 if it is missing."""
+    for key in path.split("."):
+        data = (data or {}).get(key)
+    return data or 0
 
 
 def _cell(title: str, value: float) -> str:
+    """Format a value as a byte size or a number, depending on the column's title."""
     return size(int(value)) if title in _IN_BYTES else f"{value:,g}" if value % 1 else f"{int(value):,}"
 
 
@@ -185,7 +196,7 @@ API = WATCH.group("api", help="Requests to the JetStream API.")
 
 
 class _Requests(Watching):
-    """Requests to the API as they come, counted by what they ask of what."""
+    """A background watch that counts JetStream API requests by (request type, account, asset)."""
 
     def __init__(self, context: Context, flags: dict[str, Any], account: re.Pattern[str]) -> None:
         super().__init__(context, "watch", self._counted, _EVERY)
@@ -196,51 +207,58 @@ class _Requests(Watching):
         self._undo: list[Any] = []
 
     async def listen(self) -> _Requests:
-        """Subscribe, and go on."""
-        line = self._place
-        client = await line.open(line.name("watch")) if line.elsewhere else await line.lab.fleet.system()
-        self._client = client if line.elsewhere else None
+        """Subscribe to `$JS.API.>`, start refreshing the table in the background and return `self`."""
+        context = self._place
+        client = (
+            await context.open(context.name("watch"))
+            if context.elsewhere
+            else await context.lab.fleet.system()
+        )
+        self._client = client if context.elsewhere else None
         self._undo.append(await client.subscribe("$JS.API.>", cb=self._heard))
         await sync(client)
         await self.go()
         return self
 
     async def _heard(self, msg: Msg) -> None:
-        words = msg.subject.split(".")[2:]
-        what = 3 if words[1:2] and words[1] in _LONGER else 2
-        asset = words[what : what + (2 if self._flags["record_consumer"] else 1)]
-        who = _ACCOUNT_OF.search((msg.headers or {}).get("Nats-Request-Info", ""))
-        account = self._place.accounts.name(who[1]) if who else ""
+        """Count one API request and record its time, unless the --account filter excludes it."""
+        tokens = msg.subject.split(".")[2:]
+        type_length = 3 if tokens[1:2] and tokens[1] in _LONGER else 2
+        asset = tokens[type_length : type_length + (2 if self._flags["record_consumer"] else 1)]
+        match = _ACCOUNT_OF.search((msg.headers or {}).get("Nats-Request-Info", ""))
+        account = self._place.accounts.name(match[1]) if match else ""
         if not self._account.search(account):
             return
-        key = ".".join(words[:what]), account, " > ".join(asset)
+        key = ".".join(tokens[:type_length]), account, " > ".join(asset)
         self.counts[key] = self.counts.get(key, 0) + 1
         self._times.setdefault(key, deque(maxlen=_MOST)).append(time.monotonic())
 
     async def _counted(self) -> Rows:
+        """Return a table of the --top request kinds, sorted by their count within the --rate window."""
         since = time.monotonic() - self._flags["rate"]
-        lately = {key: sum(at > since for at in times) for key, times in self._times.items()}
-        keys = sorted(self.counts, key=lambda k: (-lately[k], -self.counts[k], k))[: self._flags["top"]]
+        recent = {key: sum(at > since for at in times) for key, times in self._times.items()}
+        keys = sorted(self.counts, key=lambda k: (-recent[k], -self.counts[k], k))[: self._flags["top"]]
         if self._flags["reverse"]:
             keys.reverse()
-        rows = [[k[0], k[1], f"{self.counts[k]:,}", f"{lately[k]:,}", one_line(k[2])] for k in keys]
-        facts = [
-            {"type": k[0], "account": k[1], "count": self.counts[k], "lately": lately[k], "asset": k[2]}
+        rows = [[k[0], k[1], f"{self.counts[k]:,}", f"{recent[k]:,}", one_line(k[2])] for k in keys]
+        entries = [
+            {"type": k[0], "account": k[1], "count": self.counts[k], "lately": recent[k], "asset": k[2]}
             for k in keys
         ]
-        heads = ["Type", "Account", "Count", f"In {self._flags['rate']:g} s", "Asset"]
-        return Rows("", heads, rows, facts, "No request has come yet")
+        headings = ["Type", "Account", "Count", f"In {self._flags['rate']:g} s", "Asset"]
+        return Rows("", headings, rows, entries, "No request has come yet")
 
     async def finish(self, why: str) -> None:
-        """End it, on natslab's loop."""
-        undo, self._undo = self._undo, []
-        for subscription in undo:
+        """Unsubscribe and end the watch; call this on natslab's loop."""
+        subscriptions, self._undo = self._undo, []
+        for subscription in subscriptions:
             await subscription.unsubscribe()
         await super().finish(why)
 
 
 _ACCOUNT_OF = re.compile(r'"acc"\s*:\s*"([^"]*)"')
-_LONGER = ("MSG", "DURABLE", "LEADER", "PEER")  # STREAM.MSG.GET; the others are as STREAM.INFO
+# as in STREAM.MSG.GET; other request types have two tokens
+_LONGER = ("MSG", "DURABLE", "LEADER", "PEER")
 
 
 @API.verb(
