@@ -1,4 +1,4 @@
-"""`nats service`: programs that answer requests and say of themselves what they do (ADR-32)."""
+"""`nats service`: discover, call and run services that follow the NATS service API (ADR-32)."""
 
 from __future__ import annotations
 

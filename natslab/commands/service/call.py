@@ -1,4 +1,4 @@
-"""`nats service request`: a request to an endpoint by its name."""
+"""`nats service request`: send a request to a service's endpoint by its name."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from natslab.errors import CommandError
     example="%nats service request calc add '[1,2]'",
     takes_body=True,
     why="The service says on which subject its endpoint listens; then it is a request as any other.",
-    wire=lambda line: discovery.asked("INFO", line),
+    wire=lambda context: discovery.asked("INFO", context),
 )
 @click.argument("service")
 @click.argument("endpoint")
@@ -39,8 +39,8 @@ from natslab.errors import CommandError
 )  # fmt: skip
 async def call(context: Context, service: str, endpoint: str, payload: str | None, **flags: Any) -> Reply:
     """Ask an endpoint of a service, and show the answer."""
-    said = (await discovery.ask(context, "INFO", service, most=1))[0]
-    subjects = {str(e.get("name")): str(e.get("subject")) for e in said.get("endpoints") or []}
+    info = (await discovery.ask(context, "INFO", service, most=1))[0]
+    subjects = {str(e.get("name")): str(e.get("subject")) for e in info.get("endpoints") or []}
     if endpoint not in subjects:
         raise CommandError(
             f"The service {one_line(service, 60)} has no endpoint {one_line(endpoint, 60)}.",

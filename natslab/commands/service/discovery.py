@@ -1,4 +1,4 @@
-"""Asking services what they are: a request that each instance answers for itself."""
+"""Service discovery: send a `$SRV` request and collect one response from each instance."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from natslab.commands.core.messaging import answers
 from natslab.errors import CommandError, NoResponders
 from natslab.tape.event import Snap
 
-_ALL = 1_000_000  # more instances than anybody runs
+_ALL = 1_000_000  # effectively unlimited
 _COUNTERS = ("subject", "queue_group", "num_requests", "num_errors", "processing_time")
-_GAP = 0.3  # seconds without a further answer that end the wait
+_GAP = 0.3  # seconds of silence after a response that end the wait
 
 WHY = (
     "Each instance of a service subscribes to $SRV.PING, $SRV.INFO and $SRV.STATS, to the same with its "
@@ -27,72 +27,84 @@ WHY = (
 )
 
 
-def subject(what: str, name: str = "", id: str = "") -> str:
-    """The subject on which services answer: all, those of that name, or one instance."""
-    return ".".join(part for part in ("$SRV", what, name, id) if part)
+def subject(operation: str, name: str = "", id: str = "") -> str:
+    """Return `$SRV.<operation>[.<name>[.<id>]]`, which addresses all services, one, or one instance."""
+    return ".".join(part for part in ("$SRV", operation, name, id) if part)
 
 
-def asked(what: str, line: Context) -> list[str]:
-    """The request as `--explain` shows it."""
-    name, id = line.values.get("service") or "", line.values.get("id") or ""
-    return [f"SUB {INBOX} 1", *requested(subject(what, name, id))]
+def asked(operation: str, context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, of a PING, INFO or STATS request to services."""
+    name, id = context.values.get("service") or "", context.values.get("id") or ""
+    return [f"SUB {INBOX} 1", *requested(subject(operation, name, id))]
 
 
 async def ask(
     context: Context, what: str, name: str = "", id: str = "", most: int = _ALL
 ) -> list[dict[str, Any]]:
-    """What services answer to `what` (PING, INFO, STATS), by name and id, each with its round trip as `rtt`.
+    """Send the request `what` (PING, INFO or STATS); return up to `most` responses by name, version and ID.
 
-    Raises CommandError when nobody is there who answers.
+    Each response gets its round-trip time in seconds as `rtt`. In a watched lab, STATS responses are also
+    appended to the tape. Raises CommandError if no service responds.
     """
-    to = subject(what, name, id)
-    check_subject(to)
+    target = subject(what, name, id)
+    check_subject(target)
     kind = f"io.nats.micro.v1.{what.lower()}_response"
-    found = []
+    responses = []
     try:
         async with context.client() as client:
-            async for message, took in answers(context, client, to, b"", {}, most, _GAP, False):
+            async for message, took in answers(context, client, target, b"", {}, most, _GAP, False):
                 if context.trace_on:
                     context.trace.append(f"<<< {one_line(message.data)}")
                 try:
-                    said = load_json(message.data)
+                    response = load_json(message.data)
                 except ValueError:
                     continue
-                # Who else answers there is no service.
-                if isinstance(said, dict) and said.get("type") == kind and said.get("name"):
-                    found.append({**said, "rtt": took})
+                # Ignore responders that are not services.
+                if isinstance(response, dict) and response.get("type") == kind and response.get("name"):
+                    responses.append({**response, "rtt": took})
     except (nats.errors.NoRespondersError, NoResponders, nats.errors.TimeoutError, TimeoutError):
         pass
-    if not found:
+    if not responses:
         raise _nobody(name, id)
     if what == "STATS" and not context.elsewhere and context.lab.watched:
-        for one in found:
-            _record(context, one)
-    return sorted(found, key=lambda one: [str(one.get(word)) for word in ("name", "version", "id")])
+        for instance in responses:
+            _record(context, instance)
+    return sorted(
+        responses, key=lambda instance: [str(instance.get(field)) for field in ("name", "version", "id")]
+    )
 
 
 def _record(context: Context, stats: dict[str, Any]) -> None:
-    """Put an instance's counters on the tape: the lab never asks by itself. Its own data stay out."""
+    """Append an instance's endpoint counters, without its custom data, to the lab's tape.
+
+    The lab does not poll services itself.
+    """
     endpoints = stats.get("endpoints")
-    kept = {
+    instance = {
         **{key: str(stats.get(key, "")) for key in ("name", "id", "version")},
         "endpoints": [
-            {key: one[key] for key in _COUNTERS if key in one}
-            for one in (endpoints if isinstance(endpoints, list) else [])
-            if isinstance(one, dict)
+            {key: endpoint[key] for key in _COUNTERS if key in endpoint}
+            for endpoint in (endpoints if isinstance(endpoints, list) else [])
+            if isinstance(endpoint, dict)
         ],
     }
     tape = context.lab.tape
     tape.append(
-        Snap(t=tape.now(), source="lab", what="services", data={"name": kept["id"], "instances": [kept]})
+        Snap(
+            t=tape.now(),
+            source="lab",
+            what="services",
+            data={"name": instance["id"], "instances": [instance]},
+        )
     )
 
 
 def _nobody(name: str, id: str) -> CommandError:
+    """Return the error saying that the instance `id`, the service `name`, or any service was not found."""
     if id:
         return CommandError(
             f"The service {one_line(name, 60)} has no instance {one_line(id, 60)}.",
             f"See its instances: {command('%nats service ls', name)}",
         )
-    what = f"No service {one_line(name, 60)} is there." if name else "No service is there."
-    return CommandError(what, f"Start one to try: {command('%nats service serve', name or 'demo')}")
+    problem = f"No service {one_line(name, 60)} is there." if name else "No service is there."
+    return CommandError(problem, f"Start one to try: {command('%nats service serve', name or 'demo')}")

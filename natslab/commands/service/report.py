@@ -1,4 +1,4 @@
-"""`nats service list|info|stats|ping`: which services there are, and what they say."""
+"""`nats service list|info|stats|ping`: discover services and show their endpoints and statistics."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ _Shown = tuple[list[str], list[list[str]]]
 
 
 class Report(Rows):
-    """A table that is the same in each run, and with ids and times in a terminal."""
+    """A table of services that is the same on every run; a terminal shows `full`, with IDs and times."""
 
-    def __init__(self, title: str, cell: _Shown, full: _Shown, facts: Any) -> None:
-        super().__init__(title, *cell, facts)
+    def __init__(self, title: str, stable: _Shown, full: _Shown, data: Any) -> None:
+        super().__init__(title, *stable, data)
         self.full = full
 
     def terminal(self) -> str:
-        """The table of the nats command line."""
+        """Return the title and the full table, as the nats CLI prints it."""
         return f"{self.title}\n\n{rows_text(*self.full)}"
 
 
@@ -40,25 +40,28 @@ class Report(Rows):
     example="%nats service ls",
     records="",
     why=discovery.WHY,
-    wire=lambda line: discovery.asked("INFO", line),
+    wire=lambda context: discovery.asked("INFO", context),
 )
 @click.argument("service", required=False)
 @JSON
 async def services(context: Context, service: str | None) -> Report:
     """List the services, or the instances of one."""
-    found = await discovery.ask(context, "INFO", service or "")
-    counted: dict[tuple[str, str, str], int] = {}
-    for one in found:
-        key = str(one["name"]), str(one.get("version", "")), str(one.get("description") or "")
-        counted[key] = counted.get(key, 0) + 1
-    cell = [[name, version, str(n), about] for (name, version, about), n in counted.items()]
-    full = [[str(one.get(k) or "") for k in ("name", "version", "id", "description")] for one in found]
+    instances = await discovery.ask(context, "INFO", service or "")
+    counts: dict[tuple[str, str, str], int] = {}
+    for instance in instances:
+        key = str(instance["name"]), str(instance.get("version", "")), str(instance.get("description") or "")
+        counts[key] = counts.get(key, 0) + 1
+    rows = [[name, version, str(n), description] for (name, version, description), n in counts.items()]
+    full = [
+        [str(instance.get(k) or "") for k in ("name", "version", "id", "description")]
+        for instance in instances
+    ]
     title = f"Instances of {one_line(service, 60)}" if service else "All Services"
     return Report(
         title,
-        (["Name", "Version", "Instances", "Description"], cell),
+        (["Name", "Version", "Instances", "Description"], rows),
         (["Name", "Version", "ID", "Description"], _once(full)),
-        _bare(found),
+        _bare(instances),
     )
 
 
@@ -68,7 +71,7 @@ async def services(context: Context, service: str | None) -> Report:
     example="%nats service info calc",
     records="",
     why=discovery.WHY,
-    wire=lambda line: [*discovery.asked("INFO", line), *discovery.asked("STATS", line)],
+    wire=lambda context: [*discovery.asked("INFO", context), *discovery.asked("STATS", context)],
 )
 @_NAME
 @_ID
@@ -76,32 +79,34 @@ async def services(context: Context, service: str | None) -> Report:
 @JSON
 async def info(context: Context, service: str, id: str | None, endpoint: str | None) -> Facts:
     """Show what a service is, its endpoints, and what they have done."""
-    wanted = _matching(endpoint)
+    name_matches = _matching(endpoint)
     instances = _bare(await discovery.ask(context, "INFO", service, id or ""))
-    said = instances[0]
-    (stats,) = _bare(await discovery.ask(context, "STATS", service, str(said.get("id", "")), most=1))
-    for part in (said, stats):
-        part["endpoints"] = [e for e in part.get("endpoints") or [] if wanted(str(e.get("name", "")))]
+    first = instances[0]
+    (stats,) = _bare(await discovery.ask(context, "STATS", service, str(first.get("id", "")), most=1))
+    for response in (first, stats):
+        response["endpoints"] = [
+            e for e in response.get("endpoints") or [] if name_matches(str(e.get("name", "")))
+        ]
     sections: dict[str, list[tuple[str, str]]] = {
         "Service Information": [
-            ("Service", str(said["name"])),
-            ("Description", str(said.get("description") or "")),
-            ("Version", str(said.get("version", ""))),
-            *_metadata(said),
+            ("Service", str(first["name"])),
+            ("Description", str(first.get("description") or "")),
+            ("Version", str(first.get("version", ""))),
+            *_metadata(first),
         ]
     }
-    done = {e.get("name"): e for e in stats["endpoints"]}
-    for one in said["endpoints"]:
-        did = done.get(one.get("name"), {})
-        sections[f"Endpoint {one_line(str(one.get('name', '')), 60)}"] = [
-            ("Subject", str(one.get("subject", ""))),
-            ("Queue Group", str(one.get("queue_group", ""))),
-            *_metadata(one),
-            ("Requests", str(did.get("num_requests", 0))),
-            ("Errors", str(did.get("num_errors", 0))),
-            *([("Last Error", str(did["last_error"]))] if did.get("last_error") else []),
+    by_name = {e.get("name"): e for e in stats["endpoints"]}
+    for entry in first["endpoints"]:
+        counters = by_name.get(entry.get("name"), {})
+        sections[f"Endpoint {one_line(str(entry.get('name', '')), 60)}"] = [
+            ("Subject", str(entry.get("subject", ""))),
+            ("Queue Group", str(entry.get("queue_group", ""))),
+            *_metadata(entry),
+            ("Requests", str(counters.get("num_requests", 0))),
+            ("Errors", str(counters.get("num_errors", 0))),
+            *([("Last Error", str(counters["last_error"]))] if counters.get("last_error") else []),
         ]
-    result = _Info(sections, {"info": said, "stats": stats})
+    result = _Info(sections, {"info": first, "stats": stats})
     if len(instances) > 1:
         result.notes.append(
             f"one of {len(instances)} instances; all together: {command('%nats service stats', service)}"
@@ -110,9 +115,10 @@ async def info(context: Context, service: str, id: str | None, endpoint: str | N
 
 
 class _Info(Facts):
-    """The same in a terminal with the id and the times."""
+    """The details of one service instance; a terminal also shows its ID and its timings."""
 
     def terminal(self) -> str:
+        """Return the text followed by the instance's ID, start time and processing time per endpoint."""
         stats = self.facts["stats"]
         lines = [
             f"{one_line(str(e.get('name', '')), 60)}: {_took(e.get('processing_time') or 0)} in all, "
@@ -129,25 +135,35 @@ class _Info(Facts):
     example="%nats service stats calc",
     records="",
     why=discovery.WHY,
-    wire=lambda line: discovery.asked("STATS", line),
+    wire=lambda context: discovery.asked("STATS", context),
 )
 @_NAME
 @_ID
 @JSON
 async def stats(context: Context, service: str, id: str | None) -> Report:
     """Count requests and errors of each endpoint; in a terminal by instance, with the time they took."""
-    found = await discovery.ask(context, "STATS", service, id or "")
+    instances = await discovery.ask(context, "STATS", service, id or "")
     sums: dict[tuple[str, str], list[int]] = {}
     full, total = [], [0, 0, 0]
-    for one in found:
-        for e in one.get("endpoints") or []:
-            did = [int(e.get(k) or 0) for k in ("num_requests", "num_errors", "processing_time")]
-            total = [a + b for a, b in zip(total, did, strict=True)]
+    for instance in instances:
+        for e in instance.get("endpoints") or []:
+            counters = [int(e.get(k) or 0) for k in ("num_requests", "num_errors", "processing_time")]
+            total = [a + b for a, b in zip(total, counters, strict=True)]
             mean = _took(int(e.get("average_processing_time") or 0))
             name, group = str(e.get("name", "")), str(e.get("queue_group", ""))
-            full.append([str(one["id"]), name, str(did[0]), group, str(did[1]), _took(did[2]), mean])
-            so_far = sums.setdefault((name, group), [0, 0, 0])
-            sums[name, group] = [so_far[0] + 1, so_far[1] + did[0], so_far[2] + did[1]]
+            full.append(
+                [
+                    str(instance["id"]),
+                    name,
+                    str(counters[0]),
+                    group,
+                    str(counters[1]),
+                    _took(counters[2]),
+                    mean,
+                ]
+            )
+            previous = sums.setdefault((name, group), [0, 0, 0])
+            sums[name, group] = [previous[0] + 1, previous[1] + counters[0], previous[2] + counters[1]]
     mean = _took(total[2] // max(1, total[0]))
     full = [*_once(full), ["", "", str(total[0]), "", str(total[1]), _took(total[2]), mean]]
     columns = ["ID", "Endpoint", "Requests", "Queue Group", "Errors", "Processing Time", "Average Time"]
@@ -158,7 +174,7 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
             [[name, group, *map(str, counts)] for (name, group), counts in sums.items()],
         ),
         (columns, full),
-        _bare(found),
+        _bare(instances),
     )
 
 
@@ -167,28 +183,29 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
     example="%nats service ping",
     records="",
     why=discovery.WHY,
-    wire=lambda line: discovery.asked("PING", line),
+    wire=lambda context: discovery.asked("PING", context),
 )
 @click.argument("service", required=False)
 async def ping(context: Context, service: str | None) -> Report:
     """Ask the services whether they are there; in a terminal with the round trip of each."""
-    found = await discovery.ask(context, "PING", service or "")
-    counted: dict[str, int] = {}
-    for one in found:
-        counted[str(one["name"])] = counted.get(str(one["name"]), 0) + 1
+    instances = await discovery.ask(context, "PING", service or "")
+    counts: dict[str, int] = {}
+    for instance in instances:
+        counts[str(instance["name"])] = counts.get(str(instance["name"]), 0) + 1
     full = [
-        [str(one["name"]), str(one.get("id", "")), _took(round(one["rtt"] * 1e9))]
-        for one in sorted(found, key=lambda one: float(one["rtt"]))
+        [str(instance["name"]), str(instance.get("id", "")), _took(round(instance["rtt"] * 1e9))]
+        for instance in sorted(instances, key=lambda instance: float(instance["rtt"]))
     ]
     return Report(
-        f"{count_of(len(found), 'instance')} answered",
-        (["Name", "Instances"], [[name, str(n)] for name, n in counted.items()]),
+        f"{count_of(len(instances), 'instance')} answered",
+        (["Name", "Instances"], [[name, str(n)] for name, n in counts.items()]),
         (["Name", "ID", "Round Trip"], full),
-        found,
+        instances,
     )
 
 
 def _matching(pattern: str | None) -> Callable[[str], object]:
+    """Return the `search` method of the compiled regex; None matches everything. Raises CommandError."""
     try:
         return re.compile(pattern or "").search
     except re.error as e:
@@ -199,20 +216,25 @@ def _matching(pattern: str | None) -> Callable[[str], object]:
 
 
 def _took(ns: int) -> str:
+    """Format a duration in nanoseconds as milliseconds, such as "1.234 ms"."""
     return f"{ns / 1e6:.3f} ms"
 
 
-def _metadata(of: dict[str, Any]) -> list[tuple[str, str]]:
-    known = of.get("metadata") or {}
-    said = ", ".join(f"{k}: {known[k]}" for k in sorted(known) if not str(k).startswith("_nats."))
-    return [("Metadata", said)] if said else []
+def _metadata(info: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return a list with one ("Metadata", text) pair for a service or endpoint; [] if it has none.
+
+    Keys that start with `_nats.` are left out.
+    """
+    metadata = info.get("metadata") or {}
+    text = ", ".join(f"{k}: {metadata[k]}" for k in sorted(metadata) if not str(k).startswith("_nats."))
+    return [("Metadata", text)] if text else []
 
 
-def _bare(found: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
-    """As the services said it."""
-    return [{k: v for k, v in one.items() if k != "rtt"} for one in found]
+def _bare(responses: Iterable[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Return copies of the service responses without the `rtt` key that discovery added."""
+    return [{k: v for k, v in response.items() if k != "rtt"} for response in responses]
 
 
 def _once(rows: Sequence[list[str]]) -> list[list[str]]:
-    """The rows, without what a row before says too in its first column."""
+    """Return the rows with the first cell blanked wherever it equals that of the row above."""
     return [["", *row[1:]] if i and rows[i - 1][0] == row[0] else row for i, row in enumerate(rows)]

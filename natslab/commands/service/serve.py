@@ -1,4 +1,4 @@
-"""`nats service serve`: a service of one's own."""
+"""`nats service serve`: run a service with one endpoint in the background."""
 
 from __future__ import annotations
 
@@ -30,12 +30,12 @@ _NAME = re.compile(r"[A-Za-z0-9_-]{1,100}")
     example="%nats service serve demo",
     takes_body=True,
     why=discovery.WHY,
-    wire=lambda line: [
-        f"SUB {line.values['name']}.{line.values['endpoint']} q 1",
+    wire=lambda context: [
+        f"SUB {context.values['name']}.{context.values['endpoint']} q 1",
         *(
-            f"SUB {discovery.subject(what, name)} 2"
-            for what in ("PING", "INFO", "STATS")
-            for name in ("", line.values["name"])
+            f"SUB {discovery.subject(operation, name)} 2"
+            for operation in ("PING", "INFO", "STATS")
+            for name in ("", context.values["name"])
         ),
     ],
 )
@@ -53,10 +53,10 @@ async def serve(context: Context, name: str, endpoint: str, header: tuple[str, .
     It answers with what was asked, or with what the Python of the cell body returns:
     %%nats service serve calc --endpoint add with def handle(msg): return sum(msg.json()).
     """
-    for word in (name, endpoint):
-        if not _NAME.fullmatch(word):
+    for part in (name, endpoint):
+        if not _NAME.fullmatch(part):
             raise CommandError(
-                f"{one_line(word, 60)!r} cannot be the name of a service or endpoint.",
+                f"{one_line(part, 60)!r} cannot be the name of a service or endpoint.",
                 "Use letters, digits, - and _.",
             )
     headers = dict(map(header_of, header))
@@ -66,20 +66,21 @@ async def serve(context: Context, name: str, endpoint: str, header: tuple[str, .
         handler = Handler(context.body, context.names, printed.append)
         worker = Worker(f"natslab {name}")
 
-    async def answer(message: Message, _number: int) -> Answer:
+    async def make_reply(message: Message, _number: int) -> Answer:
+        """Return the reply's (payload, headers): an echo, or the cell's handler result; None for no reply."""
         if worker is None:
             return message.data, {**headers, **message.headers}
         payload = await worker.call(lambda: handler(message))
         return None if payload is None else (payload, headers)
 
-    handle = Served(context, name, endpoint, answer)
+    handle = Served(context, name, endpoint, make_reply)
     handle.worker, handle.output = worker, printed
     await handle.begin([f"{name}.{endpoint}"], default=name)
     return handle
 
 
 class Served(Replies):
-    """One instance of a service with one endpoint; `.service` is that of nats-py."""
+    """The handle of a running service instance with one endpoint; `.service` is the nats-py Service."""
 
     service: Service
 
@@ -90,6 +91,7 @@ class Served(Replies):
         self._named = name, endpoint
 
     async def _subscribe(self, client: Client, subjects: Sequence[str], _group: str) -> None:
+        """Start the service on `client` with one endpoint, which listens on the first subject."""
         name, endpoint = self._named
         self.service = await add_service(
             client, name=name, version="1.0.0", description=f"A service of natslab ({name}.{endpoint})"
@@ -98,23 +100,27 @@ class Served(Replies):
         self._subscriptions.append(_Endpoint(self.service, subjects[0]))
 
     async def _asked(self, request: Request) -> None:
+        """Compute the reply to a request, record both, and respond. Raises ServiceError if the handler
+        failed.
+        """
         message = Message(request.subject, request.data, dict(request.headers or {}), "", "", time.time())
-        failed = len(self.errors)
-        answer = await self._made(message)
-        self._record(message, answer)
-        if len(self.errors) > failed:
-            raise ServiceError("500", one_line(self.errors[-1].what))  # counted, and told to who asked
-        if answer is not None:
-            await request.respond(answer[0], answer[1] or None)
+        error_count = len(self.errors)
+        reply = await self._made(message)
+        self._record(message, reply)
+        if len(self.errors) > error_count:
+            # nats-py counts it and sends it to the caller
+            raise ServiceError("500", one_line(self.errors[-1].what))
+        if reply is not None:
+            await request.respond(reply[0], reply[1] or None)
 
 
 class _Endpoint:
-    """What a handle holds of a service: it ends as a subscription does."""
+    """Adapts a service to the subscription interface, so that a handle can stop it by unsubscribing."""
 
     def __init__(self, service: Service, subject: str) -> None:
         self.subject = subject
         self._service = service
 
     async def unsubscribe(self) -> None:
-        """End the service."""
+        """Stop the service."""
         await self._service.stop()
