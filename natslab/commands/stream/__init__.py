@@ -1,1 +1,1 @@
-"""Streams: made, changed, read, reported, backed up."""
+"""`nats stream`: create, change, read, report on and back up JetStream streams."""

@@ -1,7 +1,7 @@
-"""`nats stream backup` and `restore`: a stream as a folder, and back.
+"""`nats stream backup` and `restore`: save a stream to a folder and restore it.
 
-The folder is the CLI's: `backup.json` with the configuration and the state, `stream.tar.s2` with the
-messages and consumers as the server sends them ($JS.API.STREAM.SNAPSHOT, .RESTORE).
+The folder has the nats CLI's format: `backup.json` holds the configuration and the state, and `stream.tar.s2`
+the messages and consumers as the server sends them ($JS.API.STREAM.SNAPSHOT, .RESTORE).
 """
 
 from __future__ import annotations
@@ -47,19 +47,22 @@ from natslab.servers.process.disk import folder, refused
 _INNER = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 
 META, DATA = "backup.json", "stream.tar.s2"
-_CHUNK = 128 * 1024  # bytes; the server takes them of any size up to its max_payload
+_CHUNK = 128 * 1024  # bytes; the server accepts any size up to its max_payload
 
 
 class Backup(Info):
-    """What was written: `.stream`, `.folder`, `.messages`, `.consumers`, `.bytes` (of the folder)."""
+    """The result of a stream backup: `.stream`, `.folder`, `.messages`, `.consumers`, `.bytes` on disk."""
 
     @property
     def title(self) -> str:
-        """The stream and the folder."""
+        """The heading, which names the stream and the folder."""
         return f"Stream {self.facts['stream']} was written to {self.facts['folder']}"
 
     def sections(self) -> dict[str, Pairs]:
-        """How much; not the size on disk, which differs from run to run."""
+        """Return one untitled section with the message, byte and consumer counts.
+
+        The size on disk is left out, because it varies between runs.
+        """
         pairs = [
             ("Messages", f"{self.facts['messages']:,}"),
             ("Message Bytes", size(self.facts["state"]["bytes"])),
@@ -69,11 +72,12 @@ class Backup(Info):
         return {"": pairs}
 
 
-def _backup_wire(line: Context) -> list[str]:
-    body = {"deliver_subject": INBOX, "no_consumers": not line.values["consumers"]}
+def _backup_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that request a snapshot and acknowledge its chunks."""
+    body = {"deliver_subject": INBOX, "no_consumers": not context.values["consumers"]}
     return [
         f"SUB {INBOX} 1",
-        *ask(f"STREAM.SNAPSHOT.{named(line)}", body),
+        *ask(f"STREAM.SNAPSHOT.{named(context)}", body),
         "(for each chunk) PUB <its reply subject> 0",
     ]
 
@@ -112,7 +116,10 @@ async def backup(
 
 
 async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
-    """Write the stream into the folder; `body` is what the server is asked for."""
+    """Write a snapshot of the stream to the folder `target` and return a summary of it.
+
+    `body` holds the options of the snapshot request. An older backup of the same stream is replaced.
+    """
     info = await info_of(api, stream)
     _usable(target, info.name)
     folder(target.parent)
@@ -121,8 +128,8 @@ async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) 
             with batch.open(destination / DATA) as file:
                 response = await _receive(api, info.name, body, file)
                 total = file.tell()
-            head = {k: response[k] for k in ("config", "state")}
-            description = json.dumps(head, indent=2) + "\n"
+            meta = {k: response[k] for k in ("config", "state")}
+            description = json.dumps(meta, indent=2) + "\n"
             batch.write(destination / META, description)
             total += len(description)
             _usable(target, info.name)  # it may have changed during the transfer
@@ -132,49 +139,52 @@ async def written(api: Api, stream: str, target: Path, body: Mapping[str, Any]) 
         {
             "stream": info.name,
             "folder": str(target),
-            "messages": head["state"]["messages"],
+            "messages": meta["state"]["messages"],
             "consumers": None if body.get("no_consumers") else info.state.consumer_count,
             "bytes": total,
-            **head,
+            **meta,
         }
     )
 
 
 def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
-    """The folder to write into. A new one gets its name only when the backup is complete."""
+    """Return a context manager that yields the folder to write the backup into.
+
+    A new folder gets the name `target` only when the backup is complete.
+    """
     return contextlib.nullcontext(target) if target.is_dir() else creating_folder(target, 0o700)
 
 
 def _usable(target: Path, stream: str) -> None:
-    """Refuse a target that holds anything but a backup of this stream. Raises CommandError."""
+    """Raise CommandError unless `target` is absent, an empty folder or a backup of this stream."""
     try:
-        full = target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
-        held = head_of(target)["config"].get("name") if full and (target / META).exists() else ""
+        occupied = target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
+        existing = head_of(target)["config"].get("name") if occupied and (target / META).exists() else ""
     except OSError as e:
         raise refused(target, e.errno or errno.EIO) from None
-    if full and held != stream:
-        what = f"holds a backup of stream {held}" if held else "is there already"
+    if occupied and existing != stream:
+        problem = f"holds a backup of stream {existing}" if existing else "is there already"
         raise CommandError(
-            f"{target} {what}, and is not written over.", "Name a new folder, or remove that one."
+            f"{target} {problem}, and is not written over.", "Name a new folder, or remove that one."
         )
 
 
 async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[bytes]) -> dict[str, Any]:
-    """Write the snapshot to the file; returns the server's description of it.
+    """Request a snapshot, write it to `file` and return the server's response with config and state.
 
-    The server sends chunks, each to be answered, and ends with an empty one that says how it went.
+    Each chunk is acknowledged; an empty one carries the final status. Raises Timeout or ClientError.
     """
     client = api.client
     inbox = client.new_inbox()
     chunks: asyncio.Queue[Msg] = asyncio.Queue()
 
-    async def arrived(msg: Msg) -> None:
+    async def on_chunk(msg: Msg) -> None:
         await chunks.put(msg)
 
     with untraced():
-        heard = await client.subscribe(inbox, cb=arrived)
+        subscription = await client.subscribe(inbox, cb=on_chunk)
         try:
-            said = await api.call(f"STREAM.SNAPSHOT.{stream}", {**body, "deliver_subject": inbox})
+            response = await api.call(f"STREAM.SNAPSHOT.{stream}", {**body, "deliver_subject": inbox})
             while True:
                 try:
                     chunk = await asyncio.wait_for(chunks.get(), api.timeout)
@@ -185,16 +195,17 @@ async def _receive(api: Api, stream: str, body: Mapping[str, Any], file: IO[byte
                     ) from None
                 if not chunk.data:
                     _check_end(stream, chunk)
-                    return said
+                    return response
                 file.write(chunk.data)
                 if chunk.reply:
                     await client.publish(chunk.reply, b"")
         finally:
             with contextlib.suppress(nats.errors.Error):
-                await heard.unsubscribe()
+                await subscription.unsubscribe()
 
 
 def _check_end(stream: str, last: Msg) -> None:
+    """Raise ClientError if the snapshot's final, empty message has an error status."""
     headers = last.headers or {}
     status = str(headers.get("Status", "204")).strip()
     if status not in ("", "200", "204"):
@@ -238,41 +249,44 @@ async def restore(
 async def restored(
     api: Api, file: Path, changes: Mapping[str, Any], cluster: str | None, tag: tuple[str, ...]
 ) -> StreamInfo:
-    """Make the stream of the backup in that folder, with its configuration changed so."""
-    head = head_of(file)
-    wanted = {**head["config"], **changes}
-    place(wanted, {"cluster": cluster, "tag": tag})
-    name = check_name(str(wanted.get("name", "")), "stream")
+    """Restore the stream backed up in the folder `file` and return its info.
+
+    `changes`, `cluster` and `tag` override its configuration. Raises CommandError if the stream exists.
+    """
+    meta = head_of(file)
+    config = {**meta["config"], **changes}
+    place(config, {"cluster": cluster, "tag": tag})
+    name = check_name(str(config.get("name", "")), "stream")
     if await found(api, name) is not None:
         raise CommandError(
             f"Stream {name} is there already, and a backup is restored only where none is.",
             f"Remove it first: %js stream rm {quoted(name)} -f. The backup stays as it is.",
         )
     try:
-        said = await _send(api, name, {"config": wanted, "state": head["state"]}, file / DATA)
+        response = await _send(api, name, {"config": config, "state": meta["state"]}, file / DATA)
     except ClientError as e:
         if isinstance(e, JetStreamError) and (inner := _INNER.search(e.description)) is not None:
-            # The server wraps its refusal to make the stream, with its number at the end.
+            # The server wraps the stream creation error, whose code comes at the end.
             e.code = int(inner[2])
-            e.what, e.hint = explain(e.code, f"STREAM.RESTORE.{name}", wanted, inner[1])
+            e.what, e.hint = explain(e.code, f"STREAM.RESTORE.{name}", config, inner[1])
         e.what = f"{file} was not restored: {e.what}"
         e.args = (e.what, e.hint)
         raise
-    made = StreamInfo(said if "config" in said else await api.call(f"STREAM.INFO.{name}"))
-    made.heading = f"Stream {name} was restored from {file}"
-    missing = int(head["state"].get("messages", 0)) - made.state.messages
+    result = StreamInfo(response if "config" in response else await api.call(f"STREAM.INFO.{name}"))
+    result.heading = f"Stream {name} was restored from {file}"
+    missing = int(meta["state"].get("messages", 0)) - result.state.messages
     if missing > 0:
-        made.notes.append(f"{missing:,} messages of the backup are not in it: the limits removed them.")
-    return made
+        result.notes.append(f"{missing:,} messages of the backup are not in it: the limits removed them.")
+    return result
 
 
 def head_of(path: Path) -> dict[str, Any]:
-    """`backup.json` of the folder. Raises CommandError when this is no whole backup."""
+    """Return the parsed `backup.json` of a backup folder. Raises CommandError if the backup is broken."""
     hint = "A backup is a folder that %js stream backup wrote."
     try:
         if not path.is_dir():
             raise CommandError(f"There is no folder {path}.", hint)
-        head = read_json(path / META)
+        meta = read_json(path / META)
         if not (path / DATA).is_file() or not (path / DATA).stat().st_size:
             raise CommandError(f"{path} is not a whole backup: {DATA} is missing or empty.", hint)
     except FileNotFoundError:
@@ -281,27 +295,28 @@ def head_of(path: Path) -> dict[str, Any]:
         raise CommandError(f"{path} is a broken backup: {META} cannot be read: {e}.", hint) from None
     except (ValueError, OSError):
         raise CommandError(f"{path} is a broken backup: {META} cannot be read.", hint) from None
-    if not isinstance(head, dict) or not all(isinstance(head.get(k), dict) for k in ("config", "state")):
+    if not isinstance(meta, dict) or not all(isinstance(meta.get(k), dict) for k in ("config", "state")):
         raise CommandError(f"{path} is a broken backup: {META} has no config and state.", hint)
-    if not isinstance(head["state"].get("messages", 0), int):
+    if not isinstance(meta["state"].get("messages", 0), int):
         raise CommandError(f"{path} is a broken backup: the message count in {META} is not a number.", hint)
-    return head
+    return meta
 
 
 async def _send(api: Api, stream: str, body: dict[str, Any], path: Path) -> dict[str, Any]:
-    """Restore the stream from the file; returns what the server says of it."""
-    said = await api.call(f"STREAM.RESTORE.{stream}", body)
-    to = said["deliver_subject"]
+    """Request a restore, upload the snapshot file in chunks and return the server's final response."""
+    response = await api.call(f"STREAM.RESTORE.{stream}", body)
+    subject = response["deliver_subject"]
 
-    async def ask(data: bytes) -> dict[str, Any]:
+    async def send_chunk(data: bytes) -> dict[str, Any]:
+        """Send one chunk and return the parsed response, or {} if it is empty. Raises on an API error."""
         with untraced():
-            answer = await api.client.request(to, data, timeout=api.timeout)
-        told = load_json(answer.data) if answer.data else {}
-        if isinstance(told, dict) and "error" in told:
-            raise refusal(f"STREAM.RESTORE.{stream}", body, told["error"])
-        return told if isinstance(told, dict) else {}
+            reply = await api.client.request(subject, data, timeout=api.timeout)
+        parsed = load_json(reply.data) if reply.data else {}
+        if isinstance(parsed, dict) and "error" in parsed:
+            raise refusal(f"STREAM.RESTORE.{stream}", body, parsed["error"])
+        return parsed if isinstance(parsed, dict) else {}
 
     with path.open("rb") as file:
         while chunk := file.read(min(_CHUNK, api.client.max_payload)):
-            await ask(chunk)
-    return await ask(b"")
+            await send_chunk(chunk)
+    return await send_chunk(b"")

@@ -1,4 +1,4 @@
-"""`nats stream cluster`: who leads a stream, and on which servers its replicas are."""
+"""`nats stream cluster`: move and balance the leaders of streams, and remove replicas."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ CLUSTER = STREAM.group("cluster", "c", help="Who leads a stream, and on which se
 
 _RAFT = "The stream's replicas agree by RAFT, and one of them leads"
 _NO_REMAP = 10075  # "peer remap failed"
-_SETTLE = 15.0  # seconds until a new replica has all messages of a stream in a lab
+_SETTLE = 15.0  # seconds for a new replica to catch up with a stream in a lab
 
 
 @CLUSTER.verb(
@@ -43,9 +43,9 @@ _SETTLE = 15.0  # seconds until a new replica has all messages of a stream in a 
         f"{_RAFT}: it takes the messages and gives them their numbers. The request asks it to let another "
         "lead; the others vote, and what is stored stays."
     ),
-    wire=lambda line: [
-        *ask(f"STREAM.LEADER.STEPDOWN.{named(line)}", prefer(line.values["preferred"])),
-        *ask(f"STREAM.INFO.{named(line)}"),
+    wire=lambda context: [
+        *ask(f"STREAM.LEADER.STEPDOWN.{named(context)}", prefer(context.values["preferred"])),
+        *ask(f"STREAM.INFO.{named(context)}"),
     ],
 )  # fmt: skip
 @click.argument("stream", required=False)
@@ -55,7 +55,7 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
     """Let another server lead a stream, and wait until it does."""
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
-        about = await api.call(f"STREAM.INFO.{name}")
+        info = await api.call(f"STREAM.INFO.{name}")
         return await let_another_lead(
             api,
             f"STREAM.LEADER.STEPDOWN.{name}",
@@ -63,7 +63,7 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
             f"stream {name}",
             preferred,
             f"More replicas: {command('%js stream edit', name, flags='--replicas 3')}",
-            clustered(about),
+            clustered(info),
             context.election,
         )
 
@@ -84,19 +84,20 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
 @filtering
 @switch("--invert", help="the others")
 @flag("--expression", help="for which this is so: 'state.messages > 10'")
-async def balance(context: Context, invert: bool, **said: Any) -> Balanced:
+async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
     """Spread the leaders of streams over the servers that have their replicas."""
     async with context.jetstream() as api:
-        chosen, _ = await matching(api, said, invert)
-        if not chosen:
+        streams, _ = await matching(api, flags, invert)
+        if not streams:
             raise CommandError("No stream matches.", "Which there are: %js stream report")
-        names = [s["config"]["name"] for s in chosen]
+        names = [s["config"]["name"] for s in streams]
 
         async def move(name: str, target: str) -> None:
+            """Ask the leader of stream `name` to step down in favour of server `target`."""
             await api.call(f"STREAM.LEADER.STEPDOWN.{name}", prefer(target))
 
-        looks = {n: look_at(api, f"STREAM.INFO.{n}") for n in names}
-        return await balanced("stream", looks, move, context.election)
+        probes = {n: look_at(api, f"STREAM.INFO.{n}") for n in names}
+        return await balanced("stream", probes, move, context.election)
 
 
 @CLUSTER.verb(
@@ -107,7 +108,7 @@ async def balance(context: Context, invert: bool, **said: Any) -> Balanced:
         f"{_RAFT}. The meta group is asked to take one of them away and to choose another server, whose "
         "replica then gets all messages from the leader."
     ),
-    wire=lambda line: ask(f"STREAM.PEER.REMOVE.{named(line)}", {"peer": line.values["peer"] or "…"}),
+    wire=lambda context: ask(f"STREAM.PEER.REMOVE.{named(context)}", {"peer": context.values["peer"] or "…"}),
 )
 @click.argument("stream", required=False)
 @click.argument("peer", required=False)
@@ -123,36 +124,39 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
         lead = Lead.of(before.facts.get("cluster") or {})
         if lead.cluster or peer is None:
             _check(name, lead, peer, before.state.messages, force)
-        began = time.monotonic()
+        started = time.monotonic()
         cluster: dict[str, Any] = {}
         try:
             await api.call(f"STREAM.PEER.REMOVE.{name}", {"peer": peer})
         except JetStreamError as e:
             raise _nowhere(e, name, lead, str(peer)) from None
 
-        async def look(wait: float) -> Lead:
+        async def fetch_lead(wait: float) -> Lead:
+            """Fetch the stream's cluster info into the enclosing `cluster` and return its leadership."""
             nonlocal cluster
             cluster = await cluster_at(api, f"STREAM.INFO.{name}", wait)
             return Lead.of(cluster)
 
         after = await until(
-            look,
+            fetch_lead,
             lambda now: peer not in now.peers and len(now.peers) == len(lead.peers) and _whole(cluster),
             _SETTLE,
         )
-    found = after or Lead.of(cluster)
-    new = [p for p in found.peers if p not in lead.peers]
-    said = f"The replica of stream {name} on {peer} was removed"
+    latest = after or Lead.of(cluster)
+    new = [p for p in latest.peers if p not in lead.peers]
+    summary = f"The replica of stream {name} on {peer} was removed"
     if new and after is not None:
-        said += f", and {new[0]} has one now"
-    made = Text(said, stream=name, removed=peer, peers=list(found.peers), took=time.monotonic() - began)
+        summary += f", and {new[0]} has one now"
+    result = Text(
+        summary, stream=name, removed=peer, peers=list(latest.peers), took=time.monotonic() - started
+    )
     if after is None:
-        made.notes.append("its servers are not all up to date yet; %js stream info shows how far they are.")
-    return made
+        result.notes.append("its servers are not all up to date yet; %js stream info shows how far they are.")
+    return result
 
 
 def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStreamError:
-    """The same in other words, when no server can take over the replica."""
+    """Return a clearer error if `error` means that no server can take over the replica, else `error`."""
     if error.code != _NO_REMAP:
         return error
     n = len(lead.peers)
@@ -168,21 +172,22 @@ def _nowhere(error: JetStreamError, name: str, lead: Lead, peer: str) -> JetStre
 
 
 def _check(name: str, lead: Lead, peer: str | None, messages: int, force: bool) -> None:
+    """Raise CommandError if `peer` has no replica, or has the only copy of messages and `force` is unset."""
     if peer is None:
         raise CommandError("From which server?", available(lead.peers))
     if peer not in lead.peers:
         raise CommandError(f"{one_line(peer, 40)} has no replica of stream {name}.", available(lead.peers))
     if len(lead.peers) == 1 and messages and not force:
-        held = f"its {messages:,} message{'s' if messages != 1 else ''}"
-        more = command("%js stream edit", name, flags="--replicas 3")
+        contents = f"its {messages:,} message{'s' if messages != 1 else ''}"
+        scale_up = command("%js stream edit", name, flags="--replicas 3")
         raise CommandError(
-            f"{peer} has the only replica of stream {name}: removing it would lose {held} for good.",
-            f"Nothing was done. Make more replicas first: {more}; or add -f",
+            f"{peer} has the only replica of stream {name}: removing it would lose {contents} for good.",
+            f"Nothing was done. Make more replicas first: {scale_up}; or add -f",
         )
 
 
 def _whole(cluster: dict[str, Any]) -> bool:
-    """Whether the move is over: every replica is current, and there is nothing left to settle."""
+    """Return whether the group has a leader, no pending move, and only replicas that are current."""
     replicas = cluster.get("replicas") or []
     if not cluster.get("leader") or cluster.get("desired"):
         return False

@@ -1,4 +1,4 @@
-"""The flags that say how a stream is to be, and the configuration that they and a cell body make."""
+"""The flags that configure a stream, and how they and a cell body combine into a configuration."""
 
 from __future__ import annotations
 
@@ -27,17 +27,18 @@ from natslab.errors import CommandError
 F = TypeVar("F", bound=Callable[..., Any])
 
 _LIMIT = Number(-1)
-_WINDOW = 120 * 10**9  # ns in which a stream remembers message ids, unless it is told otherwise
+_WINDOW = 120 * 10**9  # the server's default, in nanoseconds
 
 
 def _said(name: str, *names: str, help: str) -> Callable[[F], F]:
-    """A flag without a value that knows whether it was given at all."""
+    """Return a `--name/--no-name` option decorator whose value is None if neither is given."""
     return click.option(
         f"{name}/--no-{name.removeprefix('--')}", *names, default=None, help=help, show_default=False
     )
 
 
-#: In the order of the CLI's help; each with the verbs that have it: a(dd and copy), e(dit).
+#: Each flag in the order of the CLI's help, with letters for the commands that accept it: a(dd and copy),
+#: e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("ae", many("--subjects", help="subjects to take; several flags, or with commas or blanks between them")),
     ("ae", flag("--description", help="what it is for")),
@@ -94,19 +95,19 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
 ]
 
 
-def configuring(which: str) -> Callable[[F], F]:
-    """The flags of a verb: "a" for add and copy, "e" for edit."""
+def configuring(verb: str) -> Callable[[F], F]:
+    """Return a decorator that adds the stream configuration flags: "a" for add and copy, "e" for edit."""
 
     def declare(run: F) -> F:
         for verbs, option in reversed(_FLAGS):
-            if which in verbs:
+            if verb in verbs:
                 run = option(run)
         return run
 
     return declare
 
 
-#: Flag -> field of the configuration, where the value is taken as it is.
+#: The configuration field of each flag whose value needs no conversion.
 _PLAIN = {
     "description": "description",
     "compression": "compression",
@@ -136,123 +137,141 @@ _PLAIN = {
 }
 
 
-def configured(base: Mapping[str, Any], said: Mapping[str, Any]) -> dict[str, Any]:
-    """`base` with what the flags in `said` change. Raises CommandError for flags that contradict."""
-    out = dict(base)
+def configured(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the stream configuration `base` with the flags that were given applied.
+
+    Raises CommandError for contradictory flags.
+    """
+    config = dict(base)
     for name, field in _PLAIN.items():
-        if said.get(name) is not None:
-            out[field] = said[name]
-    if said.get("subjects"):
-        subjects = [text.replace(",", " ").split() for text in said["subjects"]]  # blanks too, as the CLI
+        if flags.get(name) is not None:
+            config[field] = flags[name]
+    if flags.get("subjects"):
+        # the CLI splits at spaces too
+        subjects = [text.replace(",", " ").split() for text in flags["subjects"]]
         if not all(subjects):
             raise CommandError("--subjects names no subject.", "For example: --subjects 'orders.>'")
-        out["subjects"] = [subject for some in subjects for subject in some]
-    if said.get("storage"):
-        out["storage"] = {"f": "file", "m": "memory"}.get(said["storage"], said["storage"])
-    if said.get("retention"):
-        out["retention"] = {"workq": "workqueue", "work": "workqueue"}.get(
-            said["retention"], said["retention"]
+        config["subjects"] = [subject for group in subjects for subject in group]
+    if flags.get("storage"):
+        config["storage"] = {"f": "file", "m": "memory"}.get(flags["storage"], flags["storage"])
+    if flags.get("retention"):
+        config["retention"] = {"workq": "workqueue", "work": "workqueue"}.get(
+            flags["retention"], flags["retention"]
         )
-    if said.get("ack") is not None:
-        out["no_ack"] = not said["ack"]
-    if said.get("metadata"):
-        out["metadata"] = {**(out.get("metadata") or {}), **metadata_pairs(said["metadata"])}
-    place(out, said)
-    limits = dict(out.get("consumer_limits") or {})
+    if flags.get("ack") is not None:
+        config["no_ack"] = not flags["ack"]
+    if flags.get("metadata"):
+        config["metadata"] = {**(config.get("metadata") or {}), **metadata_pairs(flags["metadata"])}
+    place(config, flags)
+    limits = dict(config.get("consumer_limits") or {})
     for name, field in (
         ("limit_consumer_inactive", "inactive_threshold"),
         ("limit_consumer_max_pending", "max_ack_pending"),
     ):
-        if said.get(name) is not None:
-            limits[field] = said[name]
+        if flags.get(name) is not None:
+            limits[field] = flags[name]
     if limits:
-        out["consumer_limits"] = limits
-    _origins(out, said)
-    _moves(out, said)
-    return out
+        config["consumer_limits"] = limits
+    _origins(config, flags)
+    _moves(config, flags)
+    return config
 
 
 def place(out: dict[str, Any], said: Mapping[str, Any]) -> None:
-    """Change the placement in the configuration `out` to what the flags say; an empty text takes away."""
-    where = dict(out.get("placement") or {})
+    """Update the placement in the stream configuration `out` from the --cluster and --tag flags in `said`.
+
+    An empty string removes the cluster or the tags.
+    """
+    placement = dict(out.get("placement") or {})
     if texts := (*said.get("tag", ()), *said.get("tags", ())):
-        where["tags"] = several(texts)
+        placement["tags"] = several(texts)
     if said.get("cluster") is not None:
-        where["cluster"] = said["cluster"]
-    where = {field: value for field, value in where.items() if value}
-    if where or "placement" in out:
-        out["placement"] = where or None
+        placement["cluster"] = said["cluster"]
+    placement = {field: value for field, value in placement.items() if value}
+    if placement or "placement" in out:
+        out["placement"] = placement or None
 
 
-def but_metadata(config: Mapping[str, Any], said: Mapping[str, Any]) -> dict[str, Any]:
-    """The configuration that is to be changed, without metadata when the flags say all there is to be."""
-    return {k: v for k, v in config.items() if k != "metadata" or not said.get("metadata")}
+def but_metadata(config: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the configuration, without its metadata if --metadata was given to replace it."""
+    return {k: v for k, v in config.items() if k != "metadata" or not flags.get("metadata")}
 
 
-def _origins(out: dict[str, Any], said: Mapping[str, Any]) -> None:
-    if said.get("mirror") and said.get("origins"):
+def _origins(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
+    """Set or remove the mirror and set the sources in `config` from the flags. Raises CommandError."""
+    if flags.get("mirror") and flags.get("origins"):
         raise CommandError("A stream is a mirror or has sources, not both.", "Use --mirror or --source.")
-    if said.get("mirror") and said.get("no_mirror"):
+    if flags.get("mirror") and flags.get("no_mirror"):
         raise CommandError("--mirror and --no-mirror contradict each other.", "Use one of them.")
-    if said.get("mirror"):
-        [out["mirror"]] = origins([said["mirror"]])
-    if said.get("no_mirror"):
-        out.pop("mirror", None)
-    if said.get("origins"):
-        out["sources"] = origins(said["origins"])
+    if flags.get("mirror"):
+        [config["mirror"]] = origins([flags["mirror"]])
+    if flags.get("no_mirror"):
+        config.pop("mirror", None)
+    if flags.get("origins"):
+        config["sources"] = origins(flags["origins"])
 
 
 def origins(texts: Iterable[str]) -> list[dict[str, Any]]:
-    """What to copy from: names, or JSON that says more about one. Raises CommandError."""
-    out: list[dict[str, Any]] = []
+    """Parse --source or --mirror values, each stream names or a JSON object, into source configurations.
+
+    Raises CommandError for invalid JSON or JSON without a name.
+    """
+    sources: list[dict[str, Any]] = []
     for text in texts:
         if text.lstrip().startswith("{"):
-            out.append(read_config(text, SOURCE, "source"))
-            if not out[-1].get("name"):
+            sources.append(read_config(text, SOURCE, "source"))
+            if not sources[-1].get("name"):
                 raise CommandError("The JSON of a source names no stream.", 'Write {"name": "ORDERS", …}')
         else:
-            out += [{"name": name} for name in several([text])]
-    return out
+            sources += [{"name": name} for name in several([text])]
+    return sources
 
 
-def _moves(out: dict[str, Any], said: Mapping[str, Any]) -> None:
-    for what, field in (("transform", "subject_transform"), ("republish", "republish")):
-        source, dest = said.get(f"{what}_source"), said.get(f"{what}_destination")
-        if said.get(f"no_{what}"):
+def _moves(config: dict[str, Any], flags: Mapping[str, Any]) -> None:
+    """Set or remove the subject transform and republish settings in `config` from the flags.
+
+    Raises CommandError for contradictory or incomplete flags.
+    """
+    for kind, field in (("transform", "subject_transform"), ("republish", "republish")):
+        source, dest = flags.get(f"{kind}_source"), flags.get(f"{kind}_destination")
+        if flags.get(f"no_{kind}"):
             if source or dest:
                 raise CommandError(
-                    f"--no-{what} and --{what}-source contradict each other.", "Use one of them."
+                    f"--no-{kind} and --{kind}-source contradict each other.", "Use one of them."
                 )
-            out.pop(field, None)
+            config.pop(field, None)
             continue
         if bool(source) != bool(dest):
             missing = "destination" if source else "source"
-            raise CommandError(f"A {what} has a source and a destination.", f"Add --{what}-{missing} SUBJECT")
+            raise CommandError(f"A {kind} has a source and a destination.", f"Add --{kind}-{missing} SUBJECT")
         if source:
-            out[field] = {"src": source, "dest": dest}
-    if said.get("republish_headers") is not None:
-        if "republish" not in out:
+            config[field] = {"src": source, "dest": dest}
+    if flags.get("republish_headers") is not None:
+        if "republish" not in config:
             raise CommandError(
                 "--republish-headers says how to republish, and nothing is.",
                 "Add --republish-source and --republish-destination.",
             )
-        out["republish"] = {**out["republish"], "headers_only": said["republish_headers"]}
+        config["republish"] = {**config["republish"], "headers_only": flags["republish_headers"]}
 
 
 def metadata_pairs(texts: tuple[str, ...]) -> dict[str, str]:
-    """What --metadata says, as key:value or key=value. Raises CommandError."""
-    out = {}
+    """Parse --metadata values, each `key:value` or `key=value`, into a dict. Raises CommandError."""
+    metadata = {}
     for text in texts:
-        sign = ":" if ":" in text and ("=" not in text or text.index(":") < text.index("=")) else "="
-        key, found, value = text.partition(sign)
-        if not found or not key:
+        separator = ":" if ":" in text and ("=" not in text or text.index(":") < text.index("=")) else "="
+        key, matched, value = text.partition(separator)
+        if not matched or not key:
             raise CommandError(f"{text[:60]!r} is no metadata.", "Write key:value")
-        out[key.strip()] = value.strip()
-    return out
+        metadata[key.strip()] = value.strip()
+    return metadata
 
 
 def given(body: str | None, config: Path | None) -> dict[str, Any]:
-    """What the cell body or the file of --config says. Raises CommandError."""
+    """Return the stream configuration in the cell body or the --config file; {} if there is neither.
+
+    Raises CommandError if there are both or it is invalid.
+    """
     if body is not None and config is not None:
         raise CommandError(
             "There is a configuration in the cell body and one in --config.", "Use one of them."
@@ -262,16 +281,16 @@ def given(body: str | None, config: Path | None) -> dict[str, Any]:
     return read_file(config, STREAM, "stream") if config is not None else {}
 
 
-def wanted(stream: str | None, body: str | None, said: Mapping[str, Any]) -> dict[str, Any]:
-    """The whole configuration that `add` asks for, from its name, the cell body and its flags.
+def wanted(stream: str | None, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the full configuration for `stream add`, from the name, the cell body and the flags.
 
-    What is not said is as the CLI's flags have it; the file of --config is taken as it is.
-    Raises CommandError when there is no name, or two.
+    The nats CLI's defaults are added unless --config is given. Raises CommandError if the name is missing or
+    the names conflict.
     """
-    inside = given(body, said.get("config"))
-    config = configured(inside, said)
+    base = given(body, flags.get("config"))
+    config = configured(base, flags)
     if body is not None:
-        agree(inside, config, STREAM)
+        agree(base, config, STREAM)
     if stream is not None and config.get("name", stream) != stream:
         raise CommandError(
             f"The line names the stream {stream} and the configuration {config['name']}.",
@@ -281,15 +300,15 @@ def wanted(stream: str | None, body: str | None, said: Mapping[str, Any]) -> dic
         raise CommandError(
             "add needs the name of a stream.", "For example: %js stream add ORDERS --subjects 'orders.>'"
         )
-    if said.get("config") is None:
+    if flags.get("config") is None:
         config.setdefault("allow_direct", True)
-        if config.get("sources"):  # for which the server has no default
+        if config.get("sources"):  # the server has no default for streams with sources
             config.setdefault("duplicate_window", min(config.get("max_age") or _WINDOW, _WINDOW))
     return {"name": stream if stream is not None else config["name"], **config}
 
 
 def check(config: Mapping[str, Any]) -> None:
-    """Refuse what cannot be a stream before the server is asked, in a better sentence than its own."""
+    """Raise CommandError for a stream configuration that the server would reject with a vaguer message."""
     for subject in config.get("subjects") or []:
         check_subject(subject, wildcards=True)
     if config.get("discard_new_per_subject"):
@@ -312,15 +331,15 @@ def check(config: Mapping[str, Any]) -> None:
 
 
 def odd_limits(config: Mapping[str, Any]) -> list[str]:
-    """Limits that another one makes pointless."""
+    """Return a warning for each stream limit that a smaller overall limit makes unreachable."""
     notes = []
-    one, all_bytes = int(config.get("max_msg_size") or -1), int(config.get("max_bytes") or -1)
-    if 0 < all_bytes < one:
-        notes.append(f"max_msg_size is {one:,} bytes, and max_bytes ends at {all_bytes:,}.")
-    each, most = int(config.get("max_msgs_per_subject") or -1), int(config.get("max_msgs") or -1)
-    if 0 < most < each:
+    msg_size, max_bytes = int(config.get("max_msg_size") or -1), int(config.get("max_bytes") or -1)
+    if 0 < max_bytes < msg_size:
+        notes.append(f"max_msg_size is {msg_size:,} bytes, and max_bytes ends at {max_bytes:,}.")
+    per_subject, total = int(config.get("max_msgs_per_subject") or -1), int(config.get("max_msgs") or -1)
+    if 0 < total < per_subject:
         notes.append(
-            f"max_msgs_per_subject is {each:,}, and max_msgs ends all subjects together at {most:,}."
+            f"max_msgs_per_subject is {per_subject:,}, and max_msgs ends all subjects together at {total:,}."
         )
     return notes
 

@@ -1,7 +1,7 @@
-"""What a stream would lose by an update: the server removes what new limits leave no room for, unasked.
+"""Predict which messages a stream update would delete; the server enforces new limits silently.
 
-Measured on nats-server 2.15: with discard old an update applies max_msgs and max_bytes at once, with discard
-new it leaves what is there; max_msgs_per_subject and max_age are applied with either.
+Measured on nats-server 2.15: with discard old, an update applies max_msgs and max_bytes at once, and with
+discard new it keeps the stored messages. max_msgs_per_subject and max_age apply with either policy.
 """
 
 from __future__ import annotations
@@ -19,45 +19,47 @@ from natslab.commands.common.results import counted
 
 
 async def subjects_of(api: Api, stream: str, filter: str) -> dict[str, int]:
-    """Subject -> messages; the server gives at most 100 000 a page."""
+    """Return the number of messages per subject that matches `filter`, fetched in pages of 100,000."""
     counts: dict[str, int] = {}
     while True:
-        said = await api.call(
+        response = await api.call(
             f"STREAM.INFO.{stream}", {"subjects_filter": filter or ">", "offset": len(counts)}
         )
-        page = said["state"].get("subjects") or {}
+        page = response["state"].get("subjects") or {}
         counts |= page
-        if not page or len(counts) >= said.get("total", 0):
+        if not page or len(counts) >= response.get("total", 0):
             return counts
 
 
 async def loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
-    """Which messages an update from the stream's info `before` to the configuration `wanted` would remove.
+    """Describe which messages would be deleted by updating a stream (info `before`) to `wanted`.
 
-    A part of a sentence, e.g. "7 of 8 messages (max_msgs 1)"; "" when it removes none.
+    Returns a phrase such as "7 of 8 messages (max_msgs 1)", or "" if none would be.
     """
     config, state = before["config"], before["state"]
-    held = int(state["messages"])
-    if not held:
+    stored = int(state["messages"])
+    if not stored:
         return ""
-    found = []
+    losses = []
     if wanted.get("discard", "old") == "old":
-        most, room = int(wanted.get("max_msgs") or -1), int(wanted.get("max_bytes") or -1)
-        if 0 < most < held:
-            found.append(f"{held - most:,} of {counted(held, 'message')} (max_msgs {most})")
-        if 0 < room < state["bytes"]:
-            found.append(f"the oldest messages until at most {size(room)} of {size(state['bytes'])} are left")
-    each, old = (int(c.get("max_msgs_per_subject") or -1) for c in (wanted, config))
-    if each > 0 and (old <= 0 or each < old):
+        max_msgs, max_bytes = int(wanted.get("max_msgs") or -1), int(wanted.get("max_bytes") or -1)
+        if 0 < max_msgs < stored:
+            losses.append(f"{stored - max_msgs:,} of {counted(stored, 'message')} (max_msgs {max_msgs})")
+        if 0 < max_bytes < state["bytes"]:
+            losses.append(
+                f"the oldest messages until at most {size(max_bytes)} of {size(state['bytes'])} are left"
+            )
+    per_subject, old = (int(c.get("max_msgs_per_subject") or -1) for c in (wanted, config))
+    if per_subject > 0 and (old <= 0 or per_subject < old):
         counts = await subjects_of(api, config["name"], ">")
-        if more := sum(max(0, n - each) for n in counts.values()):
-            found.append(f"{more:,} of {counted(held, 'message')} (max_msgs_per_subject {each})")
-    age, was = int(wanted.get("max_age") or 0), int(config.get("max_age") or 0)
-    if age > 0 and (not was or age < was) and _age(state["first_ts"]) > age:
-        found.append(f"every message older than {duration(age)} (max_age)")
-    return " and ".join(found)
+        if excess := sum(max(0, n - per_subject) for n in counts.values()):
+            losses.append(f"{excess:,} of {counted(stored, 'message')} (max_msgs_per_subject {per_subject})")
+    age, old_age = int(wanted.get("max_age") or 0), int(config.get("max_age") or 0)
+    if age > 0 and (not old_age or age < old_age) and _age(state["first_ts"]) > age:
+        losses.append(f"every message older than {duration(age)} (max_age)")
+    return " and ".join(losses)
 
 
-def _age(stored: str) -> int:
-    """Nanoseconds since then."""
-    return round((time.time() - unix_time(stored)) * 1e9)
+def _age(timestamp: str) -> int:
+    """Return the nanoseconds that have passed since an RFC 3339 timestamp."""
+    return round((time.time() - unix_time(timestamp)) * 1e9)

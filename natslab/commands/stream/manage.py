@@ -1,4 +1,4 @@
-"""`nats stream`: making, changing, showing and removing streams."""
+"""`nats stream`: create, change, show, purge and remove streams."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ _INFO = "The server that leads the stream tells how it is configured and what it
 
 
 class Request(Result):
-    """What would be asked of the JetStream API; nothing was."""
+    """The result of a dry run: the `.subject` and `.body` of the API request that was not sent."""
 
     def __init__(self, subject: str, body: Mapping[str, Any]) -> None:
         super().__init__()
@@ -65,32 +65,36 @@ class Request(Result):
         self.body = dict(body)
 
     def text(self) -> str:
-        """Subject and body."""
+        """Return a dry-run notice, the request's subject and its body as JSON."""
         return f"Nothing was done (dry run). The request would be:\n\n{self.subject}\n{_indented(self.body)}"
 
     def json(self) -> Any:
-        """Subject and body."""
+        """Return a dict with the request's "subject" and its body under "request"."""
         return {"subject": self.subject, "request": self.body}
 
 
-def named(line: Context) -> str:
-    """The stream that the line names, as `--explain` shows it."""
-    return value_of(line, "stream")
+def named(context: Context) -> str:
+    """Return the command's stream argument, or a placeholder, for `--explain`."""
+    return value_of(context, "stream")
 
 
 def _indented(body: Mapping[str, Any]) -> str:
+    """Return the request body as indented JSON text."""
     return json_text(body)
 
 
-async def info_of(api: Api, name: str | None, all: bool = False, **ask: Any) -> StreamInfo:
-    """The info of the stream that is named, or of the only one there is; `all` as in `pick_stream`."""
+async def info_of(api: Api, name: str | None, all: bool = False, **options: Any) -> StreamInfo:
+    """Fetch the info of stream `name`, or of the only stream if that is None; raise if there is none.
+
+    `all` is passed to `pick_stream`, and `options` form the body of the request.
+    """
     stream = await pick_stream(api, name, all)
     subject = f"STREAM.INFO.{stream}"
-    return StreamInfo(await calm(api, subject, await api.call(subject, ask or None), SOON))
+    return StreamInfo(await calm(api, subject, await api.call(subject, options or None), SOON))
 
 
 async def found(api: Api, name: str) -> dict[str, Any] | None:
-    """The info of a stream, or None when there is none of that name."""
+    """Fetch the raw info of stream `name`, or return None if it does not exist."""
     try:
         return await api.call(f"STREAM.INFO.{name}")
     except JetStreamError as e:
@@ -99,8 +103,9 @@ async def found(api: Api, name: str) -> dict[str, Any] | None:
         raise
 
 
-def _add_wire(line: Context) -> list[str]:
-    config = wanted(line.values["stream"], line.body, line.values)
+def _add_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that look up the stream and then create it."""
+    config = wanted(context.values["stream"], context.body, context.values)
     name = one_line(config["name"])
     return [*ask(f"STREAM.INFO.{name}"), *ask(f"STREAM.CREATE.{name}", config)]
 
@@ -129,7 +134,7 @@ def _add_wire(line: Context) -> list[str]:
 @DRY_RUN
 async def add(
     context: Context, stream: str | None, validate: bool, output: Path | None, defaults: bool, force: bool,
-    dry_run: bool, **said: Any,
+    dry_run: bool, **flags: Any,
 ) -> Result:  # fmt: skip
     """Make a stream.
 
@@ -137,10 +142,10 @@ async def add(
     configuration from the cell body and changes a stream that is there to be exactly like this: what changed
     is shown; a field that cannot change refuses all of it, and so does one by which messages go, without -f.
     """
-    config = wanted(stream, context.body, said)
+    config = wanted(stream, context.body, flags)
     name = check_name(config["name"], "stream")
     check(config)
-    if context.body is None and said["config"] is None and not _fed(config):
+    if context.body is None and flags["config"] is None and not _fed(config):
         raise CommandError(
             f"stream add {name} does not say which messages it takes.",
             f"Name subjects: --subjects {quoted(name.lower() + '.>')}; "
@@ -157,45 +162,49 @@ async def add(
         before = await found(api, name)
         if before is not None and (force or context.body is not None):
             return await update(api, before, config, force)
-        made = StreamInfo(await made_of(api, config))  # refused when it is there and is not so
+        result = StreamInfo(await made_of(api, config))  # fails if it exists with another configuration
         if before is not None:
-            return Change(f"Stream {name}", made.facts, {}, FIELDS, STREAM_INFO)
-        made.heading = f"Stream {name} was created"
-        await _remark(api, made, bool(config.get("subjects")))
-        return made
+            return Change(f"Stream {name}", result.facts, {}, FIELDS, STREAM_INFO)
+        result.heading = f"Stream {name} was created"
+        await _remark(api, result, bool(config.get("subjects")))
+        return result
 
 
 def _fed(config: Mapping[str, Any]) -> bool:
-    """Whether the configuration says where messages come from."""
+    """Return whether the configuration has subjects, a mirror or sources."""
     return any(config.get(field) for field in ("subjects", "mirror", "sources"))
 
 
-async def _remark(api: Api, made: StreamInfo, said: bool) -> None:
-    """Say what a person may not have meant."""
-    config = made.config
-    made.warn(*odd_limits(made.facts["config"]))
-    if config.subjects == [made.name] and not said:
-        made.notes.append(
-            f"it takes messages to the subject {one_line(made.name)} only; --subjects says others."
+async def _remark(api: Api, result: StreamInfo, has_subjects: bool) -> None:
+    """Add notes to a new stream's `result` on likely mistakes.
+
+    These are unreachable limits, a subject that defaulted to the stream's name, and missing source streams.
+    """
+    config = result.config
+    result.warn(*odd_limits(result.facts["config"]))
+    if config.subjects == [result.name] and not has_subjects:
+        result.notes.append(
+            f"it takes messages to the subject {one_line(result.name)} only; --subjects says others."
         )
-    origins = [config.mirror] if config.get("mirror") else config.sources
-    for one in origins:
-        if not one.get("external") and await found(api, one.name) is None:
-            made.warn(f"there is no stream {one_line(one.name)} yet; nothing comes until there is.")
+    sources = [config.mirror] if config.get("mirror") else config.sources
+    for source in sources:
+        if not source.get("external") and await found(api, source.name) is None:
+            result.warn(f"there is no stream {one_line(source.name)} yet; nothing comes until there is.")
 
 
 async def update(api: Api, before: dict[str, Any], wanted: dict[str, Any], force: bool) -> Change:
-    """Change the stream; the difference is in the result, or in the hint of the refusal.
+    """Update the stream whose info is `before` to the configuration `wanted`; return the differences.
 
-    Without `force` a change by which messages go raises CommandError.
+    Nothing is sent if nothing would change. Raises CommandError if messages would be deleted and `force` is
+    unset, and JetStreamError, with the requested changes in its hint, if the server refuses.
     """
     name = wanted["name"]
-    asked = changes(before["config"], _server_filled(before["config"], wanted), FIELDS)
-    if not asked:
+    requested = changes(before["config"], _server_filled(before["config"], wanted), FIELDS)
+    if not requested:
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
-    if not force and (gone := await loss(api, before, wanted)):
+    if not force and (lost := await loss(api, before, wanted)):
         raise CommandError(
-            f"This would remove {gone} from stream {name} for good.",
+            f"This would remove {lost} from stream {name} for good.",
             "Nothing was done. To do it, write the line again with -f",
         )
     try:
@@ -203,7 +212,7 @@ async def update(api: Api, before: dict[str, Any], wanted: dict[str, Any], force
     except JetStreamError as e:
         if e.code not in (10052, 10055, 10061, 10069):
             raise
-        fields = "; ".join(text.strip() for text in difference(asked, FIELDS))
+        fields = "; ".join(text.strip() for text in difference(requested, FIELDS))
         reason = e.description.removeprefix("stream configuration update ").rstrip(".")
         e.what = f"Stream {name} stays as it is, because the server refuses: {reason} (error {e.code})."
         e.hint = f"Asked for: {fields}. Leave out what cannot change, or remove the stream and make it anew."
@@ -213,23 +222,24 @@ async def update(api: Api, before: dict[str, Any], wanted: dict[str, Any], force
     if "num_replicas" in diff:
         replicas = int(after["config"].get("num_replicas") or 1)
         after = await calm(api, f"STREAM.INFO.{name}", after, NEW, replicas)
-    made = Change(f"Stream {name}", after, diff, FIELDS, STREAM_INFO)
+    result = Change(f"Stream {name}", after, diff, FIELDS, STREAM_INFO)
     if any(field.startswith("max_") for field in diff):
-        made.warn(*odd_limits(after["config"]))
-    return made
+        result.warn(*odd_limits(after["config"]))
+    return result
 
 
-#: What the server fills in when a request does not say it, beside empty values.
+#: The server's non-empty defaults for omitted fields; None stands for the current value.
 _FILLED = {"num_replicas": 1, "duplicate_window": None, "max_consumers": -1}
 
 
 def _server_filled(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict[str, Any]:
-    out = {**wanted}
+    """Return a copy of `wanted` with the defaults that the server fills in when updating from `before`."""
+    config = {**wanted}
     for field, value in _FILLED.items():
-        out.setdefault(field, before.get(field) if value is None else value)
-    if not _fed(out):
-        out["subjects"] = [out["name"]]
-    return out
+        config.setdefault(field, before.get(field) if value is None else value)
+    if not _fed(config):
+        config["subjects"] = [config["name"]]
+    return config
 
 
 @STREAM.verb(
@@ -247,22 +257,22 @@ def _server_filled(before: Mapping[str, Any], wanted: Mapping[str, Any]) -> dict
 @JSON
 async def ls(context: Context, subject: str | None, names: bool, all: bool) -> Listing:
     """List the streams."""
-    silent: list[str] = []
+    unavailable: list[str] = []
     async with context.jetstream() as api:
-        streams = await list_streams(api, subject, silent)
-    shown = [s for s in streams if all or names or not is_internal(s["config"]["name"])]
+        streams = await list_streams(api, subject, unavailable)
+    visible = [s for s in streams if all or names or not is_internal(s["config"]["name"])]
     empty = "There is no stream" + (f" that takes {subject}" if subject else "")
-    empty = "No stream answers" if silent else empty
-    result = Names([s["config"]["name"] for s in shown], empty) if names else table(shown, empty)
-    hidden = len(streams) - len(shown)
+    empty = "No stream answers" if unavailable else empty
+    result = Names([s["config"]["name"] for s in visible], empty) if names else table(visible, empty)
+    hidden = len(streams) - len(visible)
     if hidden:
         result.notes.append(unshown(hidden))
-    result.warn(*not_there(silent))
+    result.warn(*not_there(unavailable))
     return result
 
 
 def table(streams: list[dict[str, Any]], empty: str) -> Listing:
-    """Streams as `ls` shows them."""
+    """Return the table of `stream ls` for these stream infos; `empty` is shown if there are none."""
     return Listing(
         "",
         ["Name", "Description", "Messages", "Size"],
@@ -282,22 +292,24 @@ def table(streams: list[dict[str, Any]], empty: str) -> Listing:
 
 
 async def list_streams(
-    api: Api, subject: str | None = None, silent: list[str] | None = None
+    api: Api, subject: str | None = None, unavailable: list[str] | None = None
 ) -> list[dict[str, Any]]:
-    """The info of every stream, by name; into `silent` go the names of those that nobody leads.
+    """Fetch the info of every stream, or of those that capture `subject`, sorted by name.
 
-    The numbers in their state are None.
+    The names of streams without a leader are appended to `unavailable`; the numbers in their state are None.
     """
-    streams = await api.pages("STREAM.LIST", "streams", {"subject": subject} if subject else None, silent)
+    streams = await api.pages(
+        "STREAM.LIST", "streams", {"subject": subject} if subject else None, unavailable
+    )
     return sorted(streams, key=lambda s: str(s["config"]["name"]))
 
 
-def not_there(silent: list[str]) -> list[str]:
-    """A note about the streams that nobody leads."""
-    if not silent:
+def not_there(names: list[str]) -> list[str]:
+    """Return a list with one note that names the streams without a leader; [] if there are none."""
+    if not names:
         return []
-    they = "has no leader: what it holds" if len(silent) == 1 else "have no leader: what they hold"
-    return [f"{listed(sorted(silent))} {they} is not known; %natslab status shows the servers."]
+    predicate = "has no leader: what it holds" if len(names) == 1 else "have no leader: what they hold"
+    return [f"{listed(sorted(names))} {predicate} is not known; %natslab status shows the servers."]
 
 
 @STREAM.verb(
@@ -307,7 +319,7 @@ def not_there(silent: list[str]) -> list[str]:
     example="%js stream info ORDERS",
     records="",
     why=_INFO,
-    wire=lambda line: ask(f"STREAM.INFO.{named(line)}"),
+    wire=lambda context: ask(f"STREAM.INFO.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -316,8 +328,8 @@ def not_there(silent: list[str]) -> list[str]:
 async def info(context: Context, stream: str | None, state: bool, no_select: bool) -> Result:
     """Show how a stream is configured and what it holds."""
     async with context.jetstream() as api:
-        made = await info_of(api, stream, context.all)
-    return StreamState(made) if state else made
+        result = await info_of(api, stream, context.all)
+    return StreamState(result) if state else result
 
 
 @STREAM.verb(
@@ -325,7 +337,7 @@ async def info(context: Context, stream: str | None, state: bool, no_select: boo
     example="%js stream state ORDERS",
     records="",
     why=_INFO,
-    wire=lambda line: ask(f"STREAM.INFO.{named(line)}"),
+    wire=lambda context: ask(f"STREAM.INFO.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -333,16 +345,16 @@ async def info(context: Context, stream: str | None, state: bool, no_select: boo
 async def state(context: Context, stream: str | None, no_select: bool) -> StreamState:
     """Show what a stream holds."""
     async with context.jetstream() as api:
-        made = await info_of(api, stream, context.all)
-    return StreamState(made)
+        result = await info_of(api, stream, context.all)
+    return StreamState(result)
 
 
 class SubjectCounts(Listing):
-    """Subjects, and how many messages each has."""
+    """A table of a stream's subjects and the number of messages on each."""
 
     def cli_json(self) -> Any:
-        """The counts by subject."""
-        return {one["name"]: one["messages"] for one in self.facts}
+        """Return a dict that maps each subject to its message count."""
+        return {entry["name"]: entry["messages"] for entry in self.facts}
 
 
 @STREAM.verb(
@@ -351,7 +363,9 @@ class SubjectCounts(Listing):
     example="%js stream subjects ORDERS 'orders.eu.>'",
     records="",
     why="With a filter in the request, the info says how many messages each subject has.",
-    wire=lambda line: ask(f"STREAM.INFO.{named(line)}", {"subjects_filter": line.values["filter"] or ">"}),
+    wire=lambda context: ask(
+        f"STREAM.INFO.{named(context)}", {"subjects_filter": context.values["filter"] or ">"}
+    ),
 )
 @click.argument("stream", required=False)
 @click.argument("filter", required=False, default=">")
@@ -385,8 +399,9 @@ async def subjects(
     )
 
 
-def _update_wire(line: Context, changed: Mapping[str, Any]) -> list[str]:
-    name = named(line)
+def _update_wire(context: Context, changed: Mapping[str, Any]) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read a stream's info and update `changed` fields."""
+    name = named(context)
     return [*ask(f"STREAM.INFO.{name}"), *ask(f"STREAM.UPDATE.{name}", {"…": "…", **changed})]
 
 
@@ -400,7 +415,9 @@ def _update_wire(line: Context, changed: Mapping[str, Any]) -> list[str]:
         "changed. Some fields cannot change while a stream lives: then nothing does. Smaller limits remove "
         "messages at once."
     ),
-    wire=lambda line: _update_wire(line, configured(given(line.body, line.values["config"]), line.values)),
+    wire=lambda context: _update_wire(
+        context, configured(given(context.body, context.values["config"]), context.values)
+    ),
 )
 @click.argument("stream", required=False)
 @FILE_OF_CONFIG
@@ -411,7 +428,7 @@ def _update_wire(line: Context, changed: Mapping[str, Any]) -> list[str]:
 @JSON
 async def edit(
     context: Context, stream: str | None, config: Path | None, force: bool, interactive: bool, dry_run: bool,
-    **said: Any,
+    **flags: Any,
 ) -> Result:  # fmt: skip
     """Change fields of a stream; the others stay."""
     if interactive:
@@ -429,19 +446,19 @@ async def edit(
                 "The list of subjects is empty, and the server would take the stream's name instead.",
                 "Name one, or leave the field out: subjects: ['orders.>']",
             )
-        wanted = configured({**but_metadata(before["config"], said), **fields}, said)
+        wanted = configured({**but_metadata(before["config"], flags), **fields}, flags)
         if context.body is not None:
             agree(fields, wanted, FIELDS)
         check(wanted)
         if dry_run:
-            asked = changes(before["config"], wanted, FIELDS)
-            lines = "\n".join(difference(asked, FIELDS))
+            diff = changes(before["config"], wanted, FIELDS)
+            lines = "\n".join(difference(diff, FIELDS))
             planned = Text(
-                f"Nothing was done (dry run). This would change:\n\n{lines}" if asked
+                f"Nothing was done (dry run). This would change:\n\n{lines}" if diff
                 else "Nothing was done (dry run), and nothing would change",
-                changes={k: list(v) for k, v in asked.items()},
+                changes={k: list(v) for k, v in diff.items()},
             )  # fmt: skip
-            planned.exits(int(bool(asked)))
+            planned.exits(int(bool(diff)))
             return planned
         return await update(api, before, wanted, force)
 
@@ -452,7 +469,7 @@ async def edit(
     "del",
     example="%js stream rm ORDERS -f",
     why="The server forgets the stream with its messages and consumers. There is no way back.",
-    wire=lambda line: ask(f"STREAM.DELETE.{named(line)}"),
+    wire=lambda context: ask(f"STREAM.DELETE.{named(context)}"),
 )
 @click.argument("stream", required=False)
 @FORCE
@@ -470,10 +487,10 @@ async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -
         if dry_run:
             return Request(f"$JS.API.STREAM.DELETE.{name}", {})
         n, c = before.state.messages, before.state.consumer_count
-        held = f"{counted(n, 'message')} and {counted(c, 'consumer')}"
+        contents = f"{counted(n, 'message')} and {counted(c, 'consumer')}"
         need_force(
             force,
-            f"rm would remove stream {name} with {held} for good.",
+            f"rm would remove stream {name} with {contents} for good.",
             command("%js stream rm", name, flags="-f"),
         )
         await api.call(f"STREAM.DELETE.{name}")
@@ -481,7 +498,7 @@ async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -
 
 
 def _purged(subject: str | None, seq: int | None, keep: int | None, **_: Any) -> dict[str, Any]:
-    """The body of the request: what is to go."""
+    """Return the body of a purge request with those of filter, seq and keep that are given."""
     body = {"filter": subject, "seq": seq, "keep": keep}
     return {k: v for k, v in body.items() if v is not None}
 
@@ -493,7 +510,7 @@ def _purged(subject: str | None, seq: int | None, keep: int | None, **_: Any) ->
         "Messages are removed and the stream stays. Its sequence goes on where it was, so that a number is "
         "never given twice."
     ),
-    wire=lambda line: ask(f"STREAM.PURGE.{named(line)}", _purged(**line.values)),
+    wire=lambda context: ask(f"STREAM.PURGE.{named(context)}", _purged(**context.values)),
 )
 @click.argument("stream", required=False)
 @JSON
@@ -517,8 +534,8 @@ async def purge(
         name = before.name
         if dry_run:
             return Request(f"$JS.API.STREAM.PURGE.{name}", body)
-        which = f"messages to {subject}" if subject else "messages"
-        said = "".join(
+        target = f"messages to {subject}" if subject else "messages"
+        extent = "".join(
             [
                 f" before {seq}" if seq is not None else "",
                 f" but the last {keep}" if keep is not None else "",
@@ -526,31 +543,30 @@ async def purge(
             ]
         )
         need_force(
-            force, f"purge would remove {which}{said} of stream {name} for good.", f"%js {_again(context)}"
+            force, f"purge would remove {target}{extent} of stream {name} for good.", f"%js {_again(context)}"
         )
-        answer = await api.call(f"STREAM.PURGE.{name}", body)
+        response = await api.call(f"STREAM.PURGE.{name}", body)
         after = await info_of(api, name)
-    made = StreamState(after)
-    made.facts["purged"] = answer.get("purged", 0)
-    made.heading = (
-        f"{counted(made.purged, 'message')} of stream {name} {'was' if made.purged == 1 else 'were'} removed"
-    )
-    if subject and not made.purged:
-        made.notes.append(f"nothing was there on {one_line(subject)}.")
-    return made
+    result = StreamState(after)
+    result.facts["purged"] = response.get("purged", 0)
+    verb = "was" if result.purged == 1 else "were"
+    result.heading = f"{counted(result.purged, 'message')} of stream {name} {verb} removed"
+    if subject and not result.purged:
+        result.notes.append(f"nothing was there on {one_line(subject)}.")
+    return result
 
 
 def _again(context: Context) -> str:
-    """The line as typed, without the tree's name, and with the flag that does it."""
+    """Return the command as it was typed, without the leading `nats` and with `-f` added."""
     flags, dashes, names = context.text.removeprefix("nats ").strip().partition(" -- ")
-    return f"{flags} -f{dashes}{names}"  # behind -- are names
+    return f"{flags} -f{dashes}{names}"  # only names may follow --
 
 
 @STREAM.verb(
     "rmm",
     example="%js stream rmm ORDERS 7 -f",
     why="One message is removed. Its sequence stays empty: a gap.",
-    wire=lambda line: ask(f"STREAM.MSG.DELETE.{named(line)}", {"seq": line.values["id"]}),
+    wire=lambda context: ask(f"STREAM.MSG.DELETE.{named(context)}", {"seq": context.values["id"]}),
 )
 @click.argument("stream", required=False)
 @click.argument("id", required=False, type=NUMBER)
@@ -567,7 +583,7 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
         if dry_run:
             return Request(f"$JS.API.STREAM.MSG.DELETE.{name}", {"seq": id})
         try:
-            there = (await api.call(f"STREAM.MSG.GET.{name}", {"seq": id}))["message"]
+            message = (await api.call(f"STREAM.MSG.GET.{name}", {"seq": id}))["message"]
         except JetStreamError as e:
             if e.code == 10037:
                 last = (await api.call(f"STREAM.INFO.{name}"))["state"]["last_seq"]
@@ -576,7 +592,7 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
                 )
                 e.args = (e.what, e.hint)
             raise
-        subject = one_line(there["subject"], 60)
+        subject = one_line(message["subject"], 60)
         need_force(
             force,
             f"rmm would remove message {id} ({subject}) of stream {name} for good.",
@@ -586,9 +602,10 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
     return Text(f"Message {id} of stream {name} was removed", stream=name, seq=id)
 
 
-def _copy_wire(line: Context) -> list[str]:
-    source, destination = value_of(line, "source"), value_of(line, "destination")
-    config = configured({"name": line.values["destination"], "…": "…"}, line.values)
+def _copy_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read the source's info and create the copy."""
+    source, destination = value_of(context, "source"), value_of(context, "destination")
+    config = configured({"name": context.values["destination"], "…": "…"}, context.values)
     return [*ask(f"STREAM.INFO.{source}"), *ask(f"STREAM.CREATE.{destination}", config)]
 
 
@@ -604,16 +621,16 @@ def _copy_wire(line: Context) -> list[str]:
 @configuring("a")
 @JSON
 @DRY_RUN
-async def copy(context: Context, source: str, destination: str, dry_run: bool, **said: Any) -> Result:
+async def copy(context: Context, source: str, destination: str, dry_run: bool, **flags: Any) -> Result:
     """Make a stream with the configuration of another one; its messages are not copied."""
     check_name(destination, "stream")
     async with context.jetstream() as api:
         config = (await info_of(api, source)).facts["config"]
         base = {k: v for k, v in config.items() if k != "name"}
-        own = {k: v for k, v in (base.pop("metadata", None) or {}).items() if not k.startswith("_nats.")}
+        metadata = {k: v for k, v in (base.pop("metadata", None) or {}).items() if not k.startswith("_nats.")}
         base.pop("sealed", None)
-        base |= {"name": destination, **({"metadata": own} if own else {})}
-        wanted = configured(but_metadata(base, said), said)
+        base |= {"name": destination, **({"metadata": metadata} if metadata else {})}
+        wanted = configured(but_metadata(base, flags), flags)
         check(wanted)
         if dry_run:
             return Request(f"$JS.API.STREAM.CREATE.{destination}", wanted)
@@ -622,16 +639,16 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
                 f"Stream {destination} is there already.",
                 f"Take another name, or change it: %js stream edit {quoted(destination)}",
             )
-        made = StreamInfo(await made_of(api, wanted))
-    made.heading = f"Stream {destination} was created"
-    return made
+        result = StreamInfo(await made_of(api, wanted))
+    result.heading = f"Stream {destination} was created"
+    return result
 
 
 @STREAM.verb(
     "seal",
     example="%js stream seal ORDERS -f",
     why="An update that says sealed: from then on nothing is added, changed or removed.",
-    wire=lambda line: _update_wire(line, {"sealed": True}),
+    wire=lambda context: _update_wire(context, {"sealed": True}),
 )
 @click.argument("stream")
 @FORCE

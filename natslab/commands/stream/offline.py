@@ -1,4 +1,4 @@
-"""Removing an offline stream: its servers are lost, and it still holds its name and its subjects."""
+"""Delete an offline stream, whose servers are lost but which still occupies its name and subjects."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ _TRIES = 25
 
 
 async def removed(api: Api, stream: str, error: NatslabError) -> bool:
-    """Remove the stream if `error`, the answer to its info, means that it is offline; whether it is gone.
+    """Delete the stream if `error`, from its info request, means it is offline; return whether it was
+    deleted.
 
-    The meta leader takes the request, but the answer is the business of the stream's leader: none comes.
+    The meta leader handles the deletion, but only the stream's leader would reply, so this polls the stream
+    names.
     """
     if isinstance(error, JetStreamError) and error.code != _OFFLINE:
         return False
@@ -30,4 +32,5 @@ async def removed(api: Api, stream: str, error: NatslabError) -> bool:
 
 
 async def _listed(api: Api, stream: str) -> bool:
+    """Request the stream names and return whether `stream` is among them."""
     return stream in await api.pages("STREAM.NAMES", "streams")

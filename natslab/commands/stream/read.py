@@ -1,4 +1,4 @@
-"""`nats stream view` and `get`: messages out of a stream, without a consumer."""
+"""`nats stream view` and `get`: read messages from a stream without a consumer."""
 
 from __future__ import annotations
 
@@ -27,20 +27,23 @@ from natslab.errors import CommandError
 
 
 class StoredMessage(Message):
-    """A message as a stream keeps it: `.seq`, `.subject`, `.data`, `.headers`, `.time`."""
+    """A message read from a stream: `.seq`, `.subject`, `.data`, `.headers`, `.time`.
+
+    `.stored` is the message as the API returned it, with base64 headers and payload.
+    """
 
     __slots__ = ("seq", "stored", "time")
 
-    def __init__(self, facts: dict[str, Any]) -> None:
-        # The header of a trace is the lab's, not who published.
-        block, _ = without_trace(base64.b64decode(facts.get("hdrs") or ""))
-        super().__init__(facts["subject"], base64.b64decode(facts.get("data") or ""), _headers(block))
-        self.stored = facts
-        self.seq = int(facts["seq"])
-        self.time = str(facts.get("time", ""))
+    def __init__(self, stored: dict[str, Any]) -> None:
+        # The trace header was added by the lab, not by the publisher.
+        block, _ = without_trace(base64.b64decode(stored.get("hdrs") or ""))
+        super().__init__(stored["subject"], base64.b64decode(stored.get("data") or ""), _headers(block))
+        self.stored = stored
+        self.seq = int(stored["seq"])
+        self.time = str(stored.get("time", ""))
 
     def facts(self) -> dict[str, Any]:
-        """For JSON."""
+        """Return the sequence, time, subject, payload text and any headers as a JSON-ready dict."""
         return {"seq": self.seq, "time": self.time, **super().facts()}
 
     def __repr__(self) -> str:
@@ -49,28 +52,29 @@ class StoredMessage(Message):
 
 
 def _headers(block: bytes) -> dict[str, str]:
+    """Parse a NATS header block into a dict; of a repeated name, the last value wins."""
     lines = decoded(block).split("\r\n")[1:]
     pairs = (line.split(":", 1) for line in lines if ":" in line)
     return {name: value.strip() for name, value in pairs}
 
 
 class Stored(Result):
-    """Messages of a stream, in order."""
+    """The result of `stream view`: a sequence of StoredMessage objects in stream order."""
 
     def __init__(self, stream: str, messages: list[StoredMessage], *, raw: bool = False) -> None:
         super().__init__()
         self.stream = stream
         self.messages = messages
         self.raw = raw
-        self.more = False  # whether there were more than were asked for
+        self.more = False  # whether further messages match
 
     def raw_bytes(self) -> bytes | None:
-        """With --raw the exact payloads, each followed by a line feed."""
+        """Return the exact payloads, each followed by a newline, with --raw; otherwise None."""
         exact = self.raw and self.messages and not self.shown_as_json
         return b"".join(m.data + b"\n" for m in self.messages) if exact else None
 
     def text(self) -> str:
-        """Sequence and subject, headers, payload of each; with --raw payloads only."""
+        """Return the sequence, subject, headers and payload of each message, or with --raw only payloads."""
         if not self.messages:
             return f"No message of stream {one_line(self.stream)} matches"
         if self.raw:
@@ -78,7 +82,7 @@ class Stored(Result):
         return "\n\n".join(map(_shown, self.messages))
 
     def table(self) -> tuple[list[str], list[list[str]]] | None:
-        """Sequence, subject, headers, payload."""
+        """Return the column names and a row per message, or None with --raw."""
         if self.raw:
             return None
         return ["#", "Subject", "Headers", "Payload"], [
@@ -87,7 +91,7 @@ class Stored(Result):
         ]
 
     def json(self) -> Any:
-        """Everything about each."""
+        """Return a list with each message as a dict."""
         return [m.facts() for m in self.messages]
 
     def __len__(self) -> int:
@@ -101,7 +105,7 @@ class Stored(Result):
 
 
 class One(Stored):
-    """One message: its attributes are those of the message."""
+    """The result of `stream get`: a single message, whose attributes it exposes as its own."""
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_") or "messages" not in self.__dict__:
@@ -109,15 +113,16 @@ class One(Stored):
         return getattr(self.__dict__["messages"][0], name)
 
     def json(self) -> Any:
-        """Everything about it."""
+        """Return the message as a dict with its sequence, time, subject, payload text and headers."""
         return self.messages[0].facts()
 
     def cli_json(self) -> Any:
-        """As the server gives it: headers and payload in base64."""
+        """Return the message as the API returned it, with base64 headers and payload."""
         return self.messages[0].stored
 
 
 def _shown(message: StoredMessage) -> str:
+    """Return a message's sequence, subject, headers and payload (up to 2000 characters) as text."""
     lines = [f"[{message.seq}] Subject: {one_line(message.subject)}"]
     lines += [f"  {one_line(f'{k}: {v}')}" for k, v in message.headers.items()]
     body = plain(message.text)
@@ -127,9 +132,10 @@ def _shown(message: StoredMessage) -> str:
 _MOST = 10_000
 
 
-def _view_wire(line: Context) -> list[str]:
-    first = {"seq": line.values["id"] or 1, "next_by_subj": line.values["subject"] or ">"}
-    return [*ask(f"STREAM.MSG.GET.{named(line)}", first), "(and so on, once for each message)"]
+def _view_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read the first matching message."""
+    first = {"seq": context.values["id"] or 1, "next_by_subj": context.values["subject"] or ">"}
+    return [*ask(f"STREAM.MSG.GET.{named(context)}", first), "(and so on, once for each message)"]
 
 
 @STREAM.verb(
@@ -165,65 +171,70 @@ async def view(
         raise CommandError(f"{size:,} messages are too many to show.", f"At most {_MOST:,}.")
     body: dict[str, Any] = {"next_by_subj": subject or ">"}
     if since is not None:
-        # `start_time` finds the first one; the sequence goes on from there.
+        # `start_time` finds the first message; later ones are read by sequence.
         at = datetime.datetime.now(datetime.UTC) - datetime.timedelta(seconds=since)
         body["start_time"] = at.isoformat().replace("+00:00", "Z")
     else:
         body["seq"] = max(1, id or 1)
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
-        wanted = _matching(api, name, body, match) if match is not None else _each(api, name, body)
+        source = _matching(api, name, body, match) if match is not None else _each(api, name, body)
         messages: list[StoredMessage] = []
-        async with contextlib.aclosing(wanted):
-            async for found in wanted:
-                messages.append(found)
+        async with contextlib.aclosing(source):
+            async for message in source:
+                messages.append(message)
                 if len(messages) > size:
                     break
-    made = Stored(name, messages[:size], raw=raw)
-    await _translated(made, translate)
-    made.more = len(messages) > size
-    if made.more and not raw:
-        made.notes.append(f"there are more; go on with --id {messages[size].seq}")
-    return made
+    result = Stored(name, messages[:size], raw=raw)
+    await _translated(result, translate)
+    result.more = len(messages) > size
+    if result.more and not raw:
+        result.notes.append(f"there are more; go on with --id {messages[size].seq}")
+    return result
 
 
 async def _each(api: Api, stream: str, body: dict[str, Any]) -> AsyncGenerator[StoredMessage]:
-    """One after the other, from where the request says."""
-    while (found := await _next(api, stream, body)) is not None:
-        yield found
-        body = {"next_by_subj": body["next_by_subj"], "seq": found.seq + 1}
+    """Yield the stream's messages on the subject in `body`, from its start position, one request each."""
+    while (message := await _next(api, stream, body)) is not None:
+        yield message
+        body = {"next_by_subj": body["next_by_subj"], "seq": message.seq + 1}
 
 
 async def _matching(
     api: Api, stream: str, body: dict[str, Any], pattern: str
 ) -> AsyncGenerator[StoredMessage]:
-    """Those that match; the stream is read many messages at a time, where it allows that."""
+    """Yield the messages selected by `body` whose payload or a header matches the regex, ignoring case.
+
+    Reads in batches if the stream allows that. Raises CommandError for an invalid pattern.
+    """
     try:
-        wanted = re.compile(pattern, re.IGNORECASE)
+        regex = re.compile(pattern, re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(f"--match is no regular expression: {e}.", "A word matches itself.") from None
-    about = await api.call(f"STREAM.INFO.{stream}")
+    info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
-    async for kept in Reader(api, about["config"]).each(body["next_by_subj"], first=start):
-        texts = [decoded(kept.data), *(f"{k}: {v}" for k, v in kept.headers.items())]
-        if any(map(wanted.search, texts)) and (found := await _next(api, stream, {"seq": kept.seq})):
-            yield found
+    async for candidate in Reader(api, info["config"]).each(body["next_by_subj"], first=start):
+        texts = [decoded(candidate.data), *(f"{k}: {v}" for k, v in candidate.headers.items())]
+        if any(map(regex.search, texts)) and (message := await _next(api, stream, {"seq": candidate.seq})):
+            yield message
 
 
 async def _next(api: Api, stream: str, body: dict[str, Any]) -> StoredMessage | None:
+    """Send STREAM.MSG.GET with `body` and return the message, or None if there is none."""
     try:
-        said = await api.call(f"STREAM.MSG.GET.{stream}", body)
+        response = await api.call(f"STREAM.MSG.GET.{stream}", body)
     except JetStreamError as e:
         if e.code == 10037:
             return None
         raise
-    return StoredMessage(said["message"])
+    return StoredMessage(response["message"])
 
 
-def _get_wire(line: Context) -> list[str]:
-    last = line.values["last_for"]
+def _get_wire(context: Context) -> list[str]:
+    """Return the protocol lines, for `--explain`, that read a message by sequence or last by subject."""
+    last = context.values["last_for"]
     return ask(
-        f"STREAM.MSG.GET.{named(line)}", {"last_by_subj": last} if last else {"seq": line.values["id"]}
+        f"STREAM.MSG.GET.{named(context)}", {"last_by_subj": last} if last else {"seq": context.values["id"]}
     )
 
 
@@ -258,38 +269,39 @@ async def get(
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
         try:
-            said = await api.call(f"STREAM.MSG.GET.{name}", body)
+            response = await api.call(f"STREAM.MSG.GET.{name}", body)
         except JetStreamError as e:
             if e.code == 10037:
                 await _explained(api, name, e, id, last_for)
             raise
-    made = One(name, [StoredMessage(said["message"])])
-    await _translated(made, translate)
-    return made
+    result = One(name, [StoredMessage(response["message"])])
+    await _translated(result, translate)
+    return result
 
 
 async def _explained(
     api: Api, stream: str, error: JetStreamError, id: int | None, subject: str | None
 ) -> None:
-    """Say why the message is not there: not yet, no longer, or never."""
+    """Rewrite `error` in place to say why the message is missing: not yet stored, removed or no match."""
     state = (await api.call(f"STREAM.INFO.{stream}"))["state"]
     first, last = state["first_seq"], state["last_seq"]
     if subject is not None:
-        what, hint = f"to {one_line(subject)}", f"Its subjects: %js stream subjects {quoted(stream)}"
+        label, hint = f"to {one_line(subject)}", f"Its subjects: %js stream subjects {quoted(stream)}"
     elif id is not None and id > last:
-        what, hint = str(id), f"The last one is {last}." if last else "Nothing was stored yet."
+        label, hint = str(id), f"The last one is {last}." if last else "Nothing was stored yet."
     elif id is not None and id < first:
-        what, hint = str(id), f"It is gone: the first one is {first}."
+        label, hint = str(id), f"It is gone: the first one is {first}."
     else:
-        what, hint = str(id), f"It was removed: %js stream gaps {quoted(stream)}"
-    error.what = f"Stream {stream} has no message {what} (error {error.code})."
+        label, hint = str(id), f"It was removed: %js stream gaps {quoted(stream)}"
+    error.what = f"Stream {stream} has no message {label} (error {error.code})."
     error.hint = hint
     error.args = (error.what, hint)
 
 
-async def _translated(made: Stored, command: str | None) -> None:
+async def _translated(result: Stored, command: str | None) -> None:
+    """Replace each message's payload with the output of `command` run on it; None does nothing."""
     if command is None:
         return
     program = Program(command)
-    for message in made.messages:
+    for message in result.messages:
         _, message.data = await program.run(message.subject, message.data, stdin=message.data)

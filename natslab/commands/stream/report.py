@@ -1,4 +1,4 @@
-"""`nats stream report`, `find`, `gaps` and `graph`: many streams, or one stream's shape."""
+"""`nats stream report|find|gaps|graph`: compare and search streams, and show one's gaps and usage."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ COLUMNS = [
 
 
 class StreamReport(Reported):
-    """One row a stream, and below it what is copied from where."""
+    """A table with one row per stream.
+
+    `copies` holds the rows of the replication table, and `leads` those of the leader counts (with --leaders).
+    """
 
     def __init__(self, streams: list[dict[str, Any]], raw: bool, leaders: bool, empty: str) -> None:
         super().__init__(
@@ -51,10 +54,10 @@ class StreamReport(Reported):
         self.leads = _leaders(streams) if leaders else []
 
     def text(self) -> str:
-        """The tables, one below the other."""
+        """Return the stream table, followed by the replication and leader tables if they have rows."""
         parts = [super().text()]
         if self.copies and self.rows:
-            heads = [
+            columns = [
                 "Stream",
                 "Kind",
                 "API Prefix",
@@ -63,14 +66,15 @@ class StreamReport(Reported):
                 "Lag",
                 "Error",
             ]
-            parts.append("Replication Report\n\n" + rows_text(heads, self.copies))
+            parts.append("Replication Report\n\n" + rows_text(columns, self.copies))
         if self.leads:
-            heads = ["Server", "Leader of Streams"]
-            parts.append("Leaders\n\n" + rows_text(heads, self.leads))
+            columns = ["Server", "Leader of Streams"]
+            parts.append("Leaders\n\n" + rows_text(columns, self.leads))
         return "\n\n".join(parts)
 
 
 def _row(info: dict[str, Any], raw: bool) -> list[str]:
+    """Return the cells of one stream's row in the report; `raw` leaves the numbers unformatted."""
     config, state = info["config"], info["state"]
     lost = (state.get("lost") or {}).get("msgs") or []
     return [
@@ -87,49 +91,55 @@ def _row(info: dict[str, Any], raw: bool) -> list[str]:
     ]
 
 
-def _placement(where: dict[str, Any]) -> str:
+def _placement(placement: dict[str, Any]) -> str:
+    """Format a placement as "cluster: C tags: a, b", leaving out empty parts."""
     return " ".join(
-        [*([f"cluster: {where['cluster']}"] if where.get("cluster") else []),
-         *([f"tags: {', '.join(where['tags'])}"] if where.get("tags") else [])]
+        [*([f"cluster: {placement['cluster']}"] if placement.get("cluster") else []),
+         *([f"tags: {', '.join(placement['tags'])}"] if placement.get("tags") else [])]
     )  # fmt: skip
 
 
 def _replicas(cluster: dict[str, Any]) -> str:
+    """Return a group's sorted server names, with `*` after the leader and `!` after a stale replica."""
     leader = cluster.get("leader", "")
     names = [f"{leader}*"] if leader else []
-    for one in cluster.get("replicas") or []:
-        names.append(one["name"] + ("!" if one.get("offline") or not one.get("current") else ""))
+    for replica in cluster.get("replicas") or []:
+        names.append(replica["name"] + ("!" if replica.get("offline") or not replica.get("current") else ""))
     return ", ".join(sorted(names))
 
 
 def _copies(info: dict[str, Any]) -> Iterator[list[str]]:
+    """Yield a row of the replication report for the stream's mirror and for each of its sources."""
     config = info["config"]
     kinds = [("Mirror", [info.get("mirror")], [config.get("mirror")])]
     kinds.append(("Source", info.get("sources") or [], config.get("sources") or []))
-    for kind, states, wanted in kinds:
-        lag = {s["name"]: s for s in states if s}
-        for one in wanted:
-            if not one:
+    for kind, states, configs in kinds:
+        by_name = {s["name"]: s for s in states if s}
+        for source in configs:
+            if not source:
                 continue
-            state = lag.get(one["name"], {})
-            moves = [
-                f"{m.get('src', '')} to {m.get('dest', '')}" for m in one.get("subject_transforms") or []
+            state = by_name.get(source["name"], {})
+            transforms = [
+                f"{m.get('src', '')} to {m.get('dest', '')}" for m in source.get("subject_transforms") or []
             ]
             yield [
                 config["name"],
                 kind,
-                (one.get("external") or {}).get("api", ""),
-                one["name"],
-                ", ".join([*([one["filter_subject"]] if one.get("filter_subject") else []), *moves]),
+                (source.get("external") or {}).get("api", ""),
+                source["name"],
+                ", ".join(
+                    [*([source["filter_subject"]] if source.get("filter_subject") else []), *transforms]
+                ),
                 f"{state.get('lag', 0):,}",
                 (state.get("error") or {}).get("description", ""),
             ]
 
 
 def _leaders(streams: Iterable[dict[str, Any]]) -> list[list[str]]:
+    """Return a [server, number of streams it leads] row per server, sorted by name."""
     counts: dict[str, int] = {}
-    for one in streams:
-        if (leader := (one.get("cluster") or {}).get("leader")) is not None:
+    for info in streams:
+        if (leader := (info.get("cluster") or {}).get("leader")) is not None:
             counts[leader or "none"] = counts.get(leader or "none", 0) + 1
     return [[name, f"{n:,}"] for name, n in sorted(counts.items())]
 
@@ -160,41 +170,43 @@ _BY: dict[str, Callable[[dict[str, Any]], Any]] = {
 @ALL
 async def report(
     context: Context, subject: str | None, cluster: str | None, raw: bool, dot: Path | None, leaders: bool,
-    all: bool, name: bool, **by: bool,
+    all: bool, name: bool, **sort_flags: bool,
 ) -> StreamReport:  # fmt: skip
     """Show all streams with their numbers."""
-    silent: list[str] = []
+    unavailable: list[str] = []
     async with context.jetstream() as api:
-        streams = await list_streams(api, subject, silent)
-    shown = [
+        streams = await list_streams(api, subject, unavailable)
+    visible = [
         s
         for s in streams
         if (all or not is_internal(s["config"]["name"]))
         and (not cluster or (s.get("cluster") or {}).get("name") == cluster)
     ]
     for key, order in _BY.items():
-        if by.get(key):
-            shown.sort(key=order)
-    made = StreamReport(shown, raw, leaders, "No stream answers" if silent else "There is no stream")
-    if len(shown) < len(streams) and not cluster:
-        made.notes.append(unshown(len(streams) - len(shown)))
-    made.warn(*not_there(silent))
+        if sort_flags.get(key):
+            visible.sort(key=order)
+    result = StreamReport(visible, raw, leaders, "No stream answers" if unavailable else "There is no stream")
+    if len(visible) < len(streams) and not cluster:
+        result.notes.append(unshown(len(streams) - len(visible)))
+    result.warn(*not_there(unavailable))
     if dot is not None:
-        write(dot, _dot(made))
-        made.notes.append(f"the graph was written to {dot}.")
-    return made
+        write(dot, _dot(result))
+        result.notes.append(f"the graph was written to {dot}.")
+    return result
 
 
-def _dot(made: StreamReport) -> str:
-    def quoted(text: str) -> str:
+def _dot(result: StreamReport) -> str:
+    """Return Graphviz source with a node per stream and an edge from each source to its copy."""
+
+    def quote(text: str) -> str:
         return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
-    edges = [f"  {quoted(row[3])} -> {quoted(row[0])} [label={quoted(row[1])}];" for row in made.copies]
-    nodes = [f"  {quoted(row[0])};" for row in made.rows]
+    edges = [f"  {quote(row[3])} -> {quote(row[0])} [label={quote(row[1])}];" for row in result.copies]
+    nodes = [f"  {quote(row[0])};" for row in result.rows]
     return "\n".join(["digraph streams {", "  rankdir=LR;", *nodes, *edges, "}", ""])
 
 
-#: The flags that say which streams.
+#: The flags that select streams.
 filtering = together(
     flag("--server-name", help="with a replica on this server"),
     flag("--cluster", help="in this cluster"),
@@ -229,88 +241,95 @@ filtering = together(
 @flag("--holds", help="that hold a message to this subject now")
 async def find(
     context: Context, names: bool, invert: bool, expression: str | None, api_level: int | None,
-    holds: str | None, **said: Any
+    holds: str | None, **flags: Any
 ) -> Listing:  # fmt: skip
     """List the streams for which everything that is asked is so."""
-    silent: list[str] = []
+    unavailable: list[str] = []
     async with context.jetstream() as api:
-        chosen, asked = await matching(
-            api, {**said, "expression": expression, "holds": holds}, invert, api_level, silent
+        matches, filtered = await matching(
+            api, {**flags, "expression": expression, "holds": holds}, invert, api_level, unavailable
         )
-    empty = "No stream matches" if asked else "There is no stream"
-    result = Names([s["config"]["name"] for s in chosen], empty) if names else table(chosen, empty)
-    result.warn(*not_there(silent))
+    empty = "No stream matches" if filtered else "There is no stream"
+    result = Names([s["config"]["name"] for s in matches], empty) if names else table(matches, empty)
+    result.warn(*not_there(unavailable))
     return result
 
 
 async def matching(
     api: Api,
-    said: dict[str, Any],
+    flags: dict[str, Any],
     invert: bool,
     api_level: int | None = None,
-    silent: list[str] | None = None,
+    unavailable: list[str] | None = None,
 ) -> tuple[list[dict[str, Any]], bool]:
-    """The streams for which everything that the flags in `said` ask is so, and whether they ask anything.
+    """Return (infos of the streams that pass every filter flag, whether any filter was given).
 
-    Those that nobody leads match nothing; their names go into `silent`.
+    `invert` selects the other streams. The names of leaderless streams are appended to `unavailable`; they
+    are left out if there is a filter.
     """
-    silent = [] if silent is None else silent
-    streams = await list_streams(api, None, silent)
-    taking = None
-    if said["subject"]:
-        taking = set(await api.pages("STREAM.NAMES", "streams", {"subject": said["subject"]}))
-    tests = list(_tests(said, taking))
-    if said.get("holds"):
-        check_subject(said["holds"], wildcards=True)
-        holding = await _holding(api, said["holds"], streams)
+    unavailable = [] if unavailable is None else unavailable
+    streams = await list_streams(api, None, unavailable)
+    capturing = None
+    if flags["subject"]:
+        capturing = set(await api.pages("STREAM.NAMES", "streams", {"subject": flags["subject"]}))
+    tests = list(_tests(flags, capturing))
+    if flags.get("holds"):
+        check_subject(flags["holds"], wildcards=True)
+        holding = await _holding(api, flags["holds"], streams)
         tests.append(lambda s: s["config"]["name"] in holding)
     if api_level is not None:
         tests.append(
             lambda s: int((s["config"].get("metadata") or {}).get("_nats.req.level") or 0) >= api_level
         )
     if tests:
-        streams = [s for s in streams if s["config"]["name"] not in silent]
+        streams = [s for s in streams if s["config"]["name"] not in unavailable]
     return [s for s in streams if all(test(s) for test in tests) != invert], bool(tests)
 
 
 async def _holding(api: Api, subject: str, streams: list[dict[str, Any]]) -> set[str]:
-    """The streams with a message to that subject."""
+    """Return the names of those streams that currently store a message on `subject`."""
     names = [s["config"]["name"] for s in streams if s["state"]["messages"]]
-    asked = (api.call(f"STREAM.INFO.{name}", {"subjects_filter": subject}) for name in names)
-    return {info["config"]["name"] for info in await asyncio.gather(*asked) if info["state"].get("subjects")}
+    requests = (api.call(f"STREAM.INFO.{name}", {"subjects_filter": subject}) for name in names)
+    return {
+        info["config"]["name"] for info in await asyncio.gather(*requests) if info["state"].get("subjects")
+    }
 
 
-def _tests(said: dict[str, Any], taking: set[str] | None) -> Iterator[Callable[[dict[str, Any]], bool]]:
-    """One test for each flag that was given; those of the CLI: at most so many, so long or longer."""
-    if said["server_name"]:
-        yield lambda s: said["server_name"] in Lead.of(s.get("cluster") or {}).peers
-    if said["cluster"]:
-        yield lambda s: (s.get("cluster") or {}).get("name") == said["cluster"]
-    if said["empty"]:
+def _tests(flags: dict[str, Any], capturing: set[str] | None) -> Iterator[Callable[[dict[str, Any]], bool]]:
+    """Yield a predicate on a stream's info for each filter flag that was given.
+
+    As in the nats CLI, counts are maxima and durations are minima. `capturing` holds the names of the streams
+    that match --subject, or is None.
+    """
+    if flags["server_name"]:
+        yield lambda s: flags["server_name"] in Lead.of(s.get("cluster") or {}).peers
+    if flags["cluster"]:
+        yield lambda s: (s.get("cluster") or {}).get("name") == flags["cluster"]
+    if flags["empty"]:
         yield lambda s: s["state"]["messages"] == 0
-    if said["idle"] is not None:
-        yield lambda s: _age(s, s["state"].get("last_ts")) >= said["idle"]
-    if said["created"] is not None:
-        yield lambda s: _age(s, s.get("created")) >= said["created"]
-    if said["consumers"] >= 0:
-        yield lambda s: s["state"]["consumer_count"] <= said["consumers"]
-    if taking is not None:
-        yield lambda s: s["config"]["name"] in taking
-    if said["replicas"] is not None:
-        yield lambda s: s["config"]["num_replicas"] <= said["replicas"]
-    if said["sourced"]:
+    if flags["idle"] is not None:
+        yield lambda s: _age(s, s["state"].get("last_ts")) >= flags["idle"]
+    if flags["created"] is not None:
+        yield lambda s: _age(s, s.get("created")) >= flags["created"]
+    if flags["consumers"] >= 0:
+        yield lambda s: s["state"]["consumer_count"] <= flags["consumers"]
+    if capturing is not None:
+        yield lambda s: s["config"]["name"] in capturing
+    if flags["replicas"] is not None:
+        yield lambda s: s["config"]["num_replicas"] <= flags["replicas"]
+    if flags["sourced"]:
         yield lambda s: bool(s["config"].get("sources"))
-    if said["mirrored"]:
+    if flags["mirrored"]:
         yield lambda s: bool(s["config"].get("mirror"))
-    if said["leader"]:
-        yield lambda s: (s.get("cluster") or {}).get("leader") == said["leader"]
-    if said["expression"]:
-        holds = condition(said["expression"], ("config", "state", "info", "Info"))
-        yield lambda s: holds({"config": s["config"], "state": s["state"], "info": s, "Info": s})
+    if flags["leader"]:
+        yield lambda s: (s.get("cluster") or {}).get("leader") == flags["leader"]
+    if flags["expression"]:
+        predicate = condition(flags["expression"], ("config", "state", "info", "Info"))
+        yield lambda s: predicate({"config": s["config"], "state": s["state"], "info": s, "Info": s})
 
 
 def _age(info: dict[str, Any], stamp: str | None) -> float:
-    """Seconds since the stamp, by the server's clock; what never happened is as old as the stream."""
+    """Return the seconds since `stamp` by the server's clock; if it is unset, the stream's age."""
     if not stamp or stamp.startswith("0001-"):
         stamp = info.get("created", "")
     return (unix_time(info.get("ts")) or time.time()) - unix_time(stamp)
@@ -321,7 +340,7 @@ def _age(info: dict[str, Any], stamp: str | None) -> float:
     example="%js stream gaps ORDERS",
     records="",
     why="With deleted_details in the request, the info names the sequences that are empty.",
-    wire=lambda line: ask(f"STREAM.INFO.{named(line)}", {"deleted_details": True}),
+    wire=lambda context: ask(f"STREAM.INFO.{named(context)}", {"deleted_details": True}),
 )
 @click.argument("stream", required=False)
 @switch("--force", "-f", help="accepted: nothing is ever asked")
@@ -331,30 +350,30 @@ async def gaps(context: Context, stream: str | None, force: bool, progress: bool
     """List the sequences between the first and the last message that are empty."""
     async with context.jetstream() as api:
         info = await info_of(api, stream, context.all, deleted_details=True)
-    found = list(runs(info.state.deleted))
-    made = Gaps(
+    ranges = list(runs(info.state.deleted))
+    result = Gaps(
         "",
         ["First", "Last", "Messages"],
-        [[f"{a:,}", f"{b:,}", f"{b - a + 1:,}"] for a, b in found],
-        [{"name": str(a), "first": a, "last": b, "messages": b - a + 1} for a, b in found],
+        [[f"{a:,}", f"{b:,}", f"{b - a + 1:,}"] for a, b in ranges],
+        [{"name": str(a), "first": a, "last": b, "messages": b - a + 1} for a, b in ranges],
         empty=f"Stream {info.name} has no gaps",
     )
-    missing = info.state.num_deleted - sum(b - a + 1 for a, b in found)
+    missing = info.state.num_deleted - sum(b - a + 1 for a, b in ranges)
     if missing > 0:
-        made.notes.append(f"{missing:,} more were removed; the server does not say which.")
-    return made
+        result.notes.append(f"{missing:,} more were removed; the server does not say which.")
+    return result
 
 
 class Gaps(Listing):
-    """Gaps: each has `.first`, `.last` and `.messages`."""
+    """A table of a stream's gaps; each entry has `.first`, `.last` and `.messages`."""
 
     def cli_json(self) -> Any:
-        """Pairs of the first and the last sequence."""
+        """Return a [first sequence, last sequence] pair per gap."""
         return [[gap["first"], gap["last"]] for gap in self.facts]
 
 
 def runs(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
-    """Consecutive numbers as (first, last)."""
+    """Yield (first, last) for each run of consecutive numbers, in ascending order."""
     first = last = None
     for n in sorted(numbers):
         if last is not None and n == last + 1:
@@ -368,35 +387,37 @@ def runs(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
 
 
 class Bars(Info):
-    """Bars of text: how full a stream is, and its subjects."""
+    """The result of `stream graph`: text bars of a stream's usage and of its largest subjects."""
 
     known = STREAM_INFO
 
-    def __init__(self, facts: dict[str, Any], subjects: dict[str, int]) -> None:
-        super().__init__(facts)
+    def __init__(self, info: dict[str, Any], subjects: dict[str, int]) -> None:
+        super().__init__(info)
         self.subjects = subjects
 
     @property
     def title(self) -> str:
-        """The stream."""
+        """The heading, which names the stream."""
         return f"Stream {one_line(self.config.name)}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Against its limits; the largest subjects."""
+        """Return two sections of bars: usage against each limit, and the ten subjects with most messages."""
         config, state = self.config, self.state
         limits: Pairs = []
-        for name, used, most, show in (
+        for name, used, maximum, show in (
             ("Messages", state.messages, config.max_msgs, "{:,}".format),
             ("Bytes", state.bytes, config.max_bytes, size),
             ("Consumers", state.consumer_count, config.max_consumers, "{:,}".format),
         ):
-            said = (
-                f"{show(used)} of {show(most)}  {bar(used, most)}" if most > 0 else f"{show(used)}, no limit"
+            text = (
+                f"{show(used)} of {show(maximum)}  {bar(used, maximum)}"
+                if maximum > 0
+                else f"{show(used)}, no limit"
             )
-            limits.append((name, said))
-        top = sorted(self.subjects.items(), key=lambda one: (-one[1], one[0]))[:10]
-        most = max((n for _, n in top), default=0)
-        pairs = [(one_line(s, 40), f"{bar(n, most)} {n:,}") for s, n in top]
+            limits.append((name, text))
+        top = sorted(self.subjects.items(), key=lambda item: (-item[1], item[0]))[:10]
+        maximum = max((n for _, n in top), default=0)
+        pairs = [(one_line(s, 40), f"{bar(n, maximum)} {n:,}") for s, n in top]
         return {"Limits": limits, "Messages of each subject": pairs}
 
 
@@ -405,7 +426,7 @@ class Bars(Info):
     example="%js stream graph ORDERS",
     records="",
     why="The info of the stream with its subjects; the bars are drawn here.",
-    wire=lambda line: ask(f"STREAM.INFO.{named(line)}", {"subjects_filter": ">"}),
+    wire=lambda context: ask(f"STREAM.INFO.{named(context)}", {"subjects_filter": ">"}),
 )
 @click.argument("stream", required=False)
 async def graph(context: Context, stream: str | None) -> Result:
