@@ -1,10 +1,11 @@
 """The JetStream views of an attached NATS, drawn from counters alone.
 
-In a lab these views draw single messages. Here none is read, and there may be thousands of consumers: so
-they share one state and one picture, and each is a function from the state to a sheet of ranked rows.
+In a lab these views draw individual messages. Here no message is read and there may be thousands of
+consumers, so the views share one state and one layout. Each is a function from the state to a Sheet of
+ranked rows.
 
     state.streams["SHOP.ORDERS"]              see natslab/tape/counters.py
-    state.consumers["SHOP.ORDERS.billing"]    those that the view is about
+    state.consumers["SHOP.ORDERS.billing"]    only those that the view needs
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ SHEETS: dict[str, Callable[[state.State], Sheet]] = {
 
 
 class CounterView:
-    """Stands in for the module of the view `name`, by the same contract."""
+    """A counter-based substitute for the view module `name`; it implements the view contract."""
 
     SOURCES = "seen in counters; no message is read"
     State = state.State
@@ -40,40 +41,41 @@ class CounterView:
         self.TITLE: str = load(name).TITLE
 
     def start(self, of: tuple[str, ...]) -> state.State:
-        """`of` as in a lab; a name may have a `*` in it, and its account before it."""
-        wanted = self.name in ("acks", "deadletters", "raft") or (self.name == "stream" and bool(of))
-        return state.State(of=of, with_consumers=wanted)
+        """Return an empty state. Filters work as in a lab, but may also use `*` and an account prefix."""
+        with_consumers = self.name in ("acks", "deadletters", "raft") or (self.name == "stream" and bool(of))
+        return state.State(of=of, with_consumers=with_consumers)
 
-    def stops(self, known: state.State) -> list[tuple[int, bool]]:
-        """A step goes from one round of reports to the next."""
-        return [(n, True) for n in known.rounds]
+    def stops(self, state: state.State) -> list[tuple[int, bool]]:
+        """Return (event number, True) for the end of each recent polling round."""
+        return [(n, True) for n in state.rounds]
 
-    def describe(self, known: state.State) -> tuple[str, str]:
-        """The sentence, and what counters cannot tell."""
-        sheet = self._sheet(known)
+    def describe(self, state: state.State) -> tuple[str, str]:
+        """Return the headline, and a note on what counters cannot show."""
+        sheet = self._sheet(state)
         return sheet.sentence, sheet.note
 
-    def table(self, known: state.State) -> Table:
-        """More rows than the picture has room for."""
-        return self._sheet(known).table()
+    def table(self, state: state.State) -> Table:
+        """Return the view's table, which lists more rows than the scene draws."""
+        return self._sheet(state).table()
 
     def draw(self, known: state.State) -> Scene:
-        """The picture."""
+        """Return the scene: the headline and the highest-ranked rows."""
         sheet = self._sheet(known)
         scene = blank(known, self.name, self.TITLE, self.SOURCES, sheet.sentence, sheet.note)
         scene.width = known.width
         picture.draw(scene, sheet, known.scrape.gaps if sheet.rows else [])
         return scene
 
-    def _sheet(self, known: state.State) -> Sheet:
-        if not known.rounds:
+    def _sheet(self, state: state.State) -> Sheet:
+        """Return this view's sheet; missing reports or a doctor's finding replace its headline."""
+        if not state.rounds:
             return Sheet("The first reports are on their way.")
-        sheet = SHEETS[self.name](known)
+        sheet = SHEETS[self.name](state)
         if not sheet.rows:
-            sheet.note = next(iter(known.scrape.gaps), sheet.note)
-            if not known.scrape.complete:
+            sheet.note = next(iter(state.scrape.gaps), sheet.note)
+            if not state.scrape.complete:
                 sheet.sentence = "There is no report to draw from."
-        elif not known.scrape.complete:
+        elif not state.scrape.complete:
             sheet.sentence = "Reports are missing: this is what was said last."
         elif (first := next((row for row in sheet.rows if row.alarm), None)) and first.finding:
             name = short_name(first.name, 24)

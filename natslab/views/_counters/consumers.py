@@ -1,4 +1,4 @@
-"""Consumers from counters: where each stands in its stream, its backlog, and what it has given up."""
+"""Consumer sheets built from counters: position in the stream, backlog and exhausted messages."""
 
 from __future__ import annotations
 
@@ -28,125 +28,145 @@ LEGEND = {
 
 
 def acks(state: State) -> Sheet:
-    """Ack floor, last delivery and backlog of each consumer."""
-    found, unseen = state.chosen(), _unseen(state)
-    if not found:
-        return unreported("consumer", state.of, unseen)
-    pending, due = sum(one.num_ack_pending for one in found), sum(one.num_pending for one in found)
+    """Return the sheet of the acks view: each consumer's ack floor, last delivery and backlog."""
+    consumers, missing = state.chosen(), _unseen(state)
+    if not consumers:
+        return unreported("consumer", state.of, missing)
+    pending, unprocessed = sum(c.num_ack_pending for c in consumers), sum(c.num_pending for c in consumers)
     note = "Counters do not tell which messages are pending, who has them, or what was a nak."
-    sheet = Sheet("", unseen or note, legend=LEGEND)
-    add(state, found, sheet)
-    waits, many = f"{count_of(pending, 'ack')} pending, {amount(due)} unprocessed", len(found) > 1
+    sheet = Sheet("", missing or note, legend=LEGEND)
+    add(state, consumers, sheet)
+    backlog, many = (
+        f"{count_of(pending, 'ack')} pending, {amount(unprocessed)} unprocessed",
+        len(consumers) > 1,
+    )
     order = many and "those in trouble first, then by backlog"
-    sheet.total = phrase(count_of(len(found), "consumer"), waits, order)
-    first = min(found, key=lambda consumer: _urgency(state, consumer))
+    sheet.total = phrase(count_of(len(consumers), "consumer"), backlog, order)
+    first = min(consumers, key=lambda consumer: _urgency(state, consumer))
     name = short_name(own(first.name))
-    said = f"{f'{amount(len(found))} consumers have' if many else f'{name} has'} {waits}."
-    if unled := sum(not one.leader for one in found):
-        sheet.sentence = f"No leader answers for {name}{' and others' if unled > 1 else ''}."
+    headline = f"{f'{amount(len(consumers))} consumers have' if many else f'{name} has'} {backlog}."
+    if leaderless := sum(not c.leader for c in consumers):
+        sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
     elif _blocked(first):
         sheet.sentence = f"{name} is at max_ack_pending: nothing new goes out until an ack comes."
     else:
-        sheet.sentence = fitting(said, f"{waits}.")
+        sheet.sentence = fitting(headline, f"{backlog}.")
     return sheet
 
 
 def add(state: State, found: list[Consumer], sheet: Sheet) -> None:
-    """Rows for these consumers, the most urgent first."""
-    sheet.rank(found, lambda consumer: _urgency(state, consumer), lambda one: _position(state, one))
+    """Append a position row for each consumer to `sheet`, most urgent first."""
+    sheet.rank(found, lambda consumer: _urgency(state, consumer), lambda consumer: _position(state, consumer))
 
 
 def _unseen(state: State) -> str:
-    streams = [one for name, one in state.streams.items() if named(name, state.of[:1])]
-    known = sum(one.consumer_count for one in streams) <= len(state.consumers)
-    if known and all(one.counted for one in streams):
+    """Return a note if the selected streams have consumers that were not reported, else ""."""
+    streams = [stream for name, stream in state.streams.items() if named(name, state.of[:1])]
+    complete = sum(stream.consumer_count for stream in streams) <= len(state.consumers)
+    if complete and all(stream.counted for stream in streams):
         return ""
     return "Not every stream has told of all its consumers."
 
 
-def _blocked(one: Consumer) -> bool:
-    return 0 < one.max_ack_pending <= one.num_ack_pending and one.num_pending > 0 and not one.paused
+def _blocked(consumer: Consumer) -> bool:
+    """Return whether an unpaused consumer is at max_ack_pending while more messages wait."""
+    return (
+        0 < consumer.max_ack_pending <= consumer.num_ack_pending
+        and consumer.num_pending > 0
+        and not consumer.paused
+    )
 
 
 def _urgency(state: State, consumer: Consumer) -> tuple[bool, bool, bool, int, str]:
+    """Return a consumer's sort key: leaderless first, then blocked, with a finding, largest backlog."""
     backlog = consumer.num_pending + consumer.num_ack_pending
     healthy = consumer.name not in state.troubles
     return bool(consumer.leader), not _blocked(consumer), healthy, -backlog, consumer.name
 
 
-def _row(state: State, one: Consumer) -> Row:
-    stream = parent(one.name)
-    kind = phrase(one.paused and "paused", f"on {own(stream)} {state.where(stream)}".strip())
-    return Row(f"consumer/{one.name}", own(one.name), kind)
+def _row(state: State, consumer: Consumer) -> Row:
+    """Return a row with only the consumer's key, name, stream and paused status filled in."""
+    stream = parent(consumer.name)
+    kind = phrase(consumer.paused and "paused", f"on {own(stream)} {state.where(stream)}".strip())
+    return Row(f"consumer/{consumer.name}", own(consumer.name), kind)
 
 
-def _position(state: State, one: Consumer) -> Row:
-    stream = state.streams.get(parent(one.name)) or Stream(name="")  # a tape may be cut within a round
-    floor, delivered = one.position or (stream.last_seq, stream.last_seq)
+def _position(state: State, consumer: Consumer) -> Row:
+    """Return a consumer's row, with a bar of its settled, exhausted, in-flight and remaining messages."""
+    stream = state.streams.get(parent(consumer.name)) or Stream(name="")  # a tape may be cut mid-round
+    floor, delivered = consumer.position or (stream.last_seq, stream.last_seq)
     begin = max(0, stream.first_seq - 1)
     reached = max(begin, delivered)
-    settled = max(begin, floor) if one.num_ack_pending else reached
-    row, dead = _row(state, one), _given_up(one)
+    settled = max(begin, floor) if consumer.num_ack_pending else reached
+    row, dead = _row(state, consumer), _given_up(consumer)
     row.bar = [
         (settled - begin - dead, DONE),
         (dead, DEAD),
         (reached - settled, FLIGHT),
-        (max(one.num_pending, stream.last_seq - reached), KEPT if one.num_pending else ROOM),
+        (max(consumer.num_pending, stream.last_seq - reached), KEPT if consumer.num_pending else ROOM),
     ]
     row.left = f"ack floor {amount(floor)} · delivered {amount(delivered)}"
     if dead:
         row.right = f"at least {amount(dead)} given up"
-    elif one.num_redelivered:
-        row.right = f"{amount(one.num_redelivered)} redelivered"
-    elif one.last_ack:
-        row.timed = f"last ack {state.since(one.last_ack)} ago"
-    row.alarm = _blocked(one)
-    row.figure = f"{amount(one.num_pending)} unprocessed"
-    if one.num_ack_pending and one.max_ack_pending:
-        row.gauge = one.num_ack_pending / one.max_ack_pending
-        row.more = f"{amount(one.num_ack_pending)} of {count_of(one.max_ack_pending, 'ack')} pending"
-    elif one.num_ack_pending:
-        row.more = f"{count_of(one.num_ack_pending, 'ack')} pending"
-    elif not one.num_pending:
+    elif consumer.num_redelivered:
+        row.right = f"{amount(consumer.num_redelivered)} redelivered"
+    elif consumer.last_ack:
+        row.timed = f"last ack {state.since(consumer.last_ack)} ago"
+    row.alarm = _blocked(consumer)
+    row.figure = f"{amount(consumer.num_pending)} unprocessed"
+    if consumer.num_ack_pending and consumer.max_ack_pending:
+        row.gauge = consumer.num_ack_pending / consumer.max_ack_pending
+        row.more = (
+            f"{amount(consumer.num_ack_pending)} of {count_of(consumer.max_ack_pending, 'ack')} pending"
+        )
+    elif consumer.num_ack_pending:
+        row.more = f"{count_of(consumer.num_ack_pending, 'ack')} pending"
+    elif not consumer.num_pending:
         row.figure = "caught up"
-    return row.dated(state, one)
+    return row.dated(state, consumer)
 
 
 def deadletters(state: State) -> Sheet:
-    """Consumers that can give up, or that deliver again."""
+    """Return the sheet of the deadletters view: consumers that have max_deliver or redeliveries."""
     note = "There may be more: only advisories name what is given up or terminated, and they are not read."
-    found = [one for one in state.chosen() if one.max_deliver or one.num_redelivered]
-    if not found:
+    consumers = [c for c in state.chosen() if c.max_deliver or c.num_redelivered]
+    if not consumers:
         return unreported("redelivery and no max_deliver", state.of, _unseen(state) or note)
-    dead, most = sum(map(_given_up, found)), max(one.num_redelivered for one in found)
-    least = f"{count_of(dead, 'message')} given up"
+    dead, scale = sum(map(_given_up, consumers)), max(c.num_redelivered for c in consumers)
+    given_up = f"{count_of(dead, 'message')} given up"
     sheet = Sheet(
-        f"The counters show at least {least}." if dead else "The counters prove no dead letter.", note
+        f"The counters show at least {given_up}." if dead else "The counters prove no dead letter.", note
     )
     sheet.total = phrase(
-        f"{count_of(len(found), 'consumer')} with max_deliver or redeliveries", dead and f"at least {least}"
+        f"{count_of(len(consumers), 'consumer')} with max_deliver or redeliveries",
+        dead and f"at least {given_up}",
     )
     sheet.legend = {DEAD: "given up", RETRY: "redelivered, and not acked"}
     sheet.rank(
-        found,
-        lambda one: (-_given_up(one), -one.num_redelivered, one.name),
-        lambda one: _letters(state, one, most),
+        consumers,
+        lambda c: (-_given_up(c), -c.num_redelivered, c.name),
+        lambda c: _letters(state, c, scale),
     )
     return sheet
 
 
-def _given_up(one: Consumer) -> int:
-    """A lower bound: what is given up stays in num_redelivered, and leaves num_ack_pending."""
-    return max(0, one.num_redelivered - one.num_ack_pending) if one.max_deliver else 0
+def _given_up(consumer: Consumer) -> int:
+    """Return a lower bound on the messages that reached max_deliver; 0 if there is no such limit.
+
+    An exhausted message stays in num_redelivered but leaves num_ack_pending.
+    """
+    return max(0, consumer.num_redelivered - consumer.num_ack_pending) if consumer.max_deliver else 0
 
 
-def _letters(state: State, one: Consumer, most: int) -> Row:
-    row, dead = _row(state, one), _given_up(one)
-    row.bar = [(dead, DEAD), (one.num_redelivered - dead, RETRY), (most - one.num_redelivered, "")]
-    row.left = f"{amount(one.num_redelivered)} redelivered · {count_of(one.num_ack_pending, 'ack')} pending"
+def _letters(state: State, consumer: Consumer, scale: int) -> Row:
+    """Return a consumer's row with a bar of exhausted and redelivered messages; `scale` fills the bar."""
+    row, dead = _row(state, consumer), _given_up(consumer)
+    row.bar = [(dead, DEAD), (consumer.num_redelivered - dead, RETRY), (scale - consumer.num_redelivered, "")]
+    pending = count_of(consumer.num_ack_pending, "ack")
+    row.left = f"{amount(consumer.num_redelivered)} redelivered · {pending} pending"
     row.figure = f"at least {amount(dead)} given up" if dead else "none proven"
-    if one.max_deliver:
-        row.more = f"max_deliver {one.max_deliver}"
+    if consumer.max_deliver:
+        row.more = f"max_deliver {consumer.max_deliver}"
     else:
-        row.more = "no max_deliver: never gives up" if one.configured else "limits are not known yet"
-    return row.dated(state, one)
+        row.more = "no max_deliver: never gives up" if consumer.configured else "limits are not known yet"
+    return row.dated(state, consumer)

@@ -1,4 +1,4 @@
-"""Mirrors and sources from counters: how far each copy is behind, and how old its newest message is."""
+"""The mirrors sheet built from counters: each copy's lag and the age of its newest message."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ from natslab.views._counters.state import State, named
 
 
 class Link(NamedTuple):
-    """A copy and one of its origins; `upstream` is that stream, where it is reported too."""
+    """A mirroring or sourcing stream (`copy`) and its origin at index `number`.
+
+    `upstream` is the origin stream's own report, or None if it was not reported.
+    """
 
     copy: Stream
     number: int
@@ -21,20 +24,23 @@ class Link(NamedTuple):
 
     @property
     def end(self) -> int | None:
-        """The origin's last sequence, if the copy is to reach just that."""
-        same = self.origin.mirror and not self.origin.filters
-        return self.upstream.last_seq if same and self.upstream and self.upstream.leader else None
+        """The origin's last sequence, for an unfiltered mirror whose origin has a leader; else None."""
+        exact = self.origin.mirror and not self.origin.filters
+        return self.upstream.last_seq if exact and self.upstream and self.upstream.leader else None
 
     @property
     def behind(self) -> int:
-        """`lag` says 0 behind a slow line, where the two ends still differ."""
+        """The number of messages by which the copy trails its origin.
+
+        Over a slow link the server reports a `lag` of 0, so the last sequences are compared too if possible.
+        """
         if self.end is None or self.upstream is None:
             return self.origin.lag
         return max(self.origin.lag, min(self.upstream.messages, self.end - self.copy.last_seq))
 
 
 def mirrors(state: State) -> Sheet:
-    """A row for each origin of each copy."""
+    """Return the sheet of the mirrors view: one row for each origin of each mirror or sourcing stream."""
     links = [
         Link(copy, i, origin, state.streams.get(origin.name))
         for copy in state.streams.values()
@@ -49,15 +55,15 @@ def mirrors(state: State) -> Sheet:
     )
     copy, origin = short_name(own(first.copy.name)), short_name(first.origin.stream)
     if not first.copy.leader:
-        said = f"No leader answers for {copy}: how far it is now is not known."
+        headline = f"No leader answers for {copy}: how far it is now is not known."
     elif first.origin.error:
-        said = f"{copy} copies nothing from {origin}."
+        headline = f"{copy} copies nothing from {origin}."
     else:
-        said = (
+        headline = (
             f"{copy} is {amount(first.behind)} behind {origin}." if first.behind else "No copy reports a lag."
         )
     sheet = Sheet(
-        said, "Behind a slow line a copy may report no lag: the age of its newest message tells more."
+        headline, "Behind a slow line a copy may report no lag: the age of its newest message tells more."
     )
     sheet.total = phrase(count_of(count, "mirror"), count_of(len(links) - count, "source"))
     sheet.legend = {KEPT: "kept by the copy", LACKING: "not copied yet"}
@@ -66,15 +72,17 @@ def mirrors(state: State) -> Sheet:
 
 
 def _urgency(state: State, link: Link) -> tuple[bool, bool, bool, int, str]:
+    """Return a link's sort key: leaderless first, then failing, with a finding, furthest behind."""
     healthy = link.copy.name not in state.troubles
     return bool(link.copy.leader), not link.origin.error, healthy, -link.behind, link.copy.name
 
 
 def _row(state: State, link: Link) -> Row:
+    """Return a link's row: a bar of copied and missing messages, the lag and the newest copy's age."""
     copy, origin = link.copy, link.origin
-    near = parent(origin.name) == parent(copy.name)
-    whose = origin.stream if near else origin.name or f"imported {origin.stream}"
-    kind = phrase(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {whose}")
+    same_account = parent(origin.name) == parent(copy.name)
+    origin_name = origin.stream if same_account else origin.name or f"imported {origin.stream}"
+    kind = phrase(state.where(copy.name), f"{'mirrors' if origin.mirror else 'sources'} {origin_name}")
     row = Row(f"link/{copy.name}/{link.number}", own(copy.name), kind, alarm=bool(origin.error))
     row.bar = [(copy.messages, KEPT), (link.behind, LACKING)]
     kept = f"at {amount(copy.last_seq)}" if origin.mirror else f"keeps {amount(copy.messages)} in all"
@@ -83,11 +91,11 @@ def _row(state: State, link: Link) -> Row:
         row.more = f"origin at {amount(link.upstream.last_seq)}"
     else:
         row.more = "origin not seen"
-    level = "no lag reported" if link.end != copy.last_seq else "caught up"
+    no_lag = "no lag reported" if link.end != copy.last_seq else "caught up"
     row.figure = (
-        "copies nothing" if origin.error else f"{amount(link.behind)} behind" if link.behind else level
+        "copies nothing" if origin.error else f"{amount(link.behind)} behind" if link.behind else no_lag
     )
-    if copy.messages:  # a mirror keeps the time of the original, a source takes its own
+    if copy.messages:  # a mirror keeps the original timestamp; a source sets a new one
         age = state.since(copy.last_ts)
         row.timed = f"newest copy is {age} old" if origin.mirror else f"last stored {age} ago"
     return row.dated(state, copy)

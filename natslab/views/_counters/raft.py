@@ -1,4 +1,4 @@
-"""RAFT groups from their leaders' reports: who leads, and which replicas are current."""
+"""The RAFT sheet built from leaders' reports: who leads each group, and which replicas are current."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from natslab.views._counters.sheet import DEAD, DONE, LACKING, RETRY, USED, Row,
 from natslab.views._counters.state import State, named
 
 LEGEND = {USED: "leader", DONE: "current", RETRY: "not current", DEAD: "unheard", LACKING: "not known"}
-LEADERS = 9  # servers whose share is told
+LEADERS = 9  # servers whose number of leaderships is listed
 
 
 def raft(state: State) -> Sheet:
-    """The meta group, and streams and consumers with more than one replica."""
+    """Return the sheet of the raft view: the meta group, and all replicated streams and consumers."""
     meta = state.scrape.meta if state.of in ((), ("meta",)) else []
-    streams = [one for name, one in state.streams.items() if not state.of[1:] and named(name, state.of)]
+    streams = [stream for name, stream in state.streams.items() if not state.of[1:] and named(name, state.of)]
     groups = [
         *meta,
         *filter(_replicated, (*streams, *state.chosen())),
@@ -26,21 +26,21 @@ def raft(state: State) -> Sheet:
         note = "A single replica needs none. Only the system account is told of the meta group."
         return unreported("RAFT group", state.of, note)
     sheet = Sheet("", "These are the leaders' reports: terms, votes and logs are not seen.", legend=LEGEND)
-    sheet.rank(groups, _urgency, lambda one: _row(state, one))
-    leads = Counter(one.leader for one in groups)
-    unled, short = leads.pop("", 0), sum(bool(one.leader and (one.lagging or one.unheard)) for one in groups)
-    most = sorted(leads.items(), key=lambda pair: (-pair[1], pair[0]))[:LEADERS]
+    sheet.rank(groups, _urgency, lambda group: _row(state, group))
+    leads = Counter(group.leader for group in groups)
+    leaderless, degraded = leads.pop("", 0), sum(bool(g.leader and (g.lagging or g.unheard)) for g in groups)
+    top_leaders = sorted(leads.items(), key=lambda pair: (-pair[1], pair[0]))[:LEADERS]
     count = count_of(len(groups), "group")
     sheet.total = phrase(
         count,
-        unled and f"{amount(unled)} without a leader",
-        short and f"{amount(short)} short of a replica",
-        *(f"{short_name(name)} leads {amount(n)}" for name, n in most),
+        leaderless and f"{amount(leaderless)} without a leader",
+        degraded and f"{amount(degraded)} short of a replica",
+        *(f"{short_name(name)} leads {amount(n)}" for name, n in top_leaders),
     )
-    if unled:
-        sheet.sentence = f"No leader answers for {amount(unled)} of {count}."
-    elif short:
-        sheet.sentence = f"In {amount(short)} of {count} a replica is not current."
+    if leaderless:
+        sheet.sentence = f"No leader answers for {amount(leaderless)} of {count}."
+    elif degraded:
+        sheet.sentence = f"In {amount(degraded)} of {count} a replica is not current."
     elif len(groups) == 1:
         leader, name = short_name(groups[0].leader), short_name(sheet.rows[0].name)
         sheet.sentence = f"{leader} leads {name}, and every replica is current."
@@ -49,39 +49,51 @@ def raft(state: State) -> Sheet:
     return sheet
 
 
-def _replicated(one: Group) -> bool:
-    """Or it may be: of a stream that was never reported no member is known."""
-    return len(one.members) != 1
+def _replicated(group: Group) -> bool:
+    """Return whether a group has several members, or none known because it was never reported."""
+    return len(group.members) != 1
 
 
-def _urgency(one: Group) -> tuple[bool, int, int, int, str]:
-    behind = len(one.lagging) + sum(one.lagging.values())
-    return bool(one.leader), -len(one.unheard), -behind, (Group, Stream, Consumer).index(type(one)), one.name
+def _urgency(group: Group) -> tuple[bool, int, int, int, str]:
+    """Return a group's sort key: leaderless first, then by unreachable followers, lag and kind."""
+    behind = len(group.lagging) + sum(group.lagging.values())
+    return (
+        bool(group.leader),
+        -len(group.unheard),
+        -behind,
+        (Group, Stream, Consumer).index(type(group)),
+        group.name,
+    )
 
 
-def _look(one: Group, server: str) -> str:
-    if not one.leader:
+def _look(group: Group, server: str) -> str:
+    """Return the style classes for a server in a group: leader, current, lagging, silent or unknown."""
+    if not group.leader:
         return LACKING
-    if server == one.leader:
+    if server == group.leader:
         return USED
-    return DEAD if server in one.unheard else RETRY if server in one.lagging else DONE
+    return DEAD if server in group.unheard else RETRY if server in group.lagging else DONE
 
 
-def _row(state: State, one: Group) -> Row:
-    if isinstance(one, Consumer):
-        kind = f"consumer on {own(parent(one.name))} {state.where(parent(one.name))}"
-        row = Row(f"consumer/{one.name}", own(one.name), kind.strip())
-    elif isinstance(one, Stream):
-        row = Row(f"stream/{one.name}", own(one.name), f"stream {state.where(one.name)}".strip())
+def _row(state: State, group: Group) -> Row:
+    """Return a RAFT group's row: its members, leader and quorum, with an alarm if quorum is lost."""
+    if isinstance(group, Consumer):
+        kind = f"consumer on {own(parent(group.name))} {state.where(parent(group.name))}"
+        row = Row(f"consumer/{group.name}", own(group.name), kind.strip())
+    elif isinstance(group, Stream):
+        row = Row(f"stream/{group.name}", own(group.name), f"stream {state.where(group.name)}".strip())
     else:
-        row = Row(f"meta/{one.name}.", "meta", f"domain {one.name}" if one.name else "JetStream itself")
-    servers = sorted(one.members, key=natural)
-    row.members = [(name, _look(one, name)) for name in servers]
-    if one.leader:
-        lags = {name: f"{amount(n)} behind" if n else "not current" for name, n in one.lagging.items()}
-        late = lags | dict.fromkeys(one.unheard, "unheard")
+        row = Row(f"meta/{group.name}.", "meta", f"domain {group.name}" if group.name else "JetStream itself")
+    servers = sorted(group.members, key=natural)
+    row.members = [(name, _look(group, name)) for name in servers]
+    if group.leader:
+        lags = {name: f"{amount(n)} behind" if n else "not current" for name, n in group.lagging.items()}
+        late = lags | dict.fromkeys(group.unheard, "unheard")
         current, quorum = len(servers) - len(late), len(servers) // 2 + 1
-        row.left = phrase(*(f"{name} is {how}" for name, how in sorted(late.items())))
-        row.figure, row.more = f"{one.leader} leads", f"{current} of {len(servers)} current, quorum {quorum}"
-        row.alarm = len(servers) - len(one.unheard) < quorum
-    return row.dated(state, one)
+        row.left = phrase(*(f"{name} is {status}" for name, status in sorted(late.items())))
+        row.figure, row.more = (
+            f"{group.leader} leads",
+            f"{current} of {len(servers)} current, quorum {quorum}",
+        )
+        row.alarm = len(servers) - len(group.unheard) < quorum
+    return row.dated(state, group)

@@ -1,4 +1,4 @@
-"""A sheet: what a view has to say from counters, as rows that picture and table are both made of."""
+"""Sheets: the content of a counter-based view, as rows from which both scene and table are built."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from natslab.tape.counters import Group
 from natslab.views._contract import Table
 from natslab.views._counters.state import State
 
-DRAWN, LISTED = 10, 100  # rows in the picture, and in the table
+DRAWN, LISTED = 10, 100  # rows in the scene, and in the table
 
-#: The looks of a part of a bar, or of a member of a group.
+#: Style classes for bar segments and RAFT members.
 KEPT, USED, ROOM, LACKING = "edge stored base-panel2", "fill ink2", "fill hair", "ghost"
 DONE, FLIGHT, RETRY, DEAD = "fill done", "fill flight", "fill retry", "fill dead"
 
@@ -23,45 +23,52 @@ T = TypeVar("T")
 
 @dataclass
 class Row:
-    """Three columns of two lines: name over kind, a bar or members over captions, figure over more."""
+    """One row of a sheet, in three columns of two lines each.
+
+    `name` is above `kind`, `bar` or `members` above the `left` and `right` captions, `figure` above `detail`.
+    """
 
     key: str
     name: str
     kind: str = ""
     figure: str = ""
     more: str = ""
-    bar: list[tuple[float, str]] = field(default_factory=list)  # amount and look; no look: a gap
-    members: list[tuple[str, str]] = field(default_factory=list)  # server and look
+    bar: list[tuple[float, str]] = field(default_factory=list)  # (size, style); no style leaves a gap
+    members: list[tuple[str, str]] = field(default_factory=list)  # (server, style)
     left: str = ""
     right: str = ""
     timed: str = (
-        ""  # an age or a rate: drawn where `right` is not, and kept out of text, so that outputs compare
+        # An age or a rate, drawn if `right` is empty. It is left out of text so that outputs are comparable.
+        ""
     )
-    gauge: float | None = None  # how much is used of the limit that `more` names
+    gauge: float | None = None  # used fraction of the limit that `detail` names
     alarm: bool = False
     faded: bool = False
-    finding: str = ""  # the doctor's sentence, where the row's own figures raise no alarm
+    finding: str = ""  # the doctor's message, if the row's own numbers raise no alarm
 
-    def dated(self, state: State, one: Group) -> Row:
-        """The same, marked if the doctor reports it, or if its figures are not of the newest round."""
-        if not self.alarm and (finding := state.troubles.get(one.name)):
+    def dated(self, state: State, group: Group) -> Row:
+        """Flag this row in place if `group` has a finding, a stale report or no leader; return it."""
+        if not self.alarm and (finding := state.troubles.get(group.name)):
             self.alarm, self.more, self.finding = True, finding.rule, finding.sentence
-        if one.stale:
-            self.right, self.timed = "", f"as of {state.since(one.stale)} ago"
+        if group.stale:
+            self.right, self.timed = "", f"as of {state.since(group.stale)} ago"
             self.kind = phrase("old report", self.kind)
-        if not one.leader:
+        if not group.leader:
             self.alarm, self.faded, self.figure = True, True, "no word from a leader"
         return self
 
     def cells(self) -> list[str]:
-        """Its row of the table."""
+        """Return the row's five table cells as plain text of at most 160 characters each."""
         middle = phrase(", ".join(name for name, _ in self.members), self.left, self.right)
         return [plain(text)[:160] for text in (self.name, self.kind, middle, self.figure, self.more)]
 
 
 @dataclass
 class Sheet:
-    """`total` sums up all that there is, and says how rows are ranked; `legend` has a word for each look."""
+    """The content of a counter-based view: headline, note and ranked rows.
+
+    `total` summarises all entities and says how rows are ranked. `legend` maps each style to its label.
+    """
 
     sentence: str
     note: str = ""
@@ -70,13 +77,13 @@ class Sheet:
     unlisted: int = 0
     legend: dict[str, str] = field(default_factory=dict)
 
-    def rank(self, things: list[T], by: Callable[[T], Any], row: Callable[[T], Row]) -> None:
-        """Add rows for the first of `things`, and count the rest."""
-        self.rows += map(row, heapq.nsmallest(LISTED, things, key=by))
-        self.unlisted += max(0, len(things) - LISTED)
+    def rank(self, entities: list[T], key: Callable[[T], Any], make_row: Callable[[T], Row]) -> None:
+        """Append rows for the first MAX_LISTED entities in `key` order; add the rest to `unlisted`."""
+        self.rows += map(make_row, heapq.nsmallest(LISTED, entities, key=key))
+        self.unlisted += max(0, len(entities) - LISTED)
 
     def table(self) -> Table:
-        """The total, then the rows."""
+        """Return the sheet as a table: a row with the total, if any, then all listed rows."""
         rows = [row.cells() for row in self.rows]
         keys = [row.key if i < DRAWN else "more" for i, row in enumerate(self.rows)]
         if rows and self.total:
@@ -86,11 +93,11 @@ class Sheet:
 
 
 def phrase(*parts: object) -> str:
-    """Those of the parts that say something, in a line."""
+    """Join the truthy parts with " · "."""
     return " · ".join(str(part) for part in parts if part)
 
 
-def unreported(what: str, words: Iterable[str], note: str = "") -> Sheet:
-    """The sheet without rows."""
-    asked = short_name(" ".join(words), 24)
-    return Sheet(f"The reports have no {what}{f' for {asked}' if asked else ''}.", note)
+def unreported(noun: str, filters: Iterable[str], note: str = "") -> Sheet:
+    """Return a sheet without rows whose headline says that no `noun` was reported for `filters`."""
+    query = short_name(" ".join(filters), 24)
+    return Sheet(f"The reports have no {noun}{f' for {query}' if query else ''}.", note)

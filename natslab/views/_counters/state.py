@@ -1,4 +1,4 @@
-"""What is known of an attached NATS's JetStream: the counters of its newest round of reports."""
+"""The state of the counter-based views: an attached NATS's JetStream counters from the latest poll."""
 
 from __future__ import annotations
 
@@ -14,55 +14,60 @@ from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
 
-ROUNDS = 120  # whose ends are remembered; more than a player looks ahead
+ROUNDS = 120  # polling rounds remembered; more than a player looks ahead
 
 T = TypeVar("T")
 
 
 class State(ViewState, kw_only=True):
-    """Streams and consumers by their whole names."""
+    """The counters of streams and consumers, keyed by their full dotted names."""
 
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}
     scrape: Scrape = msgspec.field(default_factory=Scrape)
     troubles: dict[str, Finding] = {}  # the doctor's most urgent finding, by stream or consumer
-    rounds: list[int] = []  # the events that ended them
+    rounds: list[int] = []  # numbers of the events that ended each polling round
     with_consumers: bool = False
-    # A round counts when it is whole: a position is read against its stream's end. None: gone.
+    # Changes are staged until their round is complete, because a consumer's position is compared with its
+    # stream's last sequence. None means deleted.
     next_streams: dict[str, Stream | None] = {}
     next_consumers: dict[str, Consumer | None] = {}
 
     def where(self, stream: str) -> str:
-        """Account and domain of a stream, unless lines run there."""
+        """Return "in ACCOUNT[.DOMAIN]" for a full stream name, or "" if commands run in that account."""
         return "" if parent(stream) == self.scrape.home else f"in {parent(stream)}"
 
     def since(self, time: int) -> str:
-        """How long before the newest report that was."""
+        """Return the time from `time` (Unix seconds) to the latest report as text, e.g. "5 s" or "3 days"."""
         seconds = max(0, self.scrape.at - time)
         if seconds >= 2 * 86400:
             return f"{seconds // 86400} days"
         return lasting(seconds, hours=True) if seconds >= 10 else f"{seconds} s"
 
     def chosen(self) -> list[Consumer]:
-        """The consumers that `of` means, as a stream and then consumers of it."""
+        """Return the consumers that match the view's filters: a stream, then names of its consumers."""
         if not self.of:
             return list(self.consumers.values())
         return [
-            one
-            for name, one in self.consumers.items()
+            consumer
+            for name, consumer in self.consumers.items()
             if named(parent(name), self.of[:1]) and named(own(name), self.of[1:])
         ]
 
 
-def named(name: str, words: Sequence[str]) -> bool:
-    """Whether one of the words means it, by its own name or the whole one; no word means all."""
-    return not words or any(
-        fnmatchcase(name if "." in word else own(name), word.replace("[", "[[]")) for word in words
+def named(name: str, patterns: Sequence[str]) -> bool:
+    """Return whether any glob pattern matches the dotted `name`; True if there are no patterns.
+
+    A pattern with a dot is matched against the full name, any other against its last part.
+    """
+    return not patterns or any(
+        fnmatchcase(name if "." in pattern else own(name), pattern.replace("[", "[[]"))
+        for pattern in patterns
     )
 
 
 def fold(state: State, event: Event) -> None:
-    """Take in one event."""
+    """Apply an event to the state; counter reports take effect when their polling round ends."""
     fold_common(state, event)
     if not isinstance(event, Snap):
         return
@@ -81,9 +86,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _commit(changes: dict[str, T | None], table: dict[str, T]) -> None:
-    for name, one in changes.items():
-        if one is None:
+    """Apply the staged `changes` to `table`, where None deletes the entry, then clear `changes`."""
+    for name, entity in changes.items():
+        if entity is None:
             table.pop(name, None)
         else:
-            table[name] = one
+            table[name] = entity
     changes.clear()

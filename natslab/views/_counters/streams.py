@@ -1,4 +1,4 @@
-"""Streams, buckets and object stores from counters: how much each keeps, and how near it is to a limit."""
+"""Stream, bucket and object store sheets built from counters: size, and usage of limits."""
 
 from __future__ import annotations
 
@@ -14,17 +14,20 @@ from natslab.views._counters.state import State, named
 
 
 class Kind(NamedTuple):
-    """What a stream is used as."""
+    """How to present one kind of stream: plain, key-value bucket or object store.
+
+    `describe` returns a row's subtitle, and `note` says what counters cannot show.
+    """
 
     prefix: str
     noun: str
-    item: str  # what a message is to it
+    item: str  # its word for a message
     about: Callable[[Stream], str]
     unknown: str
 
 
 class Limit(NamedTuple):
-    """One limit of a stream, and the share of it that is used."""
+    """One limit of a stream: the fraction used, the setting's name and its formatted value."""
 
     share: float
     name: str
@@ -32,138 +35,159 @@ class Limit(NamedTuple):
 
 
 def stream(state: State) -> Sheet:
-    """All streams; of one also its limits and consumers."""
-    unknown = "Counters do not tell what a message says, or why one is gone."
-    return _sheet(state, Kind("", "stream", "message", _subjects, unknown))
+    """Return the sheet of the stream view; a single stream also gets its limits and consumers."""
+    note = "Counters do not tell what a message says, or why one is gone."
+    return _sheet(state, Kind("", "stream", "message", _subjects, note))
 
 
 def kv(state: State) -> Sheet:
-    """Key-value buckets."""
-    unknown = "Keys and values are not read. A deleted key counts for as long as its marker is kept."
-    return _sheet(state, Kind("KV_", "bucket", "revision", _keys, unknown))
+    """Return the sheet of the kv view: one row per key-value bucket."""
+    note = "Keys and values are not read. A deleted key counts for as long as its marker is kept."
+    return _sheet(state, Kind("KV_", "bucket", "revision", _keys, note))
 
 
 def objects(state: State) -> Sheet:
-    """Object stores."""
-    unknown = "Counters do not tell which objects there are, or whether they are whole."
-    return _sheet(
-        state, Kind("OBJ_", "object store", "message", lambda _: "chunks and meta records", unknown)
+    """Return the sheet of the objects view: one row per object store."""
+    note = "Counters do not tell which objects there are, or whether they are whole."
+    return _sheet(state, Kind("OBJ_", "object store", "message", lambda _: "chunks and meta records", note))
+
+
+def _subjects(stream: Stream) -> str:
+    """Return a stream's subtitle: whether it is sealed, non-default retention, subjects or origins."""
+    inputs = " ".join(stream.subjects) or ", ".join(
+        f"copies {origin.stream}" for origin in stream.origins[:3]
     )
+    return phrase(stream.sealed and "sealed", stream.retention != "limits" and stream.retention, inputs)
 
 
-def _subjects(one: Stream) -> str:
-    fed = " ".join(one.subjects) or ", ".join(f"copies {origin.stream}" for origin in one.origins[:3])
-    return phrase(one.sealed and "sealed", one.retention != "limits" and one.retention, fed)
-
-
-def _keys(one: Stream) -> str:
-    history = one.max_msgs_per_subject
-    return phrase(count_of(one.num_subjects, "key"), history and f"history {history}")
+def _keys(stream: Stream) -> str:
+    """Return a bucket's subtitle, e.g. "3 keys · history 5"."""
+    history = stream.max_msgs_per_subject
+    return phrase(count_of(stream.num_subjects, "key"), history and f"history {history}")
 
 
 def _sheet(state: State, kind: Kind) -> Sheet:
-    words = [word.partition("/")[0] for word in state.of]  # of BUCKET/KEY
-    found = [
-        one
-        for name, one in state.streams.items()
-        if own(name).startswith(kind.prefix) and named(f"{parent(name)}.{_title(one, kind)}", words)
+    """Return the sheet for the streams of one kind that match the filters, unhealthy and large first."""
+    filters = [name.partition("/")[0] for name in state.of]  # a filter may be BUCKET/KEY
+    streams = [
+        s
+        for name, s in state.streams.items()
+        if own(name).startswith(kind.prefix) and named(f"{parent(name)}.{_title(s, kind)}", filters)
     ]
-    if not found:
-        return unreported(kind.noun, words)
+    if not streams:
+        return unreported(kind.noun, filters)
     sheet = Sheet("", kind.unknown, legend={KEPT: "kept, to scale by bytes"})
-    largest = max(one.bytes for one in found)
+    largest = max(s.bytes for s in streams)
     sheet.rank(
-        found,
-        lambda one: (
-            bool(one.leader),
-            not _refuses(one),
-            one.name not in state.troubles,
-            -one.bytes,
-            one.name,
+        streams,
+        lambda s: (
+            bool(s.leader),
+            not _refuses(s),
+            s.name not in state.troubles,
+            -s.bytes,
+            s.name,
         ),
-        lambda one: _row(state, one, kind, largest),
+        lambda s: _row(state, s, kind, largest),
     )
-    kept = f"{count_of(sum(one.messages for one in found), kind.item)}, {size(sum(s.bytes for s in found))}"
+    contents = (
+        f"{count_of(sum(s.messages for s in streams), kind.item)}, {size(sum(s.bytes for s in streams))}"
+    )
     first = sheet.rows[0]
     name = short_name(first.name, 24)
-    if len(found) == 1:
-        said = f"{name} keeps {kept}."
-        _details(state, found[0], sheet)
+    if len(streams) == 1:
+        headline = f"{name} keeps {contents}."
+        _details(state, streams[0], sheet)
     else:
-        said = f"{count_of(len(found), kind.noun)} keep {kept}."
-        sheet.total = phrase(count_of(len(found), kind.noun), kept, "those in trouble first, then by size")
-    if unled := sum(not one.leader for one in found):
-        sheet.sentence = f"No leader answers for {name}{' and others' if unled > 1 else ''}."
+        headline = f"{count_of(len(streams), kind.noun)} keep {contents}."
+        sheet.total = phrase(
+            count_of(len(streams), kind.noun), contents, "those in trouble first, then by size"
+        )
+    if leaderless := sum(not s.leader for s in streams):
+        sheet.sentence = f"No leader answers for {name}{' and others' if leaderless > 1 else ''}."
     elif first.alarm and not first.finding:
         full = f"{name} is full, and refuses more."
-        sheet.sentence = fitting(f"{said} {full if found[1:] else 'It is full, and refuses more.'}", full)
+        sheet.sentence = fitting(
+            f"{headline} {full if streams[1:] else 'It is full, and refuses more.'}", full
+        )
     else:
-        sheet.sentence = fitting(said, f"{kept} are kept.")
+        sheet.sentence = fitting(headline, f"{contents} are kept.")
     return sheet
 
 
-def _title(one: Stream, kind: Kind) -> str:
-    return own(one.name).removeprefix(kind.prefix)
+def _title(stream: Stream, kind: Kind) -> str:
+    """Return a stream's display name, without its account and its "KV_" or "OBJ_" prefix."""
+    return own(stream.name).removeprefix(kind.prefix)
 
 
-def _refuses(one: Stream) -> bool:
-    mean = one.bytes / max(1, one.messages)
-    if one.sealed:  # an archive
+def _refuses(stream: Stream) -> bool:
+    """Return whether an unsealed stream with discard=new is at max_msgs or max_bytes, so rejects more."""
+    mean = stream.bytes / max(1, stream.messages)
+    if stream.sealed:  # an archive is not "full"
         return False
-    return one.discard == "new" and (0 < one.max_msgs <= one.messages or 0 < one.max_bytes < one.bytes + mean)
+    return stream.discard == "new" and (
+        0 < stream.max_msgs <= stream.messages or 0 < stream.max_bytes < stream.bytes + mean
+    )
 
 
-def _limits(state: State, one: Stream) -> Iterator[Limit]:
-    if one.max_msgs:
-        yield Limit(one.messages / one.max_msgs, "max_msgs", amount(one.max_msgs))
-    if one.max_bytes:
-        yield Limit(one.bytes / one.max_bytes, "max_bytes", size(one.max_bytes))
-    if one.max_age:
-        oldest = max(0, (one.stale or state.scrape.at) - one.first_ts) if one.messages else 0
-        yield Limit(min(1, oldest * 1e9 / one.max_age), "max_age", duration(one.max_age))
+def _limits(state: State, stream: Stream) -> Iterator[Limit]:
+    """Yield a Limit, with its usage, for each of max_msgs, max_bytes and max_age that the stream sets."""
+    if stream.max_msgs:
+        yield Limit(stream.messages / stream.max_msgs, "max_msgs", amount(stream.max_msgs))
+    if stream.max_bytes:
+        yield Limit(stream.bytes / stream.max_bytes, "max_bytes", size(stream.max_bytes))
+    if stream.max_age:
+        oldest = max(0, (stream.stale or state.scrape.at) - stream.first_ts) if stream.messages else 0
+        yield Limit(min(1, oldest * 1e9 / stream.max_age), "max_age", duration(stream.max_age))
 
 
 def _percent(limit: Limit) -> str:
+    """Return a limit's usage as text, e.g. "42 %"."""
     return f"{int(100 * limit.share)} %"
 
 
-def _row(state: State, one: Stream, kind: Kind, largest: int) -> Row:
-    row = Row(f"stream/{one.name}", _title(one, kind), state.where(one.name), alarm=_refuses(one))
-    if not one.counted:
+def _row(state: State, stream: Stream, kind: Kind, largest: int) -> Row:
+    """Return a stream's row: its size relative to `largest` bytes, sequences, rate and nearest limit."""
+    row = Row(f"stream/{stream.name}", _title(stream, kind), state.where(stream.name), alarm=_refuses(stream))
+    if not stream.counted:
         row.left = "only its name is known"
-        return row.dated(state, one)
-    row.kind = phrase(row.kind, kind.about(one))
-    row.bar = [(one.bytes, KEPT), (largest - one.bytes, "")]
-    row.figure = count_of(one.messages, kind.item)
-    if one.messages:
-        row.left = phrase(size(one.bytes), f"seq {amount(one.first_seq)} to {amount(one.last_seq)}")
+        return row.dated(state, stream)
+    row.kind = phrase(row.kind, kind.about(stream))
+    row.bar = [(stream.bytes, KEPT), (largest - stream.bytes, "")]
+    row.figure = count_of(stream.messages, kind.item)
+    if stream.messages:
+        row.left = phrase(size(stream.bytes), f"seq {amount(stream.first_seq)} to {amount(stream.last_seq)}")
     else:
-        row.left = f"none left, up to {amount(one.last_seq)}" if one.last_seq else "nothing was stored yet"
-    if one.rate and one.leader:
-        row.timed = f"{amount(round(one.rate)) if one.rate >= 10 else f'{one.rate:.2g}'} a second"
-    elif one.last_ts and one.last_seq:
-        row.timed = f"last {state.since(one.last_ts)} ago"
-    if nearest := max(_limits(state, one), default=None):
+        row.left = (
+            f"none left, up to {amount(stream.last_seq)}" if stream.last_seq else "nothing was stored yet"
+        )
+    if stream.rate and stream.leader:
+        row.timed = f"{amount(round(stream.rate)) if stream.rate >= 10 else f'{stream.rate:.2g}'} a second"
+    elif stream.last_ts and stream.last_seq:
+        row.timed = f"last {state.since(stream.last_ts)} ago"
+    if nearest := max(_limits(state, stream), default=None):
         used = "full at" if row.alarm else f"{_percent(nearest)} of"
         row.gauge, row.more = nearest.share, f"{used} {nearest.name} {nearest.words}"
     else:
-        row.more = "no limit of size, count or age" if one.retention else "limits are not known yet"
-    return row.dated(state, one)
+        row.more = "no limit of size, count or age" if stream.retention else "limits are not known yet"
+    return row.dated(state, stream)
 
 
-def _details(state: State, one: Stream, sheet: Sheet) -> None:
-    """Below a stream that is alone: each limit, and its consumers on the scale of its sequences."""
-    if not one.counted:
+def _details(state: State, stream: Stream, sheet: Sheet) -> None:
+    """Extend the sheet of a single stream with its totals, a legend, and rows for limits and consumers.
+
+    Do nothing if only the stream's name is known.
+    """
+    if not stream.counted:
         return
-    holes = one.messages and one.last_seq - one.first_seq + 1 - one.messages
+    holes = stream.messages and stream.last_seq - stream.first_seq + 1 - stream.messages
     sheet.total = phrase(
-        f"{count_of(one.messages, 'message')}, {size(one.bytes)}",
-        count_of(one.num_subjects, "subject"),
+        f"{count_of(stream.messages, 'message')}, {size(stream.bytes)}",
+        count_of(stream.num_subjects, "subject"),
         holes and f"{amount(holes)} gone in between",
-        count_of(one.consumer_count, "consumer"),
+        count_of(stream.consumer_count, "consumer"),
     )
-    for limit in _limits(state, one) if one.leader else ():
-        refuses = one.discard == "new" and limit.name != "max_age"
+    for limit in _limits(state, stream) if stream.leader else ():
+        refuses = stream.discard == "new" and limit.name != "max_age"
         row = Row(f"limit/{limit.name}", limit.name, "limit", _percent(limit), right=limit.words)
         row.bar = [(limit.share, USED), (1 - limit.share, ROOM)]
         row.more = f"at the limit {'more is refused' if refuses else 'the oldest go'}"
