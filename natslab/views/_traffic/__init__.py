@@ -1,1 +1,1 @@
-"""What routing, queue and requests show of an attached NATS: the servers' counters, as rows of bars."""
+"""Bar charts of server counters: the routing, queue and requests views of an attached NATS."""

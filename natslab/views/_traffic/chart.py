@@ -1,4 +1,4 @@
-"""A bar chart of counters in sections, as a picture and as a table."""
+"""A bar chart of message counters in sections, rendered as a scene or a table."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from natslab.views._traffic.state import Client, Meter, Traffic
 
 SOURCES = "counted by the servers, not traced"
 UNREPORTED = "No server has reported its connections.", "What this login may see: %natslab view overview"
-OLD = 10.0  # seconds from which the age of a report is said
-PARTS = 8  # of one bar
+OLD = 10.0  # seconds after which a report's age is shown
+PARTS = 8  # per bar
 
 Members = list[tuple[Client, Meter]]
 
 
 @dataclass
 class Row:
-    """Counters that belong together; each is a part of its bar."""
+    """One bar of the chart; each member's counter is a segment of it."""
 
     name: str
     detail: str
@@ -31,33 +31,33 @@ class Row:
 
     @property
     def rate(self) -> float:
-        """Messages a second."""
+        """The members' combined messages per second."""
         return sum(meter.rate for _, meter in self.members)
 
     @property
     def total(self) -> int:
-        """Messages since each of them began."""
+        """The members' combined message count since each was created."""
         return sum(meter.total for _, meter in self.members)
 
 
 @dataclass
 class Section:
-    """Rows on one scale, of which the `most` busiest are drawn."""
+    """A titled group of rows on one scale, of which the `max_rows` busiest are drawn."""
 
     title: str
     rows: list[Row]
     most: int
-    subjects: bool = False  # its names are
+    subjects: bool = False  # whether the row names are subjects
 
     def split(self) -> tuple[list[Row], list[Row]]:
-        """Those that are drawn, and one row for the rest if there is any."""
+        """Return the busiest rows, and a list with one row that sums up the rest (empty if all fit)."""
         rows = sorted(self.rows, key=lambda row: (-row.rate, -row.total, row.name, row.detail))
         if len(rows) <= self.most + 1:
             return rows, []
         rest = rows[self.most :]
         idle = sum(not row.total for row in rest)
         detail = f"{amount(idle)} without any message" if idle else ""
-        members = [one for row in rest for one in row.members]
+        members = [member for row in rest for member in row.members]
         return rows[: self.most], [Row(f"{amount(len(rest))} more", detail, members)]
 
 
@@ -66,29 +66,32 @@ def rows_of(
     name: Callable[[Client, Meter], str],
     detail: Callable[[Members], str],
 ) -> list[Row]:
-    """A row for each name, queue group and account."""
-    found: dict[tuple[str, str, str], Members] = {}
+    """Return one row per distinct name, queue group and account among `members`.
+
+    `name` computes a member's row name, and `detail` a row's subtitle from its members.
+    """
+    groups: dict[tuple[str, str, str], Members] = {}
     for client, meter in members:
-        found.setdefault((name(client, meter), meter.queue, client.account), []).append((client, meter))
-    several = len({account for _, _, account in found}) > 1
-    return [Row(key[0], f"{key[2][:12]}: " * several + detail(some), some) for key, some in found.items()]
+        groups.setdefault((name(client, meter), meter.queue, client.account), []).append((client, meter))
+    several = len({account for _, _, account in groups}) > 1
+    return [Row(key[0], f"{key[2][:12]}: " * several + detail(group), group) for key, group in groups.items()]
 
 
 def who(members: Members) -> str:
-    """E.g. "billing ×3, audit"."""
+    """Return the members' most common client names, e.g. "billing ×3, audit"."""
     names = Counter(client.name for client, _ in members).most_common()
-    some = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
-    return f"{amount(len(members))} clients: {some}, …" if names[3:] else some
+    text = ", ".join(name if n == 1 else f"{name} ×{n}" for name, n in names[:3])
+    return f"{amount(len(members))} clients: {text}, …" if names[3:] else text
 
 
 def where(members: Members) -> str:
-    """E.g. "at n1", "3 connections"."""
+    """Return "at n1" for a single member, or a count such as "3 connections" for several."""
     return count_of(len(members), "connection") if members[1:] else f"at {members[0][0].place}"
 
 
 @dataclass
 class Chart:
-    """What a view says of the counters."""
+    """A view's presentation of traffic counters: headline, note and sections of bars."""
 
     traffic: Traffic
     sentence: str
@@ -97,18 +100,18 @@ class Chart:
 
     @property
     def words(self) -> tuple[str, str]:
-        """The sentence and the note."""
+        """The headline and the note, or UNREPORTED if no server has reported yet."""
         return (self.sentence, self.note) if self.traffic.seconds else UNREPORTED
 
     def scene(self, state: ViewState, view: str, title: str) -> Scene:
-        """A picture of its own."""
+        """Return a complete scene that shows only this chart."""
         scene = blank(state, view, title, SOURCES, *self.words)
         scene.width = state.width
         self.draw(scene, 100)
         return scene
 
     def draw(self, scene: Scene, y: float) -> None:
-        """Add it to a picture, below `y`."""
+        """Append the chart to `scene` below `y` and set the scene's height; do nothing if it has no rows."""
         if not any(section.rows for section in self.sections):
             return
         right, pitch = scene.width - 24, 24 if scene.width == WIDTH else 38
@@ -123,32 +126,36 @@ class Chart:
             scene.marks.append(pen.group(plain(section.title)))
             y += 38
             shown, rest = section.split()
-            most = max(map(self._length, shown))
+            longest = max(map(self._length, shown))
             for j, row in enumerate([*shown, *rest]):
-                look = "t12 ink3" if j == len(shown) else "t12 mono" if section.subjects else "t13"
+                classes = "t12 ink3" if j == len(shown) else "t12 mono" if section.subjects else "t13"
                 scene.marks.append(
-                    self._row(f"{pen.key}/{j}", row, look, most * (j < len(shown)), scene.width, y)
+                    self._row(f"{pen.key}/{j}", row, classes, longest * (j < len(shown)), scene.width, y)
                 )
                 y += pitch
-        for i, words in enumerate(self._foot(scene.now)):
+        for i, text in enumerate(self._foot(scene.now)):
             y += 16
-            scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, words, "t11 ink3", room=right - 24))
+            scene.marks.append(label(f"counted/foot/{i}", 24, y + 10, text, "t11 ink3", room=right - 24))
         scene.height = y + 24
 
-    def _length(self, of: Row | Meter) -> float:
-        return of.rate if self.traffic.window else of.total
+    def _length(self, counter: Row | Meter) -> float:
+        """Return the value that sets a bar's length: the rate, or the total until rates are known."""
+        return counter.rate if self.traffic.window else counter.total
 
-    def _row(self, key: str, row: Row, look: str, most: float, width: int, y: float) -> Mark:
-        pen, right, wide = Pen(key), width - 24, width == WIDTH
-        pen.label("name", 24, 17, row.name, look, room=226 if wide else 270)
-        pen.label("detail", 260 if wide else 24, 17 if wide else 32, row.detail, "t11 ink2", room=250)
-        x, top, room, high = (520.0, 7, 200, 12) if wide else (right - 170.0, 25, 170, 7)
-        parts = sorted((self._length(m) * room / most for _, m in row.members if most), reverse=True)
-        # The parts of too many would only be a texture.
+    def _row(self, key: str, row: Row, classes: str, longest: float, width: int, y: float) -> Mark:
+        """Return the mark for one row at `y`; a value of `longest` fills the bar, and 0 omits the bar."""
+        pen, right, is_wide = Pen(key), width - 24, width == WIDTH
+        pen.label("name", 24, 17, row.name, classes, room=226 if is_wide else 270)
+        pen.label("detail", 260 if is_wide else 24, 17 if is_wide else 32, row.detail, "t11 ink2", room=250)
+        x, top, bar_width, height = (520.0, 7, 200, 12) if is_wide else (right - 170.0, 25, 170, 7)
+        parts = sorted(
+            (self._length(m) * bar_width / longest for _, m in row.members if longest), reverse=True
+        )
+        # Too many or too thin segments would be unreadable.
         if len(parts) > PARTS or any(0 < part < 3 for part in parts):
             parts = [sum(parts)]
         for i, part in enumerate(filter(None, parts)):
-            pen.rect(f"{i}", x, top, max(1.5, part - 1.5), high, "fill flight", 1.5)
+            pen.rect(f"{i}", x, top, max(1.5, part - 1.5), height, "fill flight", 1.5)
             x += part
         pen.label(
             "rate", right - 92, 17, self._rate(row), "t12 w6 num end" if row.rate else "t12 ink3 num end"
@@ -159,11 +166,13 @@ class Chart:
         )
 
     def _rate(self, row: Row) -> str:
+        """Return a row's messages per second as text, or "-" until rates are known."""
         if not self.traffic.window:
             return "-"
         return f"{row.rate:.2g}" if row.rate < 9.95 else _figure(round(row.rate), 10**6)
 
     def _foot(self, now: float) -> list[str]:
+        """Return the footer: what the bars measure, the report's age if old, and untracked subscriptions."""
         window, left_out = self.traffic.window, sum(self.traffic.left_out.values())
         bars = (
             f"Bars: the rate over {lasting(window)}"
@@ -175,17 +184,18 @@ class Chart:
         return lines + [f"{count_of(left_out, 'more subscription')} not followed: too many."] * bool(left_out)
 
     def table(self) -> Table:
-        """A row for each section, and for each row that is drawn."""
-        out = Table(["what", "who", "a second", "messages"], [], [])
+        """Return the chart as a table: each section's total, followed by its drawn rows."""
+        table = Table(["what", "who", "a second", "messages"], [], [])
         for i, section in enumerate(self.sections):
             if section.rows:
-                whole = Row(section.title, "", [one for row in section.rows for one in row.members])
+                total = Row(section.title, "", [member for row in section.rows for member in row.members])
                 shown, rest = section.split()
-                for j, row in enumerate([whole, *shown, *rest], -1):
-                    out.rows.append([row.name, row.detail, self._rate(row), amount(row.total)])
-                    out.keys.append(f"counted/{i}/{j}" if j >= 0 else f"counted/{i}")
-        return out
+                for j, row in enumerate([total, *shown, *rest], -1):
+                    table.rows.append([row.name, row.detail, self._rate(row), amount(row.total)])
+                    table.keys.append(f"counted/{i}/{j}" if j >= 0 else f"counted/{i}")
+        return table
 
 
-def _figure(n: int, long: int = 10**9) -> str:
-    return amount(n) if n < long else f"{n / long:.1f} {'G' if long == 10**9 else 'M'}"
+def _figure(n: int, unit: int = 10**9) -> str:
+    """Return `n` as text, abbreviated from `unit` on: as "1.2 G" for 10**9, "1.2 M" for 10**6."""
+    return amount(n) if n < unit else f"{n / unit:.1f} {'G' if unit == 10**9 else 'M'}"

@@ -1,4 +1,4 @@
-"""The counters of all connections and their subscriptions, and how each event changes them."""
+"""Message counters of all connections and subscriptions, and how events update them."""
 
 from __future__ import annotations
 
@@ -8,39 +8,39 @@ from natslab.tape.event import INBOXES, SENT, Conn, Event, Server, Snap, Sub
 
 
 class Meter(msgspec.Struct, array_like=True):
-    """One counter of messages."""
+    """The message count and rate of a subscription, or of a client's publishes or inboxes."""
 
     subject: str = ""
     queue: str = ""
     total: int = 0
-    rate: float = 0.0  # a second, between its server's last two reports
+    rate: float = 0.0  # per second, between its server's last two reports
 
 
 class Client(msgspec.Struct, array_like=True):
-    """One connection."""
+    """One client connection and its counters; `place` is its server."""
 
     label: str
     place: str
     cid: int
     account: str
-    meters: dict[int, Meter]  # by sid, SENT, INBOXES
+    meters: dict[int, Meter]  # keyed by sid, SENT or INBOXES
 
     @property
     def name(self) -> str:
-        """What the instances of one program share."""
+        """The label without its "#n" suffix, shared by a program's instances; or "without a name"."""
         return "without a name" if self.label.startswith("cid ") else self.label.partition("#")[0]
 
 
 class Traffic(msgspec.Struct):
-    """All of them."""
+    """The message counters of all connections of an attached NATS."""
 
     clients: dict[str, Client] = {}
-    seconds: dict[str, float] = {}  # server -> between its last two reports; 0 after its first
-    left_out: dict[str, int] = {}  # server -> subscriptions that are not followed
-    t: float = 0.0  # of the newest report
+    seconds: dict[str, float] = {}  # server -> time between its last two reports; 0 after its first
+    left_out: dict[str, int] = {}  # server -> number of untracked subscriptions
+    t: float = 0.0  # tape time of the latest report
 
     def fold(self, event: Event) -> None:
-        """Take one event into account."""
+        """Update the clients and their counters from a connection, subscription, traffic or server event."""
         if isinstance(event, Conn) and event.state == "open":
             self.clients[event.client] = Client(event.client, event.place, event.cid, event.account, {})
         elif isinstance(event, Conn):
@@ -57,28 +57,31 @@ class Traffic(msgspec.Struct):
             self.left_out.pop(event.name, None)
 
     def _report(self, event: Snap) -> None:
-        seconds, grown = float(event.data["seconds"]), event.data["grown"]
+        """Add a server's traffic report to its clients' totals, and recompute their rates."""
+        seconds, deltas = float(event.data["seconds"]), event.data["grown"]
         self.t, self.seconds[event.place], self.left_out[event.place] = (
             event.t,
             seconds,
             event.data["left_out"],
         )
-        here = {client.cid: client.meters for client in self.clients.values() if client.place == event.place}
-        for meters in here.values():
-            for one in meters.values():
-                one.rate = 0.0
-        for cid, sid, count in zip(grown[::3], grown[1::3], grown[2::3], strict=True):
-            if cid in here and (sid in here[cid] or sid in (SENT, INBOXES)):
-                meter = here[cid].setdefault(sid, Meter())
+        by_cid = {
+            client.cid: client.meters for client in self.clients.values() if client.place == event.place
+        }
+        for meters in by_cid.values():
+            for counter in meters.values():
+                counter.rate = 0.0
+        for cid, sid, count in zip(deltas[::3], deltas[1::3], deltas[2::3], strict=True):
+            if cid in by_cid and (sid in by_cid[cid] or sid in (SENT, INBOXES)):
+                meter = by_cid[cid].setdefault(sid, Meter())
                 meter.total += count
                 meter.rate = count / seconds if seconds > 0 else 0.0
 
     @property
     def window(self) -> float:
-        """Seconds over which rates are taken; 0 until each server has reported twice."""
+        """The seconds over which rates are measured; 0 until every server has reported twice."""
         return min(self.seconds.values(), default=0.0)
 
     @property
     def subscriptions(self) -> list[tuple[Client, Meter]]:
-        """All but inboxes."""
+        """A (client, meter) pair for every subscription except inboxes."""
         return [(client, m) for client in self.clients.values() for m in client.meters.values() if m.subject]
