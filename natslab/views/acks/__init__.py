@@ -1,18 +1,18 @@
-"""Acks: what is every message to every consumer, and what does the server wait for?
+"""The acks view: the state of every message at every consumer, and which acks the server awaits.
 
-Sequences stand across, consumers down; the consumer in focus has a row for each attempt. The thick
-line is the ack floor: all left of it is settled. The thin line stands after the last message that was
-handed out. What lies between is pending, or acked out of order, or given up.
+Sequences run across and consumers down; the focused consumer has a row for each attempt. The thick
+line is the ack floor: everything left of it is settled. The thin line follows the last delivered
+message. Messages between the two are pending, acked out of order, terminated or exhausted.
 
 For lessons:
 
     c = state.consumers["ORDERS/billing"]
     c.floor, c.delivered            5, 16       stream sequences
-    c.pending, c.limit              6, 8        acks awaited, and how many may be (max_ack_pending)
+    c.pending, c.limit              6, 8        acks pending, and max_ack_pending
     c.cells[7].state                flight | nak | expired | acked | terminated | removed | exhausted
     c.cells[7].attempt              2           deliveries so far
-    c.cells[7].attempts[0].client   "w1"        who got the first
-    c.clients                       {"w1": 9}   who got how many deliveries: clients that share it
+    c.cells[7].attempts[0].client   "w1"        the client that received the first delivery
+    c.clients                       {"w1": 9}   deliveries per client that shares the consumer
     state.totals("ORDERS", "billing")           flight, retry, stored, redelivered, acked, terminated,
                                                 exhausted; .ack_pending = flight + retry
 """

@@ -1,4 +1,4 @@
-"""The life card of one message at one consumer: its attempts as teeth of time, and its ack subject."""
+"""The detail card of one message at one consumer: a timeline of its attempts, and its ack subject."""
 
 from __future__ import annotations
 
@@ -13,15 +13,15 @@ from natslab.views.acks.lanes import answers
 from natslab.views.acks.state import Attempt, Cell, Consumer, State
 from natslab.views.acks.words import STATES, attempt_words
 
-LEFT, X0 = 24.0, 44.0  # the card and its words begin
-AFTER = 104.0  # from the end of the time line to that of the card
-DOWN, MORE = 28.0, 40.0  # more in a narrow picture: for the buttons, and for the second half of the subject
-TALL = 30.0  # a tooth that is full
+LEFT, X0 = 24.0, 44.0  # left edges of the card and of its text
+AFTER = 104.0  # from the end of the timeline to the card's right edge
+DOWN, MORE = 28.0, 40.0  # extra rows in a narrow scene
+TALL = 30.0  # with the whole ack wait remaining
 TOKENS = ("ack subject", "stream", "consumer", "attempt", "sequence", "delivery", "stored at, ns", "to come")
 
 
 class Card:
-    """The card of the selected cell from `top` on; `bottom` is where it ends."""
+    """The detail card of the selected cell, which extends from y = `top` to `bottom`."""
 
     def __init__(self, state: State, consumer: Consumer, seq: int, width: int, top: float) -> None:
         self.state = state
@@ -32,12 +32,14 @@ class Card:
         self.cell = consumer.cells.get(seq)
         self.key = f"card/{consumer.stream}/{seq}@{consumer.name}"
         self.top = top
-        has_life = self.cell is not None and any(a.t >= 0 for a in self.cell.attempts)
-        self.inner = top  # what is below the title counts from here
+        has_timeline = self.cell is not None and any(a.t >= 0 for a in self.cell.attempts)
+        self.inner = top  # origin of everything below the title
         if self.narrow and answers(consumer, self.cell):
             self.inner += DOWN
-        self.bottom = self.inner + (190 if has_life else 76) + (MORE if has_life and self.narrow else 0)
-        self.has_life = has_life
+        self.bottom = (
+            self.inner + (190 if has_timeline else 76) + (MORE if has_timeline and self.narrow else 0)
+        )
+        self.has_life = has_timeline
 
     def marks(
         self,
@@ -45,7 +47,10 @@ class Card:
         below: float = 17,
         gap: tuple[float, float] | None = None,
     ) -> list[Mark]:
-        """Everything, with a caret to the cell at `place`, from so many pixels below it; not in the gap."""
+        """Return all marks of the card, with a pointer to the cell at `place` unless that is None.
+
+        The pointer starts `below` pixels under the cell and skips the y range `gap`.
+        """
         top, low, right = self.top, self.bottom, self.right
         caret, pen = "", Pen(self.key)
         if place is not None:
@@ -68,22 +73,22 @@ class Card:
         if self.has_life:
             pen.add(*self.life(), *self.subject())
         else:
-            room = self.right - X0 - 12 if self.narrow else 0
-            pen.label("why", X0, self.inner + 58, self.why(), "t12 ink2", room=room)
+            max_width = self.right - X0 - 12 if self.narrow else 0
+            pen.label("why", X0, self.inner + 58, self.why(), "t12 ink2", room=max_width)
         return pen.marks
 
     def head(self) -> list[Mark]:
-        """The title, and the buttons where the lab holds the message."""
+        """Return the marks of the card's title and, if the lab holds the message, its ack buttons."""
         y, cell = self.top + 30, self.cell
         pen = Pen(self.key)
-        x, line_ = self.right - 20.5, y + (self.inner - self.top)
+        x, button_y = self.right - 20.5, y + (self.inner - self.top)
         actions = answers(self.consumer, cell)
         for action in reversed(actions):
-            wide = text_width(action.label, "mono t11") + 20.5
-            x -= wide
+            width = text_width(action.label, "mono t11") + 20.5
+            x -= width
             button = Pen(f"{self.key}/{action.label}")
-            button.rect("box", x, line_ - 17.5, wide, 25, "edge line base-raised", 6)
-            button.label("word", x + wide / 2, line_ - 1, action.label, "mono t11 middle")
+            button.rect("box", x, button_y - 17.5, width, 25, "edge line base-raised", 6)
+            button.label("word", x + width / 2, button_y - 1, action.label, "mono t11 middle")
             pen.add(button.group(classes="button", actions=[action]))
             x -= 8.6
         if self.narrow:
@@ -92,31 +97,31 @@ class Card:
             line = command(
                 "%js consumer next", plain(self.consumer.stream), plain(self.consumer.name), flags="--hold"
             )
-            wide = text_width(line, "mono t11")
-            words = text_width("to answer it yourself: ", "t11")
-            if wide + words < 420:
-                x = self.right - 20 - wide
-                pen.label("hint", x - words, y - 1, "to answer it yourself: ", "t11 ink3")
+            width = text_width(line, "mono t11")
+            hint_width = text_width("to answer it yourself: ", "t11")
+            if width + hint_width < 420:
+                x = self.right - 20 - width
+                pen.label("hint", x - hint_width, y - 1, "to answer it yourself: ", "t11 ink3")
                 pen.label("hint/line", x, y - 1, line, "mono t11 ink2")
-                x -= words
+                x -= hint_width
         title = f"Message {amount(self.seq)} for {short_name(self.consumer.name)}"
         runs = [(title, "t13 w6")]
         if cell is not None:
             runs.append((f"\u2002attempt {attempt_words(self.consumer, cell.attempt)}", "t13"))
-        room = x - X0 - runs_width(runs) - 20
+        available = x - X0 - runs_width(runs) - 20
         subject = self.state.streams[self.consumer.stream].subjects.get(self.seq, "")
-        if subject and room > 50:
-            runs.append(("\u2002" + fit(subject, room - 20, "mono t12"), "mono t12 ink3"))
+        if subject and available > 50:
+            runs.append(("\u2002" + fit(subject, available - 20, "mono t12"), "mono t12 ink3"))
         return [label(f"{self.key}/title", X0, y, runs), *pen.marks]
 
     def why(self) -> str:
-        """Why there is no life to show."""
+        """Return a sentence that explains why this message has no attempts to draw."""
         name, cell = short_name(self.consumer.name), self.cell
         status = self.state.status(self.consumer, self.seq)
         if cell is not None:
-            words = STATES[self.consumer.shown(cell, self.state.now)]
+            text = STATES[self.consumer.shown(cell, self.state.now)]
             return (
-                f"It is {words}; only the server’s counters told of it, so who got it and when is not known."
+                f"It is {text}; only the server’s counters told of it, so who got it and when is not known."
             )
         if status == "stored":
             return f"It is stored: {name} has not handed it out yet."
@@ -124,10 +129,10 @@ class Card:
             return f"It is settled: at or below {name}’s ack floor. Nobody saw how."
         return f"It is not one of {name}’s messages."
 
-    # --- the teeth -------------------------------------------------------------------------------
+    # --- the timeline ----------------------------------------------------------------------------
 
     def life(self) -> list[Mark]:
-        """One tooth for each delivery and each +WPI, on one line of time."""
+        """Return the marks of the message's timeline: a sawtooth for each delivery and +WPI, with labels."""
         cell, consumer = self.cell, self.consumer
         assert cell is not None
         attempts = [a for a in cell.attempts if a.t >= 0]
@@ -137,10 +142,10 @@ class Card:
         waiting = cell.state == "nak" and cell.last is not None and cell.last.delay > 0
         if waiting and cell.last is not None:
             end = max(end, cell.last.ended + cell.last.delay)
-        least = 0.4 * consumer.wait(attempts[-1].n) if len(attempts) == 1 else 0.0
+        min_duration = 0.4 * consumer.wait(attempts[-1].n) if len(attempts) == 1 else 0.0
         until = max(now, end) if cell.waits else end
         held = [(a.t, finish) for a, _, finish in spans]
-        scale = _Scale(held, end, until, least, self.right - AFTER)
+        scale = _Scale(held, end, until, min_duration, self.right - AFTER)
         pen = Pen(self.key)
         ended = 0.0
         above: list[tuple[float, list[tuple[str, str]], str]] = []
@@ -166,7 +171,7 @@ class Card:
                 ended = x
             if a.end:
                 x = scale(stop)
-                if x - ended >= 26:  # where attempts are dense, their ends are too
+                if x - ended >= 26:  # skip end marks that would overlap
                     pen.add(*glyphs.message(f"{key}/end", a.end, max(x, X0 + 9), base - 9.5, 7))
                     ended = x
                 anchor = "end" if a.end == "expired" else "middle"
@@ -177,14 +182,14 @@ class Card:
         deadline = consumer.deadline(cell)
         if cell.state == "flight" and deadline is not None and deadline > now and last.n == cell.attempt:
             x, mx = scale(now), scale(deadline)
-            high = TALL * (deadline - now) / consumer.wait(last.n)
+            height = TALL * (deadline - now) / consumer.wait(last.n)
             pen.path(
-                "coming", f"M{px(x)} {px(base - high)}L{px(mx)} {px(base)}", "edge flight none dash", 1.75
+                "coming", f"M{px(x)} {px(base - height)}L{px(mx)} {px(base)}", "edge flight none dash", 1.75
             )
             below.append((mx, f"{deadline:.2f}", "t11 ink3 middle num", f"{self.key}/deadline"))
-            words = "gives up" if consumer.last_chance(cell) else f"attempt {cell.attempt + 1}"
-            if mx + 12 + text_width(words, "t12") < self.right - 8:
-                pen.label("then", mx + 12, base + 4, words, "t12 ink3")
+            outcome = "gives up" if consumer.last_chance(cell) else f"attempt {cell.attempt + 1}"
+            if mx + 12 + text_width(outcome, "t12") < self.right - 8:
+                pen.label("then", mx + 12, base + 4, outcome, "t12 ink3")
         if waiting and cell.last is not None:
             due = cell.last.ended + cell.last.delay
             mx = scale(due)
@@ -204,21 +209,24 @@ class Card:
         return pen.marks
 
     def span(self, a: Attempt) -> tuple[float, float]:
-        """When an attempt ended, and the latest moment that belongs to it on the line."""
+        """Return (end, extent) of an attempt in tape seconds: where its sawtooth ends and its slot ends.
+
+        They differ only while the attempt is pending: it is drawn up to now, but extends to its deadline.
+        """
         wait = self.consumer.wait(a.n)
         if a.end:
             stop = min(a.ended, a.since + wait) if a.end == "expired" else a.ended
             return max(stop, a.t), max(stop, a.t)
         newest = self.cell is not None and a.n == self.cell.attempt
-        full = a.since + wait
+        deadline = a.since + wait
         if newest and self.cell is not None and self.cell.waits:
-            return min(self.state.now, full), max(full, a.t)
+            return min(self.state.now, deadline), max(deadline, a.t)
         if newest and self.cell is not None and not self.cell.waits:
-            return min(max(self.cell.t, a.t), full), min(max(self.cell.t, a.t), full)
-        return full, full
+            return min(max(self.cell.t, a.t), deadline), min(max(self.cell.t, a.t), deadline)
+        return deadline, deadline
 
     def teeth(self, a: Attempt, stop: float, scale: _Scale, base: float) -> list[Mark]:
-        """The blue saw of one attempt: its height is the time left."""
+        """Return the sawtooth of one attempt up to time `stop`; its height is the remaining ack wait."""
         wait = max(0.001, self.consumer.wait(a.n))
         points: list[tuple[float, float]] = [(scale(a.t), base)]
         start, stop = a.t, min(stop, a.silent or stop)
@@ -232,12 +240,12 @@ class Card:
         return [path(f"{self.key}/{a.n}/saw", d, "flight fill" + (" inferred" if a.inferred else ""))]
 
     def silence(self, a: Attempt) -> str:
-        """That the time to answer passed, for under the line."""
-        what = "backoff" if self.consumer.backoff else "ack_wait"
-        return f"{what} ends in silence\u2002≈ {a.since + self.consumer.wait(a.n):.2f}"
+        """Return the timeline label that says when the attempt's ack_wait or backoff ran out."""
+        setting = "backoff" if self.consumer.backoff else "ack_wait"
+        return f"{setting} ends in silence\u2002≈ {a.since + self.consumer.wait(a.n):.2f}"
 
     def ending(self, a: Attempt) -> str:
-        """How an attempt ended, for under the line."""
+        """Return the timeline label for how and when an attempt ended, e.g. "+ACK by w1 3.20"."""
         at = f"{a.ended:.2f}"
         by = f" by {short_name(a.by)}" if a.by else ""
         if a.end == "expired":
@@ -255,60 +263,61 @@ class Card:
     # --- the subject -----------------------------------------------------------------------------
 
     def subject(self) -> list[Mark]:
-        """The ack subject taken apart, one label per token."""
+        """Return marks that show the latest ack subject token by token, or a note if it was not seen."""
         cell = self.cell
         assert cell is not None
         y = self.inner + 155
         last = next((a for a in reversed(cell.attempts) if a.reply), None)
         parts = last.reply.split(".") if last is not None else []
         if len(parts) != 9:
-            words = "Its ack subject was not seen: it went to a client that is not the lab’s."
-            room = self.right - X0 if self.narrow else 0
-            return [label(f"{self.key}/unseen", X0, y + 8, words, "t12 ink3", room=room)]
+            note = "Its ack subject was not seen: it went to a client that is not the lab’s."
+            max_width = self.right - X0 if self.narrow else 0
+            return [label(f"{self.key}/unseen", X0, y + 8, note, "t12 ink3", room=max_width)]
         tokens = [f"{parts[0]}.{parts[1]}", *parts[2:]]
-        half = 4 if self.narrow else len(tokens)
+        per_line = 4 if self.narrow else len(tokens)
         marks: list[Mark] = []
-        for k in range(0, len(tokens), half):
-            marks += self.tokens(tokens, k, k + half, y + MORE * (k > 0))
+        for k in range(0, len(tokens), per_line):
+            marks += self.tokens(tokens, k, k + per_line, y + MORE * (k > 0))
         return marks
 
     def tokens(self, tokens: list[str], first: int, end: int, y: float) -> list[Mark]:
-        """Some of its tokens on one line."""
-        room = self.right - 20 - X0
+        """Return marks for `tokens[first:end]` of the ack subject at baseline `y`, each with its caption."""
+        available = self.right - 20 - X0
         pen = Pen()
-        most = 200.0
+        max_width = 200.0
         shown = list(zip(tokens, TOKENS, strict=True))[first:end]
-        for most in (200.0, 120.0, 80.0, 50.0):
-            wide = [max(text_width(f"{fit(t, most, 'mono t12')}.", "mono t12"), text_width(w, "t11"))
+        for max_width in (200.0, 120.0, 80.0, 50.0):
+            widths = [max(text_width(f"{fit(t, max_width, 'mono t12')}.", "mono t12"), text_width(w, "t11"))
                     for t, w in shown]  # fmt: skip
-            if sum(wide) + 18 * (len(shown) - 1) <= room:
+            if sum(widths) + 18 * (len(shown) - 1) <= available:
                 break
-        space = max(6.0, min(20.0, (room - sum(wide)) / (len(shown) - 1)))
+        space = max(6.0, min(20.0, (available - sum(widths)) / (len(shown) - 1)))
         x = X0
-        for i, (token, word) in enumerate(shown, first):
+        for i, (token, caption) in enumerate(shown, first):
             key = f"{self.key}/token/{i}"
-            bold = (
+            classes = (
                 "mono t12 ink3"
                 if i == 0
                 else "mono t12 w6"
-                if word in ("attempt", "sequence", "delivery", "to come")
+                if caption in ("attempt", "sequence", "delivery", "to come")
                 else "mono t12"
             )
-            runs = [(fit(token, most, "mono t12"), bold)]
+            runs = [(fit(token, max_width, "mono t12"), classes)]
             if i < len(tokens) - 1:
                 runs.append((".", "mono t12 ink3"))
             pen.label(key, x, y, runs)
-            pen.label(f"{key}/word", x, y + 16, word, "t11 ink3")
-            x += wide[i - first] + space
+            pen.label(f"{key}/word", x, y + 16, caption, "t11 ink3")
+            x += widths[i - first] + space
         return pen.marks
 
 
 class _Scale:
-    """Tape seconds to pixels; long times in which nobody holds the message are cut short."""
+    """A callable that maps tape seconds to x, compressing long periods between delivery attempts."""
 
     def __init__(
-        self, spans: list[tuple[float, float]], end: float, now: float, least: float, right: float
+        self, spans: list[tuple[float, float]], end: float, now: float, min_duration: float, right: float
     ) -> None:
+        """Fit the attempts' (start, end) `spans`, up to `end` or `now`, between X0 and `right`."""
         self.right = right
         held = sum(b - a for a, b in spans) or 1.0
         self.points: list[tuple[float, float]] = []  # (seconds, units)
@@ -328,9 +337,10 @@ class _Scale:
                 units += min(t - at, 0.25 * held) if t != end else t - at
                 self.points.append((t, units))
                 at = t
-        self.whole = max(units, least, 0.001)
+        self.whole = max(units, min_duration, 0.001)
 
     def __call__(self, t: float) -> float:
+        """Return the x coordinate of tape time `t`, clamped to the timeline."""
         before = self.points[0]
         for point in self.points[1:]:
             if t <= point[0]:
@@ -341,13 +351,13 @@ class _Scale:
         return self.right
 
 
-def _spread(wants: list[tuple[float, list[tuple[str, str]], str]], y: float, right: float) -> list[Mark]:
-    """Words above the teeth, each where it begins; shortened or left out where the next one begins."""
+def _spread(labels: list[tuple[float, list[tuple[str, str]], str]], y: float, right: float) -> list[Mark]:
+    """Return marks for the (x, runs, key) labels above the timeline, cut or dropped to avoid overlap."""
     marks: list[Mark] = []
     taken: list[tuple[float, float]] = []
-    starts = sorted(x for x, _, _ in wants)
-    # Deliveries first; a refill has its word where they leave room.
-    for x, runs, key in sorted(wants, key=lambda w: ("/wpi/" in w[2], w[0])):
+    starts = sorted(x for x, _, _ in labels)
+    # Deliveries go first; +WPI labels get the remaining space.
+    for x, runs, key in sorted(labels, key=lambda w: ("/wpi/" in w[2], w[0])):
         limit = min([s - 6 for s in starts if s > x + 60], default=right - 10)
         for k in range(len(runs), 0, -1):
             end = x + runs_width(runs[:k])
@@ -358,39 +368,44 @@ def _spread(wants: list[tuple[float, list[tuple[str, str]], str]], y: float, rig
     return marks
 
 
-def _under(wants: list[tuple[float, str, str, str]], y: float, right: float) -> list[Mark]:
-    """Words under the line, the first ones first, where they do not touch."""
+def _under(labels: list[tuple[float, str, str, str]], y: float, right: float) -> list[Mark]:
+    """Return marks for the (x, text, classes, key) labels below the timeline.
+
+    Earlier labels take priority; a later one that would overlap is shifted, shortened or dropped.
+    """
     marks: list[Mark] = []
     taken: list[tuple[float, float]] = []
-    for x, text, classes, key in wants:
-        wide = text_width(text, classes)
-        a = x - wide if "end" in classes.split() else x - wide / 2 if "middle" in classes.split() else x
+    for x, text, classes, key in labels:
+        width = text_width(text, classes)
+        a = x - width if "end" in classes.split() else x - width / 2 if "middle" in classes.split() else x
         short = text.rsplit("\u2002", 1)[-1] if "\u2002" in text else text.rsplit(" ", 1)[-1]
-        bare = " ".join(c for c in classes.split() if c not in ("middle", "end"))
-        tries = []
-        for words in dict.fromkeys((text, short)):
-            wide = text_width(words, classes)
-            a = x - wide if "end" in classes.split() else x - wide / 2 if "middle" in classes.split() else x
-            tries.append((a, wide, words))
-            # Beside what stands there already, if that is near.
-            tries += [
-                (q + 10, wide, words) for p, q in taken if p < a + wide + 4 and a - 4 < q and q + 10 - x < 60
+        unaligned = " ".join(c for c in classes.split() if c not in ("middle", "end"))
+        candidates = []
+        for variant in dict.fromkeys((text, short)):
+            width = text_width(variant, classes)
+            a = x - width if "end" in classes.split() else x - width / 2 if "middle" in classes.split() else x
+            candidates.append((a, width, variant))
+            # Also try just right of a colliding label, if that is close enough.
+            candidates += [
+                (q + 10, width, variant)
+                for p, q in taken
+                if p < a + width + 4 and a - 4 < q and q + 10 - x < 60
             ]
-        for at, wide, words in tries:
-            a = min(max(at, X0), right - 12 - wide)
-            if not any(p < a + wide + 4 and a - 4 < q for p, q in taken):
-                taken.append((a, a + wide))
-                marks.append(label(key, a, y, words, bare))
+        for at, width, variant in candidates:
+            a = min(max(at, X0), right - 12 - width)
+            if not any(p < a + width + 4 and a - 4 < q for p, q in taken):
+                taken.append((a, a + width))
+                marks.append(label(key, a, y, variant, unaligned))
                 break
     return marks
 
 
 def card_of(state: State, width: int, top: float) -> Card | None:
-    """The card of the selected cell, if one is selected and its consumer is there."""
-    chosen = facts.selected(state)
-    if chosen is None or not chosen[2]:
+    """Return the Card of the selected cell at y = `top`, or None if no known consumer's cell is selected."""
+    selection = facts.selected(state)
+    if selection is None or not selection[2]:
         return None
-    return Card(state, state.consumer(chosen[0], chosen[2]), chosen[1], width, top)
+    return Card(state, state.consumer(selection[0], selection[2]), selection[1], width, top)
 
 
 __all__ = ["Card", "Cell", "card_of"]

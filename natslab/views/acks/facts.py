@@ -1,63 +1,63 @@
-"""What is worth saying of a consumer: who is stuck, who is full, what comes next, where counters disagree."""
+"""Queries on a consumer's state: stuck messages, limits, next deadline and counter mismatches."""
 
 from __future__ import annotations
 
 from natslab.views.acks.once import once
 from natslab.views.acks.state import STILL, Cell, Consumer, State, Totals, totals_of
 
-#: The server's counters that the cells must equal at rest, with the words for them.
+#: The server counters that the cells must match when idle, with their labels.
 COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "unprocessed"}
 
 
 @once
 def exhausted(consumer: Consumer) -> list[int]:
-    """Messages that used all their attempts."""
+    """Return the sorted sequences of the consumer's messages that reached max_deliver."""
     return sorted(s for s, c in consumer.cells.items() if c.state == "exhausted")
 
 
 @once
 def blocking(consumer: Consumer) -> list[int]:
-    """Of these, those that the ack floor cannot pass."""
+    """Return the sorted sequences of exhausted messages above the ack floor, which cannot pass them."""
     return [s for s in exhausted(consumer) if s > consumer.floor]
 
 
 @once
 def acked_ahead(consumer: Consumer) -> int:
-    """Messages above the ack floor that are acked already."""
+    """Return the number of messages above the ack floor that are already acked."""
     return sum(1 for s, c in consumer.cells.items() if s > consumer.floor and c.state == "acked")
 
 
 @once
 def overdue(state: State, consumer: Consumer) -> list[Cell]:
-    """Messages whose next attempt could come now."""
+    """Return the cells due for redelivery, by sequence: their ack wait or nak delay has passed."""
     now = state.now
-    found = []
+    cells = []
     for cell in consumer.cells.values():
         if not cell.waits:
             continue
-        shown = consumer.shown(cell, now)
+        status = consumer.shown(cell, now)
         due = consumer.due(cell)
-        if shown == "expired" or (shown == "nak" and due is not None and due < now - 0.05):
-            found.append(cell)
-    return sorted(found, key=lambda c: c.seq)
+        if status == "expired" or (status == "nak" and due is not None and due < now - 0.05):
+            cells.append(cell)
+    return sorted(cells, key=lambda c: c.seq)
 
 
 @once
 def stuck(state: State, consumer: Consumer) -> list[Cell]:
-    """Messages that are due again while nobody pulls."""
+    """Return the cells due for redelivery while no pull is waiting; [] for push or paused consumers."""
     if consumer.push or consumer.paused or consumer.says.get("waiting", 0) > 0:
         return []
     return overdue(state, consumer)
 
 
 def full(consumer: Consumer) -> bool:
-    """Whether max_ack_pending is reached, so that nothing new is handed out."""
+    """Return whether the consumer has reached max_ack_pending, so that nothing new is delivered."""
     return 0 < consumer.limit <= consumer.pending
 
 
 @once
 def soonest(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
-    """The next message whose time to answer ends, and when."""
+    """Return (tape time, cell) of the consumer's next ack deadline, or None if there is none."""
     ends = [
         (end, cell.seq) for cell in consumer.cells.values() if (end := consumer.deadline(cell)) is not None
     ]
@@ -67,24 +67,27 @@ def soonest(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
 
 @once
 def disagreements(state: State, consumer: Consumer) -> dict[str, tuple[int, int]]:
-    """Where the server's counters and the cells differ at rest: counter -> (server, cells)."""
+    """Return {counter: (server's value, cells' value)} for the counters on which the two differ.
+
+    Return {} unless the consumer is idle, has been reported, and its server is up.
+    """
     stream = state.streams[consumer.stream]
     quiet = state.now - max(consumer.changed, consumer.file_t) > STILL and state.now - stream.active > STILL
-    who = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()
-    if not quiet or consumer.says_t < 0 or any(is_ != "up" for is_ in who):
+    statuses = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()
+    if not quiet or consumer.says_t < 0 or any(status != "up" for status in statuses):
         return {}
     cells = counters(totals_of(state, consumer))
     return {k: (consumer.says[k], cells[k]) for k in COUNTERS if consumer.says[k] != cells[k]}
 
 
 def counters(totals: Totals) -> dict[str, int]:
-    """Totals under the names of the server's counters."""
+    """Return the "pending", "redelivered" and "stored" totals, keyed like `Consumer.says`."""
     return {"pending": totals.ack_pending, "redelivered": totals.redelivered, "stored": totals.stored}
 
 
 @once
 def trouble(state: State, consumer: Consumer) -> int:
-    """How much a consumer deserves to be looked at; 0 = all is well."""
+    """Return how much attention a consumer needs, from 0 (all is well) to 7 (its ack floor is blocked)."""
     if blocking(consumer):
         return 7
     if disagreements(state, consumer):
@@ -100,11 +103,14 @@ def trouble(state: State, consumer: Consumer) -> int:
 
 @once
 def focus(state: State) -> str:
-    """The stream that is drawn: the selected one, else one with trouble, else the one that moved last."""
+    """Return the name of the stream to draw, or "" if there is none.
+
+    That is the selected stream, else the one with the most severe consumer, else the last active one.
+    """
     names = list(state.streams)
-    chosen = selected(state)
-    if chosen is not None:
-        return chosen[0]
+    selection = selected(state)
+    if selection is not None:
+        return selection[0]
     return max(
         names,
         key=lambda n: (
@@ -117,7 +123,10 @@ def focus(state: State) -> str:
 
 @once
 def selected(state: State) -> tuple[str, int, str] | None:
-    """The selected cell: stream, sequence, consumer ("" when only the message is); None if there is none."""
+    """Return the selected cell as (stream, sequence, consumer name), or None if no message is selected.
+
+    The consumer name is "" if only the message is selected or the consumer is unknown.
+    """
     parts = state.selection.split("/", 2)
     if len(parts) != 3 or parts[0] != "msg" or parts[1] not in state.streams:
         return None

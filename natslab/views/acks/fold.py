@@ -1,4 +1,4 @@
-"""How each event changes what the acks view knows."""
+"""Apply events to the state of the acks view."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from natslab.views.acks.report import advisory, consumer_report, file_report, pu
 from natslab.views.acks.settle import answer, arrive, home, lost, remove, wide_ack
 from natslab.views.acks.state import KNOWN, LATE, State, Stream, wanted
 
-#: Why messages leave a stream that a consumer has had its answer for; of "" nothing is known.
+#: Removal reasons that imply consumers are done with the message; "" means unknown.
 _ANSWERED = ("acked", "terminated", "no interest", "consumer deleted", "")
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Apply one event to the streams and consumers in `state`."""
     fold_common(state, event)
     if isinstance(event, Deliver):
         if wanted(state, event.stream, event.consumer):
@@ -39,11 +39,12 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Server) and event.state in ("down", "up"):
         for consumer in state.consumers.values():
             if consumer.place in ("", event.name):
-                consumer.changed = -9.0  # what it says next is what it remembers
+                consumer.changed = -9.0  # trust its next report over earlier events
                 consumer.doubts.clear()
 
 
 def _store(state: State, event: Store) -> None:
+    """Record a stored message: update its stream's activity time, last sequence and subjects."""
     stream = _stream(state, event.stream)
     stream.active = event.t
     if event.duplicate:
@@ -56,13 +57,15 @@ def _store(state: State, event: Store) -> None:
 
 
 def _stream(state: State, name: str) -> Stream:
+    """Return the stream `name`, adding it to the state if it is new."""
     return state.streams.setdefault(name, Stream(name=name))
 
 
 def _drop(state: State, event: Drop) -> None:
+    """Record that messages left a stream, and mark their pending cells as removed."""
     stream = state.streams[event.stream]
     stream.active = stream.dropped = event.t
-    if event.seq:  # else it is not known which
+    if event.seq:  # 0: the removed sequence is unknown
         lost(stream, event.seq, max(event.seq, event.last))
     if event.why in _ANSWERED or not event.seq:
         return
@@ -73,15 +76,16 @@ def _drop(state: State, event: Drop) -> None:
             cell = consumer.cells.get(seq)
             if cell is None or not event.seq <= seq <= last:
                 continue
-            # A report that it is not waited for any more may have been sooner.
-            told = cell.guessed and cell.state == "acked" and event.t - cell.t < LATE
-            if told or (cell.waits and (event.why != "purged" or seq < stream.first)):
+            # A report that the message is no longer pending may have arrived first.
+            assumed_acked = cell.guessed and cell.state == "acked" and event.t - cell.t < LATE
+            if assumed_acked or (cell.waits and (event.why != "purged" or seq < stream.first)):
                 remove(consumer, cell, event.t)
         if consumer.file_t < 0:
             purged(state, consumer, event.t)
 
 
 def _deliver(state: State, event: Deliver) -> None:
+    """Record a delivery on its stream and consumer, creating them if they are new."""
     stream = _stream(state, event.stream)
     stream.active = event.t
     stream.last = max(stream.last, event.seq)
@@ -93,6 +97,7 @@ def _deliver(state: State, event: Deliver) -> None:
 
 
 def _ack(state: State, event: Ack) -> None:
+    """Apply an ack event to its consumer; with ack policy "all", also settle the earlier messages."""
     consumer = home(state, event.stream, event.consumer)
     consumer.changed = max(consumer.changed, event.t)
     if consumer.ack == "all" and event.verb in ("ack", "term") and not event.removed:

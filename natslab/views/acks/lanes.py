@@ -1,4 +1,4 @@
-"""The lanes: each consumer's cells, its two lines, and what is pending between them."""
+"""Draw the consumer lanes: cells, the ack floor and delivered lines, and the pending count."""
 
 from __future__ import annotations
 
@@ -19,28 +19,29 @@ from natslab.views.acks.words import STATES, attempt_words, lane_words, more_wor
 
 TOP = 149.0
 HEAD, FIRST, NEXT = 21.0, 30.0, 40.0  # lane top to its name, name to first row, row to row
-SECONDS = 5.0  # more below the first row, for the seconds
-LANE = 99.0  # a lane with one row
+SECONDS = 5.0  # extra space below the first row, for the countdowns
+LANE = 99.0  # height of a lane with one row
 BAND = 24.0
 PIPS = 16
 
 
 class Lanes:
-    """All lanes of one picture; `bottom` is where they end."""
+    """The layout and drawing of all consumer lanes in a scene; `bottom` is the y at which they end."""
 
     def __init__(self, state: State, plan: Plan) -> None:
         self.state = state
         self.plan = plan
         self.names: dict[str, float] = {}  # consumer key -> baseline of its name
-        self.rows: dict[str, list[float]] = {}  # -> where its rows are
-        self.places: dict[str, tuple[float, float]] = {}  # cell key -> where its current mark is
-        self.tops: list[tuple[Consumer, float, float]] = []  # lane, from, to
-        self.below: set[str] = set()  # cells with words right under them
-        self.says: dict[str, float] = {}  # consumer key -> where its counters begin, if that is below it
+        self.rows: dict[str, list[float]] = {}  # consumer key -> y of each row
+        self.places: dict[str, tuple[float, float]] = {}  # cell key -> position of its current mark
+        self.tops: list[tuple[Consumer, float, float]] = []  # (consumer, top, bottom)
+        self.below: set[str] = set()  # keys of cells with a label directly below
+        self.says: dict[str, float] = {}  # consumer key -> y of its counters, if below the lane
         self.bottom = TOP
         self._lay()
 
     def _lay(self) -> None:
+        """Compute the y positions of every band and lane, filling in the position attributes and `bottom`."""
         y = TOP
         for consumer in self.plan.bands:
             self.names[consumer.key] = y + 16
@@ -52,28 +53,28 @@ class Lanes:
         if self.plan.bands:
             y += 6
         for consumer in self.plan.lanes:
-            name = y + HEAD
-            self.names[consumer.key] = name
-            rows = [name + FIRST]
-            high = LANE
+            name_y = y + HEAD
+            self.names[consumer.key] = name_y
+            rows = [name_y + FIRST]
+            height = LANE
             if consumer is self.plan.expanded and self.plan.how == "cells":
                 stuck = {c.seq for c in facts.stuck(self.state, consumer)}
                 for i in range(1, attempts_of(consumer, self.plan, stuck.__contains__)):
                     rows.append(rows[-1] + NEXT + (SECONDS if i == 1 else 0))
             if consumer is self.plan.expanded:
-                differs = len(facts.disagreements(self.state, consumer))
-                high = max(rows[-1] + 20 - y, HEAD + margin.height(consumer, differs))
+                mismatches = len(facts.disagreements(self.state, consumer))
+                height = max(rows[-1] + 20 - y, HEAD + margin.height(consumer, mismatches))
             self.rows[consumer.key] = rows
             if self.plan.width != WIDTH:
                 self.says[consumer.key] = y + max(LANE, rows[-1] + 38 - y)
-                high = self.says[consumer.key] - y + margin.LINE * (consumer is self.plan.lanes[0])
-                high += 8 + margin.high(self.state, consumer, whole=consumer is self.plan.expanded)
-            self.tops.append((consumer, y, y + high))
-            y += high
+                height = self.says[consumer.key] - y + margin.LINE * (consumer is self.plan.lanes[0])
+                height += 8 + margin.high(self.state, consumer, whole=consumer is self.plan.expanded)
+            self.tops.append((consumer, y, y + height))
+            y += height
         self.bottom = y
 
     def counters(self) -> list[Mark]:
-        """The server's counters under each lane, where they do not stand beside it."""
+        """Return the marks of the server's counters below each lane; [] in a wide scene."""
         marks: list[Mark] = []
         for consumer, _, end in self.tops:
             y = self.says.get(consumer.key)
@@ -89,10 +90,10 @@ class Lanes:
             marks += margin.below(self.state, consumer, y, whole=consumer is self.plan.expanded)
         return marks
 
-    # --- what lies under the cells ---------------------------------------------------------------
+    # --- background ------------------------------------------------------------------------------
 
     def ground(self) -> Mark:
-        """The settled ground left of the floor line."""
+        """Return the shaded area left of the ack floor line."""
         floors = [self.plan.edge(c.floor) for c, _, _ in self.tops]
         shape = f"M{LEFT:g} {TOP:g}H{px(floors[0])}"
         for i in range(1, len(self.tops)):
@@ -100,7 +101,7 @@ class Lanes:
         return path("settled", f"{shape}V{px(self.bottom)}H{LEFT:g}Z", "panel fill")
 
     def boundaries(self) -> list[Mark]:
-        """The two lines through all lanes."""
+        """Return the thin delivered line and the thick ack floor line, which run through all lanes."""
         ends = [self.plan.edge(c.delivered) for c, _, _ in self.tops]
         floors = [self.plan.edge(c.floor) for c, _, _ in self.tops]
         thin, thick = f"M{px(ends[0])} {TOP:g}", f"M{px(floors[0])} {TOP:g}"
@@ -115,41 +116,46 @@ class Lanes:
         return pen.marks
 
     def jog(self, i: int, line: int) -> float:
-        """Where a line steps over into lane `i`; the two lines never lie on each other."""
+        """Return the y at which a line (0: ack floor, 1: delivered) steps sideways into lane `i`.
+
+        The two lines get different values so that they never overlap.
+        """
         top = self.tops[i][1]
         band = self.tops[i][0] in self.plan.bands
         return top - 0.5 + (1.5 if line else 0) if band else top - 13 + 6 * line
 
     def axis(self) -> list[Mark]:
-        """The sequences over the columns."""
+        """Return the sequence labels that fit above the columns, with the selected one highlighted."""
         plan = self.plan
-        chosen = facts.selected(self.state)
+        selection = facts.selected(self.state)
         pen = Pen()
         pen.label("axis", 24, 136, "sequence", "t11 ink3")
         if plan.how == "mosaic":
             return [*pen.marks, *self._ranges()]
-        picked = [c for c in plan.singles if chosen and chosen[1] == c.a and chosen[0] == plan.stream.name]
+        picked = [
+            c for c in plan.singles if selection and selection[1] == c.a and selection[0] == plan.stream.name
+        ]
         order = [*picked, *plan.singles[-1:], *plan.singles[:1], *plan.singles]
         taken = [(c.middle - 7, c.middle + 7) for c in plan.columns if c.a != c.b]
         taken.append((plan.right + 4, plan.width))
         done: set[int] = set()
         for column in order:
-            words = amount(column.a)
-            half = text_width(words, "t11 w6" if column in picked else "t11") / 2 + 3
+            text = amount(column.a)
+            half = text_width(text, "t11 w6" if column in picked else "t11") / 2 + 3
             x = column.middle
             if column.a in done or any(a < x + half and x - half < b for a, b in taken):
                 continue
             done.add(column.a)
             key = f"col/{plan.stream.name}/{column.a}"
             if column in picked:
-                wide = max(10.0, half + 3)
-                a, b = px(x - wide + 9), px(x + wide - 9)
+                radius = max(10.0, half + 3)
+                a, b = px(x - radius + 9), px(x + radius - 9)
                 d = f"M{a} 123H{b}A9 9 0 0 1 {b} 141H{a}A9 9 0 0 1 {a} 123Z"
                 pen.path(f"{key}/pill", d, "fill ink")
-                pen.label(key, x, 136, words, "t11 w6 middle num ground")
-                taken.append((x - wide, x + wide))
+                pen.label(key, x, 136, text, "t11 w6 middle num ground")
+                taken.append((x - radius, x + radius))
             else:
-                pen.label(key, x, 136, words, "t11 ink3 middle num")
+                pen.label(key, x, 136, text, "t11 ink3 middle num")
                 taken.append((x - half, x + half))
         for column in plan.columns:
             if column.a != column.b:
@@ -161,27 +167,28 @@ class Lanes:
         return pen.marks
 
     def _ranges(self) -> list[Mark]:
+        """Return the axis labels of a mosaic: the first sequence of some columns, and the last sequence."""
         plan = self.plan
         pen = Pen(f"col/{plan.stream.name}")
         right = -1.0
         last = plan.columns[-1]
         for column in plan.columns:
-            words = amount(column.a)
-            wide = text_width(words, "t11")
-            if column.x > right and (column.x + wide + 12 < last.x or column is plan.columns[0]):
-                pen.label(str(column.a), column.x, 136, words, "t11 ink3 num")
-                right = column.x + wide + 26
-        top = max(plan.stream.last, max(c.delivered for c, _, _ in self.tops))
+            text = amount(column.a)
+            width = text_width(text, "t11")
+            if column.x > right and (column.x + width + 12 < last.x or column is plan.columns[0]):
+                pen.label(str(column.a), column.x, 136, text, "t11 ink3 num")
+                right = column.x + width + 26
+        last_seq = max(plan.stream.last, max(c.delivered for c, _, _ in self.tops))
         end = last.x + last.w
-        wide = text_width(amount(top), "t11")
-        if end - wide > right - 16:
-            pen.label(str(top), end, 136, amount(top), "t11 ink3 num end")
+        width = text_width(amount(last_seq), "t11")
+        if end - width > right - 16:
+            pen.label(str(last_seq), end, 136, amount(last_seq), "t11 ink3 num end")
         return pen.marks
 
     # --- the lanes -------------------------------------------------------------------------------
 
     def everything(self) -> list[Mark]:
-        """All lanes with what stands in them."""
+        """Return the marks of all bands and lanes, and record the cells' positions in `places`."""
         marks: list[Mark] = []
         for consumer in self.plan.bands:
             marks += self.band(consumer)
@@ -192,21 +199,21 @@ class Lanes:
         return marks
 
     def head(self, consumer: Consumer, size: str) -> Mark:
-        """A consumer's name, with what it is."""
+        """Return the mark with a consumer's name (in font class `size`), its clients and a tooltip."""
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
         title = f"Consumer {short_name(consumer.name, 60)}: {lane_words(self.state, consumer)}."
-        readers = list(consumer.clients)
+        clients = list(consumer.clients)
         pen.label("name", 24, y, consumer.name, f"{size} w6", room=84)
-        if readers:
-            shared = len(readers) > 1
-            title += f" Handed to {', '.join(short_name(r) for r in readers[:6])}" + (
+        if clients:
+            shared = len(clients) > 1
+            title += f" Handed to {', '.join(short_name(client) for client in clients[:6])}" + (
                 ": they share it, each message goes to one of them." if shared else "."
             )
-            words = ("shared: " if shared else "to ") + ", ".join(readers)
-            if shared and text_width(words, "t11") > 88:
-                words = f"shared by {len(readers)}"
+            text = ("shared: " if shared else "to ") + ", ".join(clients)
+            if shared and text_width(text, "t11") > 88:
+                text = f"shared by {len(clients)}"
             if consumer not in self.plan.bands:
-                pen.label("who", 24, y + 14, words, "t11 ink3", room=88)
+                pen.label("who", 24, y + 14, text, "t11 ink3", room=88)
         if consumer.filters:
             title += f" It wants {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
         if consumer.reconstructed:
@@ -224,7 +231,7 @@ class Lanes:
         )
 
     def band(self, consumer: Consumer) -> list[Mark]:
-        """One thin row for one of many consumers."""
+        """Return the marks of a consumer drawn as one thin row: its cells, name and ack pending count."""
         y = self.rows[consumer.key][0]
         if self.plan.how == "mosaic":
             marks = bars(self.state, self.plan, consumer, y - 8, 16)
@@ -235,15 +242,15 @@ class Lanes:
                 for m in self.cell(consumer, seq, [y], min(5.0, self.plan.r))
             ]
         key = f"says/{consumer.key}"
-        said = amount(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
+        pending = amount(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
         return [
             *marks,
             self.head(consumer, "t12"),
-            margin.row(f"{key}/ack pending", y + 4, "ack pending", said),
+            margin.row(f"{key}/ack pending", y + 4, "ack pending", pending),
         ]
 
     def rest(self) -> Mark:
-        """The consumers that have no place of their own, counted."""
+        """Return the "n more" row that sums up the consumers with neither a lane nor a band."""
         y = TOP + BAND * len(self.plan.bands) + 16
         pending = sum(c.says.get("pending", 0) for c in self.plan.more)
         pen = Pen("more")
@@ -252,7 +259,7 @@ class Lanes:
         return pen.group(f"{more_words(self.state, self.plan)}. They are only counted.")
 
     def lane(self, consumer: Consumer) -> list[Mark]:
-        """A consumer with its words, lines and cells."""
+        """Return the marks of a consumer's lane: heading, labels, cells and, in a wide scene, counters."""
         y, rows = self.names[consumer.key], self.rows[consumer.key]
         expanded = consumer is self.plan.expanded
         marks = [self.head(consumer, "t14"), *self.lines(consumer, y)]
@@ -269,18 +276,20 @@ class Lanes:
             for seq in seqs:
                 marks += self.cell(consumer, seq, rows, self.plan.r)
             marks += self.gaps(consumer, rows[0])
-            near, boxes = self.beside(consumer, seqs, rows)
-            marks += [*near, *self.receivers(consumer, seqs, rows[0], boxes)]
-            again = any((one := consumer.cells.get(seq)) is not None and one.attempt > 1 for seq in seqs)
-            single = len(rows) == 1 and (again or len(self.plan.lanes) > 1)
+            labels, boxes = self.beside(consumer, seqs, rows)
+            marks += [*labels, *self.receivers(consumer, seqs, rows[0], boxes)]
+            retried = any(
+                (tracked := consumer.cells.get(seq)) is not None and tracked.attempt > 1 for seq in seqs
+            )
+            single = len(rows) == 1 and (retried or len(self.plan.lanes) > 1)
             if expanded and not single:
                 for i, row in enumerate(rows):
-                    words = f"attempt {i + 1}"
+                    text = f"attempt {i + 1}"
                     if i + 1 == consumer.max_deliver:
-                        words += f" of {consumer.max_deliver}"
+                        text += f" of {consumer.max_deliver}"
                     elif i + 1 == ROWS:
-                        words += " and on"
-                    marks.append(label(f"{key}/row/{i + 1}", 24, row + 4, words, "t11 ink3"))
+                        text += " and on"
+                    marks.append(label(f"{key}/row/{i + 1}", 24, row + 4, text, "t11 ink3"))
             else:
                 marks.append(label(f"{key}/row", 24, rows[0] + 4, "all attempts", "t11 ink3"))
         if consumer.key not in self.says:
@@ -289,7 +298,7 @@ class Lanes:
         return marks
 
     def lines(self, consumer: Consumer, y: float) -> list[Mark]:
-        """The words at the two lines, and the bracket between them."""
+        """Return a lane's "ack floor" and "delivered" labels and the ack pending bracket between them."""
         pen = Pen(f"lane/{consumer.key}")
         a, b = self.plan.edge(consumer.floor), self.plan.edge(consumer.delivered)
         floor, delivered = (amount(consumer.floor), "t12 w6 num"), (amount(consumer.delivered), "t12 w6 num")
@@ -300,33 +309,33 @@ class Lanes:
         return pen.marks
 
     def bracket(self, consumer: Consumer, a: float, b: float, y: float) -> list[Mark]:
-        """How many acks are awaited, of how many: between the two lines, as the server counts them."""
+        """Return the bracket from x = `a` to `b` that shows the acks pending out of max_ack_pending."""
         pen, count, limit = Pen(f"pending/{consumer.key}"), consumer.pending, consumer.limit
-        of = f"{amount(count)} of {amount(limit)}" if limit > 0 else amount(count)
-        room = b - a - 2 * 8
-        row = 7 * limit + 8 if 0 < limit <= PIPS else 0
+        ratio = f"{amount(count)} of {amount(limit)}" if limit > 0 else amount(count)
+        available = b - a - 2 * 8
+        pips_width = 7 * limit + 8 if 0 < limit <= PIPS else 0
         choices = [
-            (f"{of} ack pending", row),
-            (f"{of} ack pending", 0),
-            (of, row),
-            (of, 0),
+            (f"{ratio} ack pending", pips_width),
+            (f"{ratio} ack pending", 0),
+            (ratio, pips_width),
+            (ratio, 0),
             (amount(count), 0),
         ]
-        words, pip = next(
-            ((w, p) for w, p in choices if text_width(w, "t12") + p + 8 <= room), (choices[-1][0], 0)
+        text, pip = next(
+            ((w, p) for w, p in choices if text_width(w, "t12") + p + 8 <= available), (choices[-1][0], 0)
         )
-        wide = text_width(words, "t12") + (pip + 4 if pip else 0)
-        left = (a + b - wide) / 2
+        width = text_width(text, "t12") + (pip + 4 if pip else 0)
+        left = (a + b - width) / 2
         foot = f"M{px(a)} {px(y + 4)}V{px(y - 4)}"
         if left - 6 > a:
-            foot += f"H{px(left - 6)}M{px(left + wide + 6)} {px(y - 4)}H{px(b)}V{px(y + 4)}"
+            foot += f"H{px(left - 6)}M{px(left + width + 6)} {px(y - 4)}H{px(b)}V{px(y + 4)}"
         else:
             foot += f"M{px(b)} {px(y - 4)}V{px(y + 4)}"
-        if b - a >= text_width(words, "t12") + 4:
+        if b - a >= text_width(text, "t12") + 4:
             pen.path("feet", foot, "edge ink none", 1.25)
-            pen.label("words", left, y, words, "t12 num")
+            pen.label("words", left, y, text, "t12 num")
         if pip:
-            x = left + text_width(words, "t12") + 10
+            x = left + text_width(text, "t12") + 10
             pen.add(*glyphs.pips(f"{pen.key}/pip", x, y - 9, count, limit, 10))
         title = f"{amount(count)} delivered and not acked"
         title += f"; at {amount(limit)} nothing new is handed out." if limit > 0 else "."
@@ -335,28 +344,28 @@ class Lanes:
     # --- cells -----------------------------------------------------------------------------------
 
     def shown(self, consumer: Consumer) -> list[int]:
-        """The sequences in view that are this consumer's."""
+        """Return the sequences that have their own column and belong to this consumer."""
         return [c.a for c in self.plan.singles if self.state.status(consumer, c.a)]
 
     def key(self, consumer: Consumer, seq: int) -> str:
-        """The key of a cell."""
+        """Return the mark key of a cell, e.g. "msg/ORDERS/5@billing"."""
         return f"msg/{consumer.stream}/{seq}@{consumer.name}"
 
     def side(self, consumer: Consumer, seq: int) -> str:
-        """The key of what belongs to a cell and is not the cell."""
+        """Return the key prefix for marks that accompany a cell, e.g. "try/ORDERS/5@billing"."""
         return f"try/{consumer.stream}/{seq}@{consumer.name}"
 
-    def level(self, consumer: Consumer, cell: Cell, shown: str) -> float | None:
-        """How much of its time a cell has left, 0 to 1."""
+    def level(self, consumer: Consumer, cell: Cell, status: str) -> float | None:
+        """Return the remaining fraction of a cell's ack wait or nak delay, or None if neither is running."""
         last, now = cell.last, self.state.now
         if last is None or last.t < 0:
             return None
-        if shown == "flight":
+        if status == "flight":
             return 1 - (now - last.since) / max(0.001, consumer.wait(cell.attempt))
-        return 1 - (now - last.ended) / last.delay if shown == "nak" and last.delay > 0 else None
+        return 1 - (now - last.ended) / last.delay if status == "nak" and last.delay > 0 else None
 
     def cell(self, consumer: Consumer, seq: int, rows: list[float], r: float) -> list[Mark]:
-        """One message at one consumer: its current mark, and its earlier attempts above it."""
+        """Return the marks of one message at one consumer: its current mark, below its earlier attempts."""
         column = self.plan.column(seq)
         assert column is not None
         x = column.middle
@@ -366,10 +375,10 @@ class Lanes:
             return self.mark(consumer, seq, cell, x, rows[0], r)
         marks: list[Mark] = []
         current = min(cell.attempt, len(rows))
-        known = {a.n: a for a in cell.attempts}
+        attempts = {a.n: a for a in cell.attempts}
         for i in range(1, current):
-            # With more attempts than rows the last row is the newest one, and the others are the first.
-            attempt = known.get(i)
+            # With more attempts than rows, the last row shows the newest and the others the earliest.
+            attempt = attempts.get(i)
             key, y = f"{self.side(consumer, seq)}/{i}", rows[i - 1]
             marks.append(self.earlier(key, cell.seq, i, attempt, x, y, r))
             stop = rows[i] - (18 if self.is_selected(consumer, seq) and i + 1 == current else 13)
@@ -377,13 +386,13 @@ class Lanes:
         return [*marks, *self.mark(consumer, seq, cell, x, rows[current - 1], r)]
 
     def is_selected(self, consumer: Consumer, seq: int) -> bool:
-        """Whether that cell is the selected one."""
+        """Return whether the cell of this consumer and sequence is selected."""
         return facts.selected(self.state) == (consumer.stream, seq, consumer.name)
 
     def earlier(
         self, key: str, seq: int, i: int, attempt: Attempt | None, x: float, y: float, r: float
     ) -> Mark:
-        """An attempt that is over."""
+        """Return the mark of finished attempt number `i` of a message; `attempt` is None if it was unseen."""
         state = "unseen" if attempt is None else attempt.end or "expired"
         title = f"Message {amount(seq)}, attempt {i}: "
         if attempt is None:
@@ -396,7 +405,7 @@ class Lanes:
     def mark(
         self, consumer: Consumer, seq: int, cell: Cell | None, x: float, y: float, r: float
     ) -> list[Mark]:
-        """The current mark of a message, and the signs beside it."""
+        """Return a message's current mark followed by its side icons; record its position in `places`."""
         key = self.key(consumer, seq)
         self.places[key] = (x, y)
         below = seq <= consumer.floor
@@ -405,13 +414,13 @@ class Lanes:
         )
         level = self.level(consumer, cell, status) if cell is not None else None
         small = status in ("settled", *SETTLED) and below
-        # The stage draws a ring around the mark, so signs beside it are none of it.
-        drawn, side = glyphs.message(key, status, x, y, r, level=level, small=small), self.side(consumer, seq)
-        marks: list[Mark] = [m for m in drawn if not isinstance(m, Text)]
-        signs: list[Mark] = [m for m in drawn if isinstance(m, Text)]
+        # The renderer draws a ring around the mark, so the signs beside it stay outside the group.
+        parts, side = glyphs.message(key, status, x, y, r, level=level, small=small), self.side(consumer, seq)
+        marks: list[Mark] = [m for m in parts if not isinstance(m, Text)]
+        signs: list[Mark] = [m for m in parts if isinstance(m, Text)]
         if cell is not None and status == "flight" and cell.last is not None and cell.last.wpi and r >= 7:
-            off = 4.5 if self.is_selected(consumer, seq) else 0
-            signs += refill(side, x + off, y - off)
+            offset = 4.5 if self.is_selected(consumer, seq) else 0
+            signs += refill(side, x + offset, y - offset)
         state: dict[str, object] = {"state": STATES[status]}
         if cell is not None:
             state["attempt"] = attempt_words(consumer, cell.attempt)
@@ -428,83 +437,88 @@ class Lanes:
         return [group, *signs]
 
     def story(self, consumer: Consumer, seq: int, cell: Cell | None, status: str) -> str:
-        """What happened to a message at a consumer, in a sentence."""
+        """Return the tooltip sentence that describes a message's state at a consumer."""
         name, subject = short_name(consumer.name), self.plan.stream.subjects.get(seq, "")
-        what = f"Message {amount(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
+        message = f"Message {amount(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
         if cell is None:
             if status == "stored":
-                return f"{what} is stored; {name} has not handed it out yet."
-            return f"{what} is settled for {name}."
+                return f"{message} is stored; {name} has not handed it out yet."
+            return f"{message} is settled for {name}."
         last, to = cell.last, ""
         if last is not None and last.client:
             to = f" to {short_name(last.client)}"
-        of = attempt_words(consumer, cell.attempt)
-        words = f"{what} for {name}: attempt {of}{to}, {STATES[status]}"
+        attempt = attempt_words(consumer, cell.attempt)
+        text = f"{message} for {name}: attempt {attempt}{to}, {STATES[status]}"
         end = consumer.deadline(cell)
         if status == "flight" and end is not None:
-            words += f", {lasting(end - self.state.now)} left"
+            text += f", {lasting(end - self.state.now)} left"
         if status == "nak" and last is not None and last.delay:
-            words += f", again in {lasting(last.ended + last.delay - self.state.now)}"
+            text += f", again in {lasting(last.ended + last.delay - self.state.now)}"
         if status == "expired":
-            words += " (≈ inferred: the server tells nobody)"
+            text += " (≈ inferred: the server tells nobody)"
         if status == "exhausted":
-            words += "; it stays stored and is never delivered again"
+            text += "; it stays stored and is never delivered again"
         if last is not None and last.reason:
-            words += f" ({short_name(last.reason, 60)})"
-        return words + "."
+            text += f" ({short_name(last.reason, 60)})"
+        return text + "."
 
     def beside(self, consumer: Consumer, seqs: list[int], rows: list[float]) -> tuple[list[Mark], list[Box]]:
-        """Seconds left and attempts, under or beside the cells, where they fit; the most urgent first.
+        """Return the countdown, attempt and hint labels that fit near the cells, and all occupied boxes.
 
-        And the boxes that are taken then.
+        The most urgent labels are placed first. Cells that get a label under them are added to `below`.
         """
         plan, now = self.plan, self.state.now
         expanded = consumer is plan.expanded
         key = f"lane/{consumer.key}"
-        wants: list[tuple[float, str, float, float, str, str]] = []  # urgency, key, x, y, text, classes
+        labels: list[tuple[float, str, float, float, str, str]] = []  # urgency, key, x, y, text, classes
         dues = (consumer.due(c) for c in map(consumer.cells.get, seqs) if c is not None and c.waits)
-        lefts = [due - now for due in dues if due is not None and due > now]
-        minutes = min(lefts, default=0) >= 119.5  # of all that wait
+        remaining = [due - now for due in dues if due is not None and due > now]
+        minutes = min(remaining, default=0) >= 119.5  # true for every pending cell
         seconds = False
         for seq in seqs:
             cell = consumer.cells.get(seq)
             if cell is not None and cell.state in SETTLED and cell.attempt > 1:
                 x, y = self.places[self.key(consumer, seq)]
-                if y == rows[0]:  # else its attempts stand above it
+                if y == rows[0]:  # otherwise its attempts are drawn above it
                     times = f"{self.side(consumer, seq)}/times"
-                    wants.append((math.inf, times, x, y + 23, f"×{cell.attempt}", "t11 ink2 middle"))
+                    labels.append((math.inf, times, x, y + 23, f"×{cell.attempt}", "t11 ink2 middle"))
             if cell is None or not cell.waits:
                 continue
-            shown = consumer.shown(cell, now)
+            status = consumer.shown(cell, now)
             due = consumer.due(cell)
             x, y = self.places[self.key(consumer, seq)]
-            mine = f"{self.key(consumer, seq)}/left"
+            label_key = f"{self.key(consumer, seq)}/left"
             if not expanded and cell.attempt > 1:
                 badge = (
                     f"{cell.attempt}/{consumer.max_deliver}"
                     if consumer.max_deliver > 0
                     else f"×{cell.attempt}"
                 )
-                wants.append((0, mine, x, y + 23, badge, "t11 w6 middle"))
-            elif shown in ("flight", "nak") and due is not None and due > now:
+                labels.append((0, label_key, x, y + 23, badge, "t11 w6 middle"))
+            elif status in ("flight", "nak") and due is not None and due > now:
                 left = due - now
                 text = f"{left:.0f}" if left >= 9.95 else f"{left:.1f}"
                 if left >= 119.5:
                     text = f"{left / 60:.0f}" + ("" if minutes else " min")
                 if y == rows[0] or not expanded:
                     seconds = True
-                    wants.append((left, mine, x, y + 23, text, "t11 ink2 middle num"))
+                    labels.append((left, label_key, x, y + 23, text, "t11 ink2 middle num"))
                 else:
                     ring = 12 if self.is_selected(consumer, seq) else 4
-                    wants.append((left, mine, x + 8 + ring, y + 4, text, "t11 ink2 num"))
+                    labels.append((left, label_key, x + 8 + ring, y + 4, text, "t11 ink2 num"))
         pen = Pen()
         boxes: list[Box] = []
         for seq in seqs:
             x, y = self.places[self.key(consumer, seq)]
             boxes.append((x - plan.r - 1, y - plan.r, x + plan.r + 1, y + plan.r))
-            known = consumer.cells.get(seq)
-            if known is not None and known.state == "flight" and known.last is not None and known.last.wpi:
-                boxes.append((x + 6, y - 23, x + 22, y - 5))  # the sign of a refill
+            tracked = consumer.cells.get(seq)
+            if (
+                tracked is not None
+                and tracked.state == "flight"
+                and tracked.last is not None
+                and tracked.last.wpi
+            ):
+                boxes.append((x + 6, y - 23, x + 22, y - 5))  # the +WPI icon
         cells = consumer.cells
         for seq in seqs:
             if expanded and (cell := cells.get(seq)) is not None and seq > consumer.floor:
@@ -515,22 +529,26 @@ class Lanes:
                     boxes.append((x - 2, row, x + 2, row + 27))
         for line in (consumer.floor, consumer.delivered):
             boxes.append((plan.edge(line) - 1.5, rows[0], plan.edge(line) + 1.5, rows[-1] + 30))
-        chosen = facts.selected(self.state)
-        if chosen and (chosen[0], chosen[2]) == (consumer.stream, consumer.name) and chosen[1] in seqs:
-            x, y = self.places[self.key(consumer, chosen[1])]
+        selection = facts.selected(self.state)
+        if (
+            selection
+            and (selection[0], selection[2]) == (consumer.stream, consumer.name)
+            and selection[1] in seqs
+        ):
+            x, y = self.places[self.key(consumer, selection[1])]
             boxes.append((x - 1.5, y + 27, x + 1.5, self.bottom))  # the line down to its card
-        few = 2 if plan.pitch < 17 else len(wants)  # where cells are dense, it must be clear whose they are
-        for _, mine, x, y, text, classes in sorted(wants)[:few]:
-            wide = text_width(text, classes)
+        max_labels = 2 if plan.pitch < 17 else len(labels)  # with dense cells, more would be ambiguous
+        for _, label_key, x, y, text, classes in sorted(labels)[:max_labels]:
+            width = text_width(text, classes)
             middle = "middle" in classes
             for dx in (0, 5, -5, 8, -8) if middle else (0,):
-                left = x + dx - (wide / 2 if middle else 0)
-                box = (left, y - 8, left + wide, y + 2)
+                left = x + dx - (width / 2 if middle else 0)
+                box = (left, y - 8, left + width, y + 2)
                 if not hits(box, boxes):
                     boxes.append(box)
-                    pen.label(mine, x + dx, y, text, classes)
+                    pen.label(label_key, x + dx, y, text, classes)
                     if middle:
-                        self.below.add(mine.removesuffix("/left"))
+                        self.below.add(label_key.removesuffix("/left"))
                     break
         if seconds:
             unit = "minutes left" if minutes else "seconds left"
@@ -541,44 +559,49 @@ class Lanes:
         return pen.marks, boxes
 
     def receivers(self, consumer: Consumer, seqs: list[int], row: float, boxes: list[Box]) -> list[Mark]:
-        """Under the cells of a shared consumer: which client got which messages, where it is free."""
+        """Return labels under the cells naming the client that got each run of messages; [] unless shared.
+
+        Labels that would hit one of `boxes` are dropped; the boxes of the others are appended to it.
+        """
         if len(consumer.clients) < 2:
             return []
         runs: list[tuple[str, list[int]]] = []
         for seq in seqs:
             cell = consumer.cells.get(seq)
-            last = cell.last if cell is not None and not cell.waits else None  # seconds stand there
-            who = last.client if last is not None and self.places[self.key(consumer, seq)][1] == row else ""
+            last = cell.last if cell is not None and not cell.waits else None  # pending: countdown
+            client = (
+                last.client if last is not None and self.places[self.key(consumer, seq)][1] == row else ""
+            )
             if (
                 runs
-                and runs[-1][0] == who
+                and runs[-1][0] == client
                 and self.plan.pitch * 1.5 > self._x(seq) - self._x(runs[-1][1][-1])
             ):
                 runs[-1][1].append(seq)
             else:
-                runs.append((who, [seq]))
+                runs.append((client, [seq]))
         pen = Pen()
-        for who, of in runs:
-            a, b = self._x(of[0]), self._x(of[-1])
-            words = fit(who, b - a + self.plan.pitch - 2, "t11")
-            if not who or (words != who and len(words) < 4):
+        for client, run in runs:
+            a, b = self._x(run[0]), self._x(run[-1])
+            text = fit(client, b - a + self.plan.pitch - 2, "t11")
+            if not client or (text != client and len(text) < 4):
                 continue
-            half, middle = text_width(words, "t11") / 2, (a + b) / 2
+            half, middle = text_width(text, "t11") / 2, (a + b) / 2
             box = (min(a - 5, middle - half), row + 13, max(b + 5, middle + half), row + 30)
             if hits(box, boxes):
                 continue
             boxes.append(box)
-            key = f"{self.side(consumer, of[0])}/to"
+            key = f"{self.side(consumer, run[0])}/to"
             if b > a:
                 d = f"M{px(a - 5)} {px(row + 12)}V{px(row + 15)}H{px(b + 5)}V{px(row + 12)}"
                 pen.path(f"{key}/span", d, "edge ink3 none")
-            pen.label(key, middle, row + 28, words, "t11 ink2 middle")
+            pen.label(key, middle, row + 28, text, "t11 ink2 middle")
         if pen.marks and not any(c.waits for c in consumer.cells.values()):
             pen.label(f"lane/{consumer.key}/to", 24, row + 28, "handed to", "t11 ink3")
         return pen.marks
 
     def _x(self, seq: int) -> float:
-        """The middle of a message's column."""
+        """Return the x of the centre of a sequence's column."""
         column = self.plan.column(seq)
         assert column is not None
         return column.middle
@@ -590,16 +613,18 @@ class Lanes:
         rows: list[float],
         boxes: list[Box],
     ) -> list[Mark]:
-        """Words in the expanded lane: what blocks the floor, what waits for a pull."""
+        """Return the "blocks the floor" and "waits for a pull" hints of the expanded lane."""
         pen = Pen()
         for seq in facts.blocking(consumer)[:1]:
             place = self.places.get(self.key(consumer, seq))
-            chosen = facts.selected(self.state)
-            crossed = chosen is not None and chosen[2] == consumer.name and chosen[1] <= consumer.floor
+            selection = facts.selected(self.state)
+            crossed = (
+                selection is not None and selection[2] == consumer.name and selection[1] <= consumer.floor
+            )
             if seq == consumer.floor + 1 and place is not None and place[1] > rows[0] and not crossed:
                 x = self.plan.edge(consumer.floor) - 9
                 pen.label("blocks", x, place[1] + 4, "blocks the floor", "t11 ink2 end")
-        said = False
+        labelled = False
         for cell in facts.stuck(self.state, consumer):
             place = self.places.get(self.key(consumer, cell.seq))
             if place is None or consumer.last_chance(cell):
@@ -610,18 +635,18 @@ class Lanes:
                 continue
             key = self.key(consumer, cell.seq)
             pen.path(f"{key}/wait", f"M{px(x)} {px(y + 13)}V{px(after - 9)}", "edge ink3 none dots")
-            words = "waits for a pull"
-            wide = text_width(words, "t11")
-            for left in (x, x - wide / 2, x - wide) if not said else ():
-                box = (left - 3, after - 6, left + wide + 3, after + 6)
+            text = "waits for a pull"
+            width = text_width(text, "t11")
+            for left in (x, x - width / 2, x - width) if not labelled else ():
+                box = (left - 3, after - 6, left + width + 3, after + 6)
                 if left > GRID and not hits(box, boxes):
-                    pen.label("waits", left, after + 4, words, "t11 ink2 halo")
-                    said = True
+                    pen.label("waits", left, after + 4, text, "t11 ink2 halo")
+                    labelled = True
                     break
         return pen.marks
 
     def gaps(self, consumer: Consumer, y: float) -> list[Mark]:
-        """What stands for sequences that are left out."""
+        """Return three dots at `y` for each range of omitted sequences, coloured by its status."""
         marks: list[Mark] = []
         for column in self.plan.columns:
             if column.a == column.b:
@@ -631,29 +656,29 @@ class Lanes:
             status = self.state.status(consumer, middle)
             ink = {"stored": "stored", "settled": "done", "acked": "done"}.get(status, "line")
             d = "".join(f"M{px(x + dx - 0.01)} {px(y)}H{px(x + dx + 0.01)}" for dx in (-6, 0, 6))
-            words = STATES.get(status, "not its own")
-            title = f"{amount(column.a)} to {amount(column.b)} for {short_name(consumer.name)}: {words}."
+            text = STATES.get(status, "not its own")
+            title = f"{amount(column.a)} to {amount(column.b)} for {short_name(consumer.name)}: {text}."
             marks.append(path(key, d, f"edge {ink} none round", 3.4, title=title))
         return marks
 
 
 def answers(consumer: Consumer, cell: Cell | None) -> list[Action]:
-    """What can be said for a message that the lab holds: the lines that a person would type."""
+    """Return the ack, nak, wpi and term actions for a pending message that the lab holds, else []."""
     last = cell.last if cell is not None else None
     if cell is None or last is None or not last.held or not cell.waits or consumer.ack == "none":
         return []
-    to = consumer.stream, consumer.name, cell.seq
+    target = consumer.stream, consumer.name, cell.seq
     return [
-        Action(command("natslab ack", *to), "+ACK"),
-        Action(command("natslab nak", *to), "-NAK"),
-        Action(command("natslab nak", *to, flags="--delay 5s"), "-NAK 5s"),
-        Action(command("natslab wpi", *to), "+WPI"),
-        Action(command("natslab term", *to), "+TERM"),
+        Action(command("natslab ack", *target), "+ACK"),
+        Action(command("natslab nak", *target), "-NAK"),
+        Action(command("natslab nak", *target, flags="--delay 5s"), "-NAK 5s"),
+        Action(command("natslab wpi", *target), "+WPI"),
+        Action(command("natslab term", *target), "+TERM"),
     ]
 
 
 def refill(key: str, x: float, y: float) -> list[Mark]:
-    """The sign of a +WPI at the upper right of a cell."""
+    """Return the marks of the +WPI icon at the upper right of the cell centred on (x, y)."""
     x, y = x + 10.5, y - 10
     arc = f"M{px(x + 3.64)} {px(y - 2.1)}A4.2 4.2 0 1 1 {px(x - 0.37)} {px(y - 4.18)}"
     head = f"M{px(x - 1.37)} {px(y - 6.98)}L{px(x + 2.23)} {px(y - 3.98)}L{px(x - 1.77)} {px(y - 1.38)}Z"

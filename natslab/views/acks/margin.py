@@ -1,4 +1,4 @@
-"""The right margin: what the server says of each consumer, and where the cells disagree."""
+"""The right margin: the server's counters for each consumer, and where the cells disagree with them."""
 
 from __future__ import annotations
 
@@ -11,95 +11,98 @@ from natslab.views.acks import facts
 from natslab.views.acks.state import Consumer, State
 
 MARGIN, END, LINE = 748.0, 876.0, 19.0
-ROOM, ACROSS, LEFT = END - MARGIN, 3, 24.0  # of one counter; below a lane so many stand side by side
-APART = 152.0  # from one of those to the next
+ROOM, ACROSS, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit side by side below a lane
+APART = 152.0  # from one counter to the next in such a row
 _SHORT = {"ack pending": "pending", "unprocessed": "stored", "waiting pulls": "pulls"}
 
 
 def heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
-    """Above the counters: whose word they are, and of when."""
+    """Return the marks of the "server says" heading, with the time of the consumers' latest report."""
     at = max((c.says_t for c in consumers), default=-1.0)
     pen = Pen()
     pen.label("says/name", x, y, "server says", "t11 w6")
     pen.path("says/line", f"M{x:g} {y + 13:g}H{x + ROOM:g}", "edge line")
     if at >= 0:
-        words = f"at {at:.1f} s" if at < 100 else f"at {at:.0f} s" if at < 1000 else f"{at:.0f} s"
-        pen.label("says/at", x + ROOM, y, words, "t11 ink3 end num")
+        text = f"at {at:.1f} s" if at < 100 else f"at {at:.0f} s" if at < 1000 else f"{at:.0f} s"
+        pen.label("says/at", x + ROOM, y, text, "t11 ink3 end num")
     return pen.marks
 
 
 def below(state: State, consumer: Consumer, y: float, *, whole: bool) -> list[Mark]:
-    """The same counters, and settings, in lines of several from `y` on: under a lane."""
+    """Return a consumer's counters as a grid from baseline `y`, for use below its lane when narrow.
+
+    `expanded` adds its ack settings.
+    """
     marks: list[Mark] = []
     for i, part in enumerate(_parts(state, consumer, whole)):
-        base = next(m.y for one in part for m in walk([one]) if isinstance(m, Text))
+        base = next(m.y for mark in part for m in walk([mark]) if isinstance(m, Text))
         x, at = LEFT + APART * (i % ACROSS) - MARGIN, y + LINE * (i // ACROSS) - base
         marks.append(Group(key=f"{part[0].key}/at", x=x, y=at, marks=part))
     return marks
 
 
 def high(state: State, consumer: Consumer, *, whole: bool) -> float:
-    """How much room they take there."""
+    """Return the height in pixels of the counters that `draw_below` draws."""
     return LINE * -(-len(_parts(state, consumer, whole)) // ACROSS)
 
 
-def _parts(state: State, consumer: Consumer, whole: bool) -> list[list[Mark]]:
-    """The counters one by one, with the marks of each."""
+def _parts(state: State, consumer: Consumer, expanded: bool) -> list[list[Mark]]:
+    """Return the marks of a consumer's counters, grouped into one list per grid entry."""
     parts: list[list[Mark]] = []
-    before = ""
-    for mark in counters(state, consumer, 0.0, 9, whole=whole):
-        of = mark.key.rpartition("/")[0] if "/delta/" in mark.key else mark.key
+    previous = ""
+    for mark in counters(state, consumer, 0.0, 9, whole=expanded):
+        key = mark.key.rpartition("/")[0] if "/delta/" in mark.key else mark.key
         if not mark.key.endswith(f"{consumer.key}/line"):
-            if of == before:
+            if key == previous:
                 parts[-1].append(mark)
             else:
                 parts.append([mark])
-        before = of
+        previous = key
     return parts
 
 
 def counters(state: State, consumer: Consumer, y: float, lines: int, *, whole: bool) -> list[Mark]:
-    """The server's counters of one consumer from baseline `y` on, at most so many lines.
+    """Return the marks of a consumer's server counters, in at most `lines` lines from baseline `y`.
 
-    `whole`: also what its configuration says of acks.
+    `expanded` adds its ack settings below them.
     """
     key = f"says/{consumer.key}"
     if consumer.says_t < 0:
         return [label(f"{key}/none", MARGIN, y, "not heard yet", "t12 ink3")]
-    differs = facts.disagreements(state, consumer)
+    mismatches = facts.disagreements(state, consumer)
     rows: list[tuple[str, str, int | None]] = []
-    for counter, word in facts.COUNTERS.items():
-        cells = differs.get(counter, (0, None))[1]
-        rows.append((word, amount(consumer.says[counter]), cells))
+    for counter, name in facts.COUNTERS.items():
+        cells = mismatches.get(counter, (0, None))[1]
+        rows.append((name, amount(consumer.says[counter]), cells))
     if not consumer.push:
         rows.append(("waiting pulls", amount(consumer.says["waiting"]), None))
     elif whole:
         rows.append(("subscriber", "yes" if consumer.says["bound"] else "none", None))
     marks: list[Mark] = []
-    for word, value, cells in rows:
+    for name, value, cells in rows:
         if lines < 1:
             break
-        marks.append(row(f"{key}/{word}", y, word, value))
+        marks.append(row(f"{key}/{name}", y, name, value))
         y, lines = y + LINE, lines - 1
         if cells is not None and lines:
-            marks += _delta(f"{key}/{word}/delta", y, amount(cells))
+            marks += _delta(f"{key}/{name}/delta", y, amount(cells))
             y, lines = y + LINE, lines - 1
     if whole:
         marks.append(path(f"{key}/line", f"M{MARGIN:g} {y + 5:g}H{END:g}", "edge hair"))
         y += LINE + 5
-        for word, value in settings(consumer):
-            marks.append(row(f"{key}/{word}", y, word, value))
+        for name, value in settings(consumer):
+            marks.append(row(f"{key}/{name}", y, name, value))
             y += LINE
     return marks
 
 
-def height(consumer: Consumer, differs: int) -> float:
-    """Pixels that the counters and the settings of the expanded consumer take below their first baseline."""
-    return LINE * (3 + differs + len(settings(consumer))) + 5 + LINE
+def height(consumer: Consumer, mismatches: int) -> float:
+    """Return the height of the expanded consumer's counters and settings below their first baseline."""
+    return LINE * (3 + mismatches + len(settings(consumer))) + 5 + LINE
 
 
 def settings(consumer: Consumer) -> list[tuple[str, str]]:
-    """What its configuration says of acks."""
+    """Return the consumer's ack-related settings as (name, formatted value) pairs."""
     if consumer.ack == "none":
         return [("ack_policy", "none")]
     if consumer.backoff:
@@ -114,26 +117,27 @@ def settings(consumer: Consumer) -> list[tuple[str, str]]:
 
 
 def _steps(backoff: list[float]) -> str:
-    """As many of its steps as have room beside the word."""
-    room = END - MARGIN - text_width("backoff", "t12") - 4
-    for many in range(len(backoff), 0, -1):
-        words = ", ".join(f"{b:g}" for b in backoff[:many]) + (", …" if many < len(backoff) else "") + " s"
-        if text_width(words, "t12 w6") <= room:
+    """Return as many backoff steps as fit in the margin, e.g. "1, 2, … s"."""
+    available = END - MARGIN - text_width("backoff", "t12") - 4
+    for count in range(len(backoff), 0, -1):
+        text = ", ".join(f"{b:g}" for b in backoff[:count]) + (", …" if count < len(backoff) else "") + " s"
+        if text_width(text, "t12 w6") <= available:
             break
-    return words
+    return text
 
 
-def row(key: str, y: float, word: str, value: str) -> Mark:
-    """A counter: its name and its value."""
-    if text_width(word, "t12") + text_width(value, "t12 w6") > END - MARGIN - 2:
-        word = _SHORT.get(word, word)
+def row(key: str, y: float, name: str, value: str) -> Mark:
+    """Return the mark of one margin row: a name, abbreviated if necessary, and its value."""
+    if text_width(name, "t12") + text_width(value, "t12 w6") > END - MARGIN - 2:
+        name = _SHORT.get(name, name)
     pen = Pen(key)
-    pen.label("word", MARGIN, y, word, "t12 ink3")
+    pen.label("word", MARGIN, y, name, "t12 ink3")
     pen.label("n", END, y, value, "t12 w6 end num")
     return pen.group()
 
 
 def _delta(key: str, y: float, cells: str) -> list[Mark]:
+    """Return the marks of the "the cells say" warning row with the value `cells`."""
     pen, x, low = Pen(key), MARGIN + 5, px(y - 0.69)
     triangle = f"M{px(x)} {px(y - 8.6)}L{px(x + 4.6)} {low}L{px(x - 4.6)} {low}Z"
     pen.path("sign", triangle, "edge dead none round", 1.75)

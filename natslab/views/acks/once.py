@@ -1,4 +1,4 @@
-"""Facts that a picture needs often are found once for each picture."""
+"""Cache derived values for the duration of one rendering, during which the state cannot change."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _known: ContextVar[dict[Any, Any] | None] = ContextVar("known", default=None)
 
 @contextlib.contextmanager
 def picture() -> Iterator[None]:
-    """Within this the state does not change, so what was found of it is kept."""
+    """Enable the `per_render` cache inside this context; nested contexts share the outermost cache."""
     if _known.get() is not None:
         yield
         return
@@ -26,28 +26,28 @@ def picture() -> Iterator[None]:
         _known.reset(token)
 
 
-def once(find: F) -> F:
-    """`find`, whose arguments are a state and parts of it, remembers its results during one picture."""
+def once(func: F) -> F:
+    """Decorate a function to cache its results by argument identity while in a `render_scope`."""
 
-    @functools.wraps(find)
-    def found(*of: Any) -> Any:
-        known = _known.get()
-        if known is None:
-            return find(*of)
-        key = (find, *(id(part) for part in of))
-        if key not in known:
-            known[key] = find(*of)
-        return known[key]
+    @functools.wraps(func)
+    def wrapper(*args: Any) -> Any:
+        cache = _known.get()
+        if cache is None:
+            return func(*args)
+        key = (func, *(id(arg) for arg in args))
+        if key not in cache:
+            cache[key] = func(*args)
+        return cache[key]
 
-    return cast(F, found)
+    return cast(F, wrapper)
 
 
 def drawn(find: F) -> F:
-    """A function of a state that is one picture."""
+    """Decorate a function so that each call runs inside a `render_scope`."""
 
     @functools.wraps(find)
-    def told(*of: Any) -> Any:
+    def wrapper(*args: Any) -> Any:
         with picture():
-            return find(*of)
+            return find(*args)
 
-    return cast(F, told)
+    return cast(F, wrapper)

@@ -1,4 +1,4 @@
-"""The acks picture: sequences across, consumers down, a mark for what each message is to each of them."""
+"""The scene of the acks view: sequences across, consumers down, one mark per message and consumer."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SOURCES = "seen in state file, advisories and acks"
 
 @drawn
 def draw(state: State) -> Scene:
-    """The lanes of one stream's consumers, the server's counters, and the card of the selected cell."""
+    """Return the scene: one stream's consumer lanes, the server's counters and the selected cell's card."""
     sentence, note = timed(state)
     sentence = describe(state)[0]
     plan = plan_of(state)
@@ -34,26 +34,26 @@ def draw(state: State) -> Scene:
         scene.height += 22 * len(scene.marks)
         return scene
     lanes = Lanes(state, plan)
-    drawn = [*plan.bands, *plan.lanes]
+    consumers = [*plan.bands, *plan.lanes]
     content, lines = lanes.everything(), lanes.boundaries()
-    over = [*content, *lines] if plan.how == "mosaic" else [*lines, *content]
+    layers = [*content, *lines] if plan.how == "mosaic" else [*lines, *content]
     beside = plan.width == WIDTH
-    said = margin.heading(state, drawn) if beside else lanes.counters()
-    marks = [lanes.ground(), *lanes.axis(), *over, *said]
+    counters = margin.heading(state, consumers) if beside else lanes.counters()
+    marks = [lanes.ground(), *lanes.axis(), *layers, *counters]
     bottom = lanes.bottom
-    left = left_out(state, plan)
+    omitted = left_out(state, plan)
     card = card_of(state, plan.width, bottom + 24)
     if card is not None:
         key = f"msg/{card.consumer.stream}/{card.seq}@{card.consumer.name}"
-        # Its line does not go through the counters below a lane.
-        says = lanes.says.get(card.consumer.key)
-        gap = (says - 6, bottom + 2) if says is not None else None
+        # The card's pointer skips the counters below a lane.
+        counters_y = lanes.says.get(card.consumer.key)
+        gap = (counters_y - 6, bottom + 2) if counters_y is not None else None
         marks += card.marks(lanes.places.get(key), 28 if key in lanes.below else 17, gap)
         bottom = card.bottom
-    if left:
+    if omitted:
         bottom += 22
-        left = shorten(left, min(700, plan.width - 48), "t12")
-        marks.append(label("left-out", 24, bottom, left, "t12 ink3"))
+        omitted = shorten(omitted, min(700, plan.width - 48), "t12")
+        marks.append(label("left-out", 24, bottom, omitted, "t12 ink3"))
     for name in others(state, plan.stream.name):
         bottom += 22
         marks.append(_other(state, plan.width, name, bottom))
@@ -62,23 +62,23 @@ def draw(state: State) -> Scene:
 
 
 def _bare(state: State, name: str, y: float) -> Mark:
-    """A stream of which no consumer has anything to show."""
+    """Return a one-line mark with a stream's counts, used when there are no lanes to draw."""
     pen, held = Pen(f"stream/{name}"), count_of(state.streams[name].messages, "message")
-    words = f"{short_name(name, 40)}: {held}, {other_words(state, name)}"
-    pen.label("words", 24, y, shorten(words, state.width - 48, "t12"), "t12 ink3")
-    return pen.group(f"{words}.")
+    text = f"{short_name(name, 40)}: {held}, {other_words(state, name)}"
+    pen.label("words", 24, y, shorten(text, state.width - 48, "t12"), "t12 ink3")
+    return pen.group(f"{text}.")
 
 
 def left_out(state: State, plan: Plan) -> str:
-    """What the columns do not show."""
+    """Return the footnote on omitted or merged sequences and reconstructed consumers; "" if none."""
     parts = []
     if plan.before:
         first = max(1, min(plan.stream.first, plan.before))
         parts.append(f"{amount(first)} to {amount(plan.before)} are settled and not shown")
     gaps = [c for c in plan.columns if c.a != c.b] if plan.how == "cells" else []
     if gaps:
-        words = ", ".join(f"{amount(c.a)} to {amount(c.b)}" for c in gaps[:4])
-        parts.append(f"… stands for {words}" + (" and more" if len(gaps) > 4 else ""))
+        ranges = ", ".join(f"{amount(c.a)} to {amount(c.b)}" for c in gaps[:4])
+        parts.append(f"… stands for {ranges}" + (" and more" if len(gaps) > 4 else ""))
     if plan.how == "mosaic" and plan.size > 1:
         parts.append(f"each column is {amount(plan.size)} sequences")
     rebuilt = [c for c in plan.lanes if c.reconstructed]
@@ -90,13 +90,14 @@ def left_out(state: State, plan: Plan) -> str:
 
 
 def _other(state: State, width: int, name: str, y: float) -> Mark:
-    pen, words = Pen(f"stream/{name}"), f"Also {short_name(name, 30)}: {other_words(state, name)}"
-    pen.label("words", 24, y, shorten(words, min(700, width - 48), "t12"), "t12 ink3")
-    return pen.group(f"{words}. See it: {command('%natslab view acks', short_name(name, 60))}")
+    """Return the one-line "Also …" mark for a stream that is not in focus."""
+    pen, text = Pen(f"stream/{name}"), f"Also {short_name(name, 30)}: {other_words(state, name)}"
+    pen.label("words", 24, y, shorten(text, min(700, width - 48), "t12"), "t12 ink3")
+    return pen.group(f"{text}. See it: {command('%natslab view acks', short_name(name, 60))}")
 
 
 def legend(state: State, plan: Plan) -> list[Legend]:
-    """The states that are there now, counted over the drawn consumers."""
+    """Return a legend entry for each message state present, counted over the drawn consumers."""
     totals = [totals_of(state, c) for c in [*plan.lanes, *plan.bands]]
     inferred = naks = 0
     for consumer in [*plan.lanes, *plan.bands]:
@@ -105,7 +106,7 @@ def legend(state: State, plan: Plan) -> list[Legend]:
             if consumer is plan.expanded and plan.how == "cells" and cell.seq > consumer.floor:
                 inferred += sum(a.end == "expired" and a.n < cell.attempt for a in cell.attempts)
                 naks += sum(a.end == "nak" and a.n < cell.attempt for a in cell.attempts)
-    # A triangle of an attempt before has a word too, when no message waits as one now.
+    # Earlier attempts are triangles too, so they need an entry even if no retry is pending.
     retry = sum(t.retry for t in totals) or naks or inferred
     entries = [
         Legend("done fill", "tick", "acked", sum(t.acked for t in totals)),

@@ -1,4 +1,4 @@
-"""Which sequences and which consumers the picture shows, and where."""
+"""The layout of the acks view: which sequences and consumers are shown, and where."""
 
 from __future__ import annotations
 
@@ -15,18 +15,18 @@ from natslab.views.acks.facts import blocking, exhausted, focus, selected, troub
 from natslab.views.acks.once import once
 from natslab.views.acks.state import KNOWN, Consumer, State, Stream
 
-LEFT, GRID = 112.0, 118.0  # the settled ground, the first column
-RIGHT, SLIM = 742.0, NARROW - 30.0  # the end of the last column, also in a narrow picture
+LEFT, GRID = 112.0, 118.0  # left edges of the settled area and of the first column
+RIGHT, SLIM = 742.0, NARROW - 30.0  # right edge of the columns: wide and narrow
 PITCHES = (25.0, 21.0, 17.0, 14.0, 12.0, 10.0)  # from column to column
-GAP = 30.0  # a column that stands for sequences left out
+GAP = 30.0  # width of a column of omitted sequences
 CONTEXT = 6  # settled columns before the lowest floor
-MOST = 60  # columns shown singly
-LANES, BANDS = 4, 10  # consumers as lanes; of more, bands
-ROWS = 5  # attempts of a message shown one below the other
+MOST = 60  # in the one-column-per-sequence layout
+LANES, BANDS = 4, 10  # with more consumers than MAX_LANES, all but one become bands
+ROWS = 5  # attempts of one message drawn below each other
 
 
 class Column(msgspec.Struct, array_like=True):
-    """One sequence, or those from `a` to `b` that are left out."""
+    """The column for sequences `a` to `b`: a single one, an omitted range or a mosaic bar."""
 
     a: int
     b: int
@@ -35,41 +35,41 @@ class Column(msgspec.Struct, array_like=True):
 
     @property
     def middle(self) -> float:
-        """Where its marks stand."""
+        """The x of the column's centre."""
         return self.x + self.w / 2
 
 
 class Plan(msgspec.Struct):
-    """The columns and lanes of one picture."""
+    """The layout of one scene: its columns and consumer lanes."""
 
     stream: Stream
     lanes: list[Consumer]  # from top to bottom, the expanded one last
-    bands: list[Consumer]  # further ones, above the lanes, in one thin row each
-    more: list[Consumer]  # those that are only counted
+    bands: list[Consumer]  # further consumers, one thin row each, above the lanes
+    more: list[Consumer]  # consumers that are only counted
     columns: list[Column]
     pitch: float
     how: str  # cells | mosaic
-    right: float  # where the columns end
-    size: int = 1  # mosaic: sequences of one column
-    before: int = 0  # sequences up to this one stand left of the first column
+    right: float  # right limit of the columns
+    size: int = 1  # mosaic: sequences per column
+    before: int = 0  # sequences up to this one are hidden left of the first column
 
     @property
     def expanded(self) -> Consumer | None:
-        """The consumer whose attempts have rows."""
+        """The consumer that has a row per attempt: the last lane, or None if there are no lanes."""
         return self.lanes[-1] if self.lanes else None
 
     @property
     def width(self) -> int:
-        """Of the picture: narrow for as few consumers as have a lane each."""
+        """The scene's width in pixels, WIDTH or NARROW; a plan with bands is never narrow."""
         return WIDTH if self.right == RIGHT else NARROW
 
     @property
     def r(self) -> float:
-        """The radius of a cell."""
+        """The radius of a cell in pixels."""
         return min(8.0, round(self.pitch * 0.36, 2))
 
     def edge(self, seq: int) -> float:
-        """Where a line right of that sequence stands."""
+        """Return the x of the boundary just right of sequence `seq`, clamped to the columns."""
         columns = self.columns
         if not columns or seq < columns[0].a:
             return columns[0].x if columns else GRID
@@ -78,47 +78,51 @@ class Plan(msgspec.Struct):
         return c.x + c.w * min(1.0, (seq - c.a + 1) / (c.b - c.a + 1))
 
     def column(self, seq: int) -> Column | None:
-        """The column of a sequence that is shown singly."""
+        """Return the column that holds only `seq`, or None if that sequence has no column of its own."""
         i = bisect.bisect_right([c.a for c in self.columns], seq) - 1
-        found = self.columns[i] if i >= 0 else None
-        return found if found is not None and found.a == found.b == seq else None
+        column = self.columns[i] if i >= 0 else None
+        return column if column is not None and column.a == column.b == seq else None
 
     @property
     def singles(self) -> list[Column]:
-        """The columns of one sequence each."""
+        """The columns that hold exactly one sequence."""
         return [c for c in self.columns if c.a == c.b]
 
 
 @once
 def plan_of(state: State) -> Plan | None:
-    """The picture of the stream in focus; None when there is nothing to draw."""
+    """Return the layout for the focused stream, or None if it has no consumer or never had a message."""
     name = focus(state)
     stream = state.streams.get(name)
     if stream is None:
         return None
-    lanes, bands, more = _lanes(state, name)
+    lanes, bands, hidden = _lanes(state, name)
     if not lanes:
         return None
-    drawn = [*bands, *lanes]
+    consumers = [*bands, *lanes]
     right = RIGHT if bands or state.width == WIDTH else SLIM
-    top = max([stream.last, *(c.delivered for c in drawn)])
-    if not top:
+    last = max([stream.last, *(c.delivered for c in consumers)])
+    if not last:
         return None
-    known = sum(len(c.cells) for c in drawn)
-    if not any(c.runs or c.beyond for c in drawn) and known <= KNOWN:
-        plan = _cells(state, stream, lanes, bands, more, top, right)
+    tracked = sum(len(c.cells) for c in consumers)
+    if not any(c.runs or c.beyond for c in consumers) and tracked <= KNOWN:
+        plan = _cells(state, stream, lanes, bands, hidden, last, right)
         if plan is not None:
             return plan
-    return _mosaic(stream, lanes, bands, more, top, right)
+    return _mosaic(stream, lanes, bands, hidden, last, right)
 
 
 def _lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], list[Consumer]]:
+    """Split the consumers of stream `name` into (lanes, thin bands, those only counted).
+
+    The last lane is the expanded one: the selected consumer, else the most severe.
+    """
     consumers = state.of_stream(name)
     if not consumers:
         return [], [], []
-    chosen = selected(state)
+    selection = selected(state)
     worst = max(consumers, key=lambda c: trouble(state, c))
-    expanded = next((c for c in consumers if chosen and c.name == chosen[2]), worst)
+    expanded = next((c for c in consumers if selection and c.name == selection[2]), worst)
     others = [c for c in consumers if c is not expanded]
     if len(consumers) <= LANES:
         return [*others, expanded], [], []
@@ -127,12 +131,12 @@ def _lanes(state: State, name: str) -> tuple[list[Consumer], list[Consumer], lis
     return [expanded], bands[::-1], others[BANDS:]
 
 
-def _interesting(state: State, stream: Stream, drawn: list[Consumer], top: int) -> list[int] | None:
-    """Sequences that must be seen; None when they are too many."""
-    seqs: set[int] = {top}
-    for consumer in drawn:
+def _interesting(state: State, stream: Stream, consumers: list[Consumer], last: int) -> list[int] | None:
+    """Return the sorted sequences up to `last` that must be visible, or None if there are too many."""
+    seqs: set[int] = {last}
+    for consumer in consumers:
         for line in (consumer.floor, consumer.delivered):
-            seqs.update(s for s in (line, line + 1) if stream.first <= s <= top)
+            seqs.update(s for s in (line, line + 1) if stream.first <= s <= last)
         for seq, cell in consumer.cells.items():
             if cell.waits or cell.state == "exhausted" or (seq > consumer.floor and (
                 cell.state in ("terminated", "removed") or cell.attempt > 1
@@ -140,54 +144,56 @@ def _interesting(state: State, stream: Stream, drawn: list[Consumer], top: int) 
                 seqs.add(seq)
         if len(seqs) > 4 * MOST:
             return None
-    chosen = selected(state)
-    if chosen is not None and chosen[0] == stream.name and 0 < chosen[1] <= top:
-        seqs.add(chosen[1])
+    selection = selected(state)
+    if selection is not None and selection[0] == stream.name and 0 < selection[1] <= last:
+        seqs.add(selection[1])
     return sorted(seqs)
 
 
 def _cells(
-    state: State, stream: Stream, lanes: list[Consumer], bands: list[Consumer], more: list[Consumer],
-    top: int, right: float,
+    state: State, stream: Stream, lanes: list[Consumer], bands: list[Consumer], hidden: list[Consumer],
+    last: int, right: float,
 ) -> Plan | None:  # fmt: skip
-    seqs = _interesting(state, stream, [*bands, *lanes], top)
+    """Return a layout with one column per visible sequence up to `last`, or None if none fits."""
+    seqs = _interesting(state, stream, [*bands, *lanes], last)
     if seqs is None:
         return None
     low = seqs[0]
-    bottom = max(1, min(stream.first, low))
+    first = max(1, min(stream.first, low))
     starts = sorted(
-        {max(bottom, low - n) for n in (0, 1, 2, CONTEXT)} | ({bottom} if top - bottom < MOST else set())
+        {max(first, low - n) for n in (0, 1, 2, CONTEXT)} | ({first} if last - first < MOST else set())
     )
     plan: Plan | None = None
 
-    def fits(pitch: float, columns: list[Column]) -> bool:
+    def try_layout(pitch: float, columns: list[Column]) -> bool:
+        """Lay out `columns` at this pitch; if they fit, store the result in `plan` and return True."""
         nonlocal plan
         if not columns or len(columns) > MOST:
             return False
-        tried = Plan(stream, lanes, bands, more, columns, pitch, "cells", right)
-        tried.before = columns[0].a - 1 if columns[0].a > bottom else 0
-        if _place(tried):
-            plan = tried
+        candidate = Plan(stream, lanes, bands, hidden, columns, pitch, "cells", right)
+        candidate.before = columns[0].a - 1 if columns[0].a > first else 0
+        if _place(candidate):
+            plan = candidate
         return plan is not None
 
     for start in starts:
-        if top - start < MOST and fits(PITCHES[0], [Column(s, s) for s in range(start, top + 1)]):
+        if last - start < MOST and try_layout(PITCHES[0], [Column(s, s) for s in range(start, last + 1)]):
             return plan
-    squeezed = _squeeze(seqs, low, top)
+    squeezed = _squeeze(seqs, low, last)
     for pitch in PITCHES:
-        if fits(pitch, squeezed):
+        if try_layout(pitch, squeezed):
             return plan
-        start = max(bottom, low - 1)
-        if top - start < MOST and fits(pitch, [Column(s, s) for s in range(start, top + 1)]):
+        start = max(first, low - 1)
+        if last - start < MOST and try_layout(pitch, [Column(s, s) for s in range(start, last + 1)]):
             return plan
     return None
 
 
-def _squeeze(seqs: list[int], low: int, top: int) -> list[Column]:
-    """The interesting sequences with a neighbour on each side; what lies between is left out."""
+def _squeeze(seqs: list[int], low: int, last: int) -> list[Column]:
+    """Return columns for `seqs` and their neighbours, with each gap of three or more as one column."""
     shown: set[int] = set()
     for seq in seqs:
-        shown.update(s for s in (seq - 1, seq, seq + 1) if low <= s <= top)
+        shown.update(s for s in (seq - 1, seq, seq + 1) if low <= s <= last)
     columns: list[Column] = []
     for seq in sorted(shown):
         end = columns[-1].b if columns else seq - 1
@@ -200,7 +206,7 @@ def _squeeze(seqs: list[int], low: int, top: int) -> list[Column]:
 
 
 def _place(plan: Plan) -> bool:
-    """Give the columns their places; False where they, and the words at the lines, find no room."""
+    """Set each column's x and width in place; return whether the columns and line labels fit."""
     x = 0.0
     for column in plan.columns:
         column.x = x
@@ -208,8 +214,8 @@ def _place(plan: Plan) -> bool:
         x += column.w
     shift = GRID
     for consumer in plan.lanes:
-        room = shift + plan.edge(consumer.floor) - LEFT
-        shift += max(0.0, floor_room(plan, consumer) - room)
+        available = shift + plan.edge(consumer.floor) - LEFT
+        shift += max(0.0, floor_room(plan, consumer) - available)
     for column in plan.columns:
         column.x = round(column.x + shift, 2)
     end = plan.right + 2
@@ -218,40 +224,40 @@ def _place(plan: Plan) -> bool:
 
 
 def floor_room(plan: Plan, consumer: Consumer) -> float:
-    """Pixels that the words left of the floor line need."""
-    words = text_width("ack floor ", "t12") + text_width(amount(consumer.floor), "t12 w6") + 14
+    """Return the pixels needed by the labels left of a consumer's ack floor line."""
+    width = text_width("ack floor ", "t12") + text_width(amount(consumer.floor), "t12 w6") + 14
     if (
         plan.how == "cells"
         and consumer is plan.expanded
         and any(s == consumer.floor + 1 for s in blocking(consumer))
     ):
-        words = max(words, text_width("blocks the floor", "t11") + 14)
-    return words
+        width = max(width, text_width("blocks the floor", "t11") + 14)
+    return width
 
 
 def delivered_room(consumer: Consumer) -> float:
-    """Pixels that the words right of the delivered line need."""
+    """Return the pixels needed by the label right of a consumer's delivered line."""
     return text_width("delivered ", "t12") + text_width(amount(consumer.delivered), "t12 w6") + 8
 
 
 def _mosaic(
-    stream: Stream, lanes: list[Consumer], bands: list[Consumer], more: list[Consumer],
-    top: int, end: float,
+    stream: Stream, lanes: list[Consumer], bands: list[Consumer], hidden: list[Consumer],
+    last: int, end: float,
 ) -> Plan:  # fmt: skip
-    """So many sequences that each column stands for a number of them."""
-    drawn = [*bands, *lanes]
+    """Return a layout in which each column is a bar for a range of sequences, up to `last`."""
+    consumers = [*bands, *lanes]
     held = [
-        seq - 1 for c in drawn for seq, cell in c.cells.items() if cell.waits or cell.state == "exhausted"
+        seq - 1 for c in consumers for seq, cell in c.cells.items() if cell.waits or cell.state == "exhausted"
     ]
-    low = max(0, min([c.floor for c in drawn] + held + [top]))
+    low = max(0, min([c.floor for c in consumers] + held + [last]))
     first = max(1, min(stream.first, low + 1))
-    start = max(first, low + 1 - max(1, (top - low) // 8)) if low > first else first
-    tried = Plan(stream, lanes, bands, more, [], 10.0, "mosaic", end)
-    left = max(floor_room(tried, c) for c in lanes) - (GRID - LEFT)
+    start = max(first, low + 1 - max(1, (last - low) // 8)) if low > first else first
+    template = Plan(stream, lanes, bands, hidden, [], 10.0, "mosaic", end)
+    left = max(floor_room(template, c) for c in lanes) - (GRID - LEFT)
     right = max(delivered_room(c) for c in lanes)
-    # Without room beside the bars if the words at the lines find it over them, else with it.
+    # Add padding beside the bars only if the line labels do not fit without it.
     for pads in ((0.0, 0.0), (left, 0.0), (0.0, right), (left, right)):
-        plan = _bars(tried, start, top, *pads)
+        plan = _bars(template, start, last, *pads)
         fits = all(
             plan.edge(c.floor) - LEFT >= floor_room(plan, c)
             and plan.edge(c.delivered) + delivered_room(c) <= end + 2
@@ -263,37 +269,41 @@ def _mosaic(
     return plan
 
 
-def _bars(plan: Plan, start: int, top: int, left: float, right: float) -> Plan:
-    """The columns of a mosaic with so many pixels left free at both sides."""
-    room = plan.right - GRID - left - right
-    size = _nice((top - start + 1) / max(1, int(room / 9)))
+def _bars(plan: Plan, start: int, last: int, left: float, right: float) -> Plan:
+    """Return a copy of `plan` with mosaic columns for `start` to `last`, padded by `left` and `right`."""
+    available = plan.right - GRID - left - right
+    size = _nice((last - start + 1) / max(1, int(available / 9)))
     a = (start - 1) // size * size + 1
-    pitch = min(25.0, math.floor(room / math.ceil((top - a + 1) / size) * 4) / 4)
+    pitch = min(25.0, math.floor(available / math.ceil((last - a + 1) / size) * 4) / 4)
     columns, x = [], GRID + left
-    while a <= top:
+    while a <= last:
         columns.append(Column(a, a + size - 1, round(x, 2), pitch))
         a, x = a + size, x + pitch
     return msgspec.structs.replace(plan, columns=columns, pitch=pitch, size=size)
 
 
-def _nice(least: float) -> int:
+def _nice(minimum: float) -> int:
+    """Return the smallest round integer (1, 2, 3, 4, 5, 8, 10, 15, 20, 25, …) that is at least `minimum`."""
     scale = 1
     while True:
         for tenths in (10, 15, 20, 25, 30, 40, 50, 80):
-            if scale * tenths % 10 == 0 and scale * tenths >= 10 * least:
+            if scale * tenths % 10 == 0 and scale * tenths >= 10 * minimum:
                 return scale * tenths // 10
         scale *= 10
 
 
-def attempts_of(consumer: Consumer, plan: Plan, waits: Callable[[int], bool]) -> int:
-    """Rows that the attempts of the shown messages need; `waits` says whether a next one is awaited."""
-    most = 1
+def attempts_of(consumer: Consumer, plan: Plan, is_stuck: Callable[[int], bool]) -> int:
+    """Return how many rows, 1 to MAX_ROWS, the attempts of the visible messages need.
+
+    `is_stuck(seq)` tells whether a message awaits another attempt, which needs one more row.
+    """
+    rows = 1
     for column in plan.singles:
         cell = consumer.cells.get(column.a)
         if cell is not None and (column.a > consumer.floor or cell.state == "exhausted"):
-            more = waits(column.a) and not consumer.last_chance(cell)
-            most = max(most, cell.attempt + more)
-    return min(most, ROWS)
+            extra = is_stuck(column.a) and not consumer.last_chance(cell)
+            rows = max(rows, cell.attempt + extra)
+    return min(rows, ROWS)
 
 
 __all__ = ["Column", "Plan", "attempts_of", "delivered_room", "exhausted", "floor_room", "plan_of"]

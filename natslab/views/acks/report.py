@@ -1,4 +1,4 @@
-"""What the server says of streams and consumers: the truth, which the events only explain."""
+"""Apply the server's reports on streams and consumers. They are authoritative; events only explain them."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from natslab.views.acks.state import KNOWN, LAG, SETTLED, Cell, Consumer, State,
 
 
 def stream_report(state: State, event: Snap) -> None:
-    """A stream's configuration and state, or that it is gone."""
+    """Create, update or delete a stream in the state from the server's report on it."""
     data = event.data
     name = str(data.get("name", ""))
     if not name or not wanted(state, name):
@@ -19,22 +19,23 @@ def stream_report(state: State, event: Snap) -> None:
         _forget_stream(state, name)
         return
     stream = state.streams.setdefault(name, Stream(name=name))
-    config, said = data.get("config") or {}, data.get("state") or {}
+    config, counters = data.get("config") or {}, data.get("state") or {}
     stream.memory = config.get("storage") == "memory"
     stream.retention = str(config.get("retention") or "limits")
-    first, last = int(said.get("first_seq", 0)), int(said.get("last_seq", 0))
+    first, last = int(counters.get("first_seq", 0)), int(counters.get("last_seq", 0))
     stream.last = max(stream.last, last) if event.t - stream.active < LAG else last
     if last and first > stream.first:
         lost(stream, stream.first, first - 1)
-    if not said.get("num_deleted") and stream.last == last:
+    if not counters.get("num_deleted") and stream.last == last:
         # Removals are read from the files after the counters, so this report may be older than one.
         outdated = event.t - stream.dropped < LAG
         stream.gaps = [gap for gap in stream.gaps if outdated and first < gap[0] and gap[1] <= last]
         stream.first = max(stream.first, first) if first else stream.first
-    stream.says, stream.says_t = int(said.get("messages", 0)), event.t
+    stream.says, stream.says_t = int(counters.get("messages", 0)), event.t
 
 
 def _forget_stream(state: State, name: str) -> None:
+    """Remove a stream and all its consumers from the state."""
     state.streams.pop(name, None)
     state.deleted.pop(name, None)
     for consumer in state.of_stream(name):
@@ -42,14 +43,14 @@ def _forget_stream(state: State, name: str) -> None:
 
 
 def consumer_report(state: State, event: Snap) -> None:
-    """A consumer's configuration and counters, or that it is gone."""
+    """Create, update or delete a consumer from the server's report, and reconcile its cells."""
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("name", ""))
     if not stream or not wanted(state, stream, name):
         return
     if data.get("gone"):
         old = state.consumers.get(f"{stream}/{name}")
-        if old is None or old.changed <= event.t:  # else another one of that name is there by now
+        if old is None or old.changed <= event.t:  # otherwise it has been recreated since
             _forget(state, stream, name)
         return
     consumer = home(state, stream, name)
@@ -67,7 +68,8 @@ def consumer_report(state: State, event: Snap) -> None:
         live=event.t >= consumer.changed,
     )
     if not consumer.first and not floor.get("consumer_seq") and floor.get("stream_seq"):
-        consumer.first = int(floor["stream_seq"]) + 1  # before anything is settled it lies just before it
+        # until the first ack, the floor is just before it
+        consumer.first = int(floor["stream_seq"]) + 1
     consumer.says = {
         "pending": int(data.get("num_ack_pending", 0)),
         "redelivered": int(data.get("num_redelivered", 0)),
@@ -83,15 +85,16 @@ def consumer_report(state: State, event: Snap) -> None:
         _reconstruct(state, consumer, event.t)
 
 
-def _led_by(consumer: Consumer, place: str) -> None:
-    """Another leader says what it remembers, which may be less."""
-    if consumer.place and consumer.place != place:
+def _led_by(consumer: Consumer, server: str) -> None:
+    """Record the consumer's leader. After a change, trust its next report: it may remember less."""
+    if consumer.place and consumer.place != server:
         consumer.changed = -9.0
         consumer.doubts.clear()
-    consumer.place = place
+    consumer.place = server
 
 
 def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None:
+    """Copy the relevant fields of a JetStream consumer config to `consumer`; ignore an empty config."""
     if not config:
         return
     consumer.ack = str(config.get("ack_policy") or "explicit")
@@ -113,12 +116,16 @@ def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None
 def _place(
     state: State, consumer: Consumer, t: float, dseq: int, delivered: int, floor: int, *, live: bool = False
 ) -> None:
-    """Where the server says that its two lines are; `live`: surely newer than the events so far."""
+    """Update a consumer's delivered position and ack floor from a report made at tape time `t`.
+
+    Pending cells up to the floor are settled, and cells past a rolled-back position are dropped. `dseq` is
+    the consumer sequence; `live` means that the report is certainly newer than all events so far.
+    """
     fresh = t - consumer.changed > LAG
     if not consumer.first and dseq == 0:
         consumer.first = delivered + 1
     if fresh and (dseq < consumer.dseq or delivered < consumer.delivered):
-        # It was reset, or it lost its newest state in a crash: what it says is what it remembers.
+        # The consumer was reset or lost recent state in a crash, so the report wins.
         for seq in [s for s in consumer.cells if s > delivered]:
             gone = consumer.cells.pop(seq)
             consumer.repeats -= gone.attempt - 1
@@ -140,27 +147,30 @@ def _place(
 
 
 def _reconstruct(state: State, consumer: Consumer, t: float) -> None:
-    """Without a state file the counters are all there is beside the events."""
+    """Reconcile the cells of a consumer that has no state file with the server's ack pending count."""
     if not consumer.says["pending"] and t - consumer.changed > LAG:
         for cell in consumer.cells.values():
             if cell.waits:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs, consumer.beyond = [], 0
-    more = consumer.says["pending"] - consumer.pending
+    missing = consumer.says["pending"] - consumer.pending
     purged(state, consumer, t)
-    if more > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= KNOWN:
+    if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= KNOWN:
         stream = state.streams[consumer.stream]
         between = range(max(consumer.floor, consumer.first - 1) + 1, consumer.delivered + 1)
         rest = [seq for seq in between if seq not in consumer.cells and stream.holds(seq)]
         rest = [seq for seq in rest if state.status(consumer, seq)]
-        for seq in rest if len(rest) == more else ():  # all of them, then: nobody saw them go
+        for seq in rest if len(rest) == missing else ():  # all were delivered unobserved
             if (new := cell_for(state, consumer, seq)) is not None:
                 new.t, new.guessed = t, True
                 put(consumer, new, "flight")
 
 
 def purged(state: State, consumer: Consumer, t: float) -> None:
-    """Of what a purge takes out of the middle some stays in flight (2.15.1): the server's counter tells."""
+    """Mark pending cells whose messages left the stream as removed, if the server's count confirms it.
+
+    The count is needed because some messages purged from mid-stream stay in flight (nats-server 2.15.1).
+    """
     if consumer.says_t < consumer.changed:
         return
     gone = [c for c in consumer.cells.values() if c.waits and not state.streams[consumer.stream].holds(c.seq)]
@@ -170,18 +180,18 @@ def purged(state: State, consumer: Consumer, t: float) -> None:
 
 
 def file_report(state: State, event: Snap) -> None:
-    """A consumer's own state file: which sequences it waits for, and which came more than once."""
+    """Reconcile a consumer's position and cells with the pending and redelivered lists in its state file."""
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
     if not stream or not wanted(state, stream, name):
         return
     if "floor" not in data:
-        return  # a consumer without a file: only acks that were not told singly
+        return  # no state file: the event only counts acks not emitted individually
     consumer = home(state, stream, name)
     _led_by(consumer, event.place)
     floor, delivered = data["floor"], data["delivered"]
     _place(state, consumer, event.t, int(delivered[0]), int(delivered[1]), int(floor[1]))
-    again = {int(seq): int(count) for seq, count in data.get("redelivered") or []}
+    redelivered = {int(seq): int(count) for seq, count in data.get("redelivered") or []}
     pending = {int(entry[0]): int(entry[1]) for entry in data.get("pending") or []}
     consumer.first = consumer.first or next((seq for seq, cseq in pending.items() if cseq == 1), 0)
     left_out, left_out_again = int(data.get("left_out") or 0), int(data.get("left_out_again") or 0)
@@ -191,24 +201,29 @@ def file_report(state: State, event: Snap) -> None:
     consumer.told = max(consumer.told, consumer.file_dseq)
     consumer.doubts.clear()
     for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits and left_out]:
-        put(consumer, consumer.cells.pop(seq), "gone")  # counted with those that are left out
-    _waits(state, consumer, event.t, pending, again)
+        put(consumer, consumer.cells.pop(seq), "gone")  # now counted in `beyond`
+    _waits(state, consumer, event.t, pending, redelivered)
     _over(state, consumer, event.t, pending, horizon)
     if not left_out and not left_out_again:
-        _given_up(state, consumer, event.t, pending, again)
+        _given_up(state, consumer, event.t, pending, redelivered)
     consumer.beyond, consumer.horizon = left_out, horizon
-    consumer.again = sum(1 for seq in again if seq not in consumer.cells)
+    consumer.again = sum(1 for seq in redelivered if seq not in consumer.cells)
     if left_out_again:
-        known = max(again, default=0)
-        singly = sum(c.attempt > 1 and c.state not in SETTLED for s, c in consumer.cells.items() if s > known)
-        consumer.again += max(0, left_out_again - singly)
+        last_listed = max(redelivered, default=0)
+        tracked = sum(
+            c.attempt > 1 and c.state not in SETTLED for s, c in consumer.cells.items() if s > last_listed
+        )
+        consumer.again += max(0, left_out_again - tracked)
     _witnesses(state, consumer, event.t)
 
 
 def _waits(
-    state: State, consumer: Consumer, t: float, pending: dict[int, int], again: dict[int, int]
+    state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
-    """What the file says the server waits for."""
+    """Mark the sequences that the state file lists as pending, adding cells or `runs` for them.
+
+    A cell that was settled very recently is only noted in `doubts`, as the file may be older.
+    """
     runs: list[list[int]] = []
     for seq in sorted(pending):
         cell = consumer.cells.get(seq)
@@ -228,7 +243,7 @@ def _waits(
             cell.guessed = True
         elif not cell.waits:
             _reopen(consumer, cell)
-        attempts = _attempts(consumer, again.get(seq, 0))
+        attempts = _attempts(consumer, redelivered.get(seq, 0))
         if attempts > cell.attempt:
             came(consumer, cell, attempts)
             if cell.state != "flight":
@@ -237,27 +252,34 @@ def _waits(
 
 
 def _reopen(consumer: Consumer, cell: Cell) -> None:
+    """Put a cell back in flight and clear the ending of its current attempt."""
     put(consumer, cell, "flight")
     if cell.last is not None:
         cell.last.end = ""
 
 
 def _over(state: State, consumer: Consumer, t: float, pending: dict[int, int], horizon: int) -> None:
-    """What the server waits for no longer, as far as the file was read: acked, or given up."""
+    """Close the pending cells up to sequence `horizon` that the state file no longer lists.
+
+    A cell that was delivered very recently is only noted in `doubts`, as the file may be older.
+    """
     for seq, cell in consumer.cells.items():
         if cell.waits and seq <= horizon and seq not in pending:
             counted = cell.last is not None and 0 < cell.last.cseq <= consumer.file_dseq
-            if t - cell.t < LAG and not counted:  # perhaps the file is older than the delivery
+            if t - cell.t < LAG and not counted:  # the file may predate the delivery
                 consumer.doubts[seq] = "over"
             else:
                 _end(state, consumer, cell, t)
 
 
 def _given_up(
-    state: State, consumer: Consumer, t: float, pending: dict[int, int], again: dict[int, int]
+    state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
-    """What is not waited for and still counts as redelivered has used all its attempts."""
-    for seq, count in again.items():
+    """Mark messages that the state file counts as redelivered but not pending as exhausted.
+
+    Cells inferred to be exhausted earlier are settled if the file no longer lists them.
+    """
+    for seq, count in redelivered.items():
         cell = consumer.cells.get(seq)
         if seq in pending or consumer.max_deliver < 1:
             continue
@@ -270,11 +292,12 @@ def _given_up(
         elif cell.guessed and cell.state == "acked":
             put(consumer, cell, "exhausted")
     for seq, cell in consumer.cells.items():
-        if cell.state == "exhausted" and seq not in again and t - cell.t >= LAG and cell.guessed:
+        if cell.state == "exhausted" and seq not in redelivered and t - cell.t >= LAG and cell.guessed:
             settle(consumer, cell, t, guessed=True)
 
 
 def _end(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
+    """Set a cell that is no longer pending to its likely outcome: removed, exhausted or settled."""
     stream = state.streams[consumer.stream]
     if stream.retention == "limits" and not stream.holds(cell.seq):
         remove(consumer, cell, t)
@@ -286,7 +309,7 @@ def _end(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
 
 
 def _witnesses(state: State, consumer: Consumer, t: float) -> None:
-    """Where file and counters agree, and the counters are newer than the events, the events are wrong."""
+    """Resolve `doubts` in the state file's favour if counters newer than the events agree with it."""
     if consumer.says_t < consumer.changed or consumer.says.get("pending") != consumer.file_pending:
         return
     if consumer.doubts and consumer.pending != consumer.file_pending:
@@ -294,32 +317,33 @@ def _witnesses(state: State, consumer: Consumer, t: float) -> None:
 
 
 def _resolve(state: State, consumer: Consumer, t: float) -> None:
-    for seq, said in consumer.doubts.items():
+    """Close or reopen each disputed cell to match the state file, then clear `doubts`."""
+    for seq, file_state in consumer.doubts.items():
         cell = consumer.cells.get(seq)
         if cell is None:
             continue
-        if said == "over" and cell.waits:
+        if file_state == "over" and cell.waits:
             _end(state, consumer, cell, t)
-        elif said == "flight" and not cell.waits:
+        elif file_state == "flight" and not cell.waits:
             _reopen(consumer, cell)
     consumer.doubts.clear()
 
 
 def _attempts(consumer: Consumer, count: int) -> int:
-    """The deliveries of a message that the file counts so often as redelivered."""
+    """Return the deliveries of a message with `count` redeliveries: count + 1, capped at max_deliver."""
     return min(count + 1, consumer.max_deliver) if consumer.max_deliver > 0 else count + 1
 
 
 def advisory(state: State, event: Snap) -> None:
-    """What the server announces: streams and consumers made and deleted."""
+    """Apply an advisory: remove a deleted stream or consumer, or reset a recreated consumer."""
     data = event.data
     kind = str(data.get("type", ""))
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
-    # Announcements are collected for a moment: what came after the one that is told is of its successor,
-    # and so is what was reported since. (If it is not, then the next report says that it is gone.)
+    # Advisories are batched, so later events and reports belong to a recreated stream or consumer. If they do
+    # not, the next report says that it is gone.
     if kind.endswith("stream_action") and data.get("action") == "delete":
-        there = state.streams.get(stream)
-        if there is not None and max(there.active, there.says_t) <= event.t:
+        existing = state.streams.get(stream)
+        if existing is not None and max(existing.active, existing.says_t) <= event.t:
             _forget_stream(state, stream)
     elif kind.endswith("consumer_action"):
         old = state.consumers.get(f"{stream}/{name}")
@@ -334,5 +358,6 @@ def advisory(state: State, event: Snap) -> None:
 
 
 def _forget(state: State, stream: str, name: str) -> None:
+    """Remove a consumer from the state, if present, and record its name in `state.deleted`."""
     if state.consumers.pop(f"{stream}/{name}", None) is not None:
         state.deleted[stream] = name

@@ -1,4 +1,4 @@
-"""The life of one message at one consumer: delivered, answered, expired, settled."""
+"""State transitions of one message at one consumer: delivered, acknowledged, expired, settled."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _CLIENTS = 50
 
 
 def home(state: State, stream: str, name: str) -> Consumer:
-    """That consumer, made when it is new."""
+    """Return the consumer, adding it and its stream to the state if they are new."""
     key = f"{stream}/{name}"
     if key not in state.consumers:
         state.streams.setdefault(stream, Stream(name=stream))
@@ -33,53 +33,53 @@ def home(state: State, stream: str, name: str) -> Consumer:
 
 
 def put(consumer: Consumer, cell: Cell, state: str) -> None:
-    """Give a cell a state, and keep the count of those the server waits for."""
+    """Set a cell's state and update the consumer's count of pending cells."""
     consumer.waiting += (state in WAITING) - cell.waits
     cell.state = state
 
 
 def came(consumer: Consumer, cell: Cell, attempt: int) -> None:
-    """Note that a cell's message was handed out so often."""
+    """Raise a cell's delivery count to at least `attempt`, adding the increase to `consumer.repeats`."""
     consumer.repeats += max(0, attempt - cell.attempt)
     cell.attempt = max(cell.attempt, attempt)
 
 
 def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
-    """A delivery: a new attempt."""
+    """Record a delivery as an attempt on the message's cell, and update the consumer's counters."""
     consumer.changed = max(consumer.changed, event.t)
     if event.how == "observed" and event.cseq > consumer.dseq and event.t > consumer.says_t:
         consumer.left = event.pending
     consumer.dseq = max(consumer.dseq, event.cseq)
     if not consumer.first and event.cseq == 1:
-        consumer.first = event.seq  # what came before its first delivery was never for it
+        consumer.first = event.seq  # earlier messages were never meant for it
     if event.client and (event.client in consumer.clients or len(consumer.clients) < _CLIENTS):
         consumer.clients[event.client] = consumer.clients.get(event.client, 0) + 1
     cell = consumer.cells.get(event.seq)
     if cell is not None and event.attempt < cell.attempt and event.how == "inferred":
         return
-    # What the state file counted already is told late: whether it is pending, the file knows better.
-    old = 0 < event.cseq <= consumer.file_dseq or event.seq <= consumer.floor
+    # A delivery that the state file already counted is stale: the file decides whether it is pending.
+    stale = 0 < event.cseq <= consumer.file_dseq or event.seq <= consumer.floor
     consumer.delivered = max(consumer.delivered, event.seq)
     if cell is None:
         counted = any(a <= event.seq <= b for a, b in consumer.runs)
-        if counted or (old and consumer.beyond and event.seq > consumer.horizon):
+        if counted or (stale and consumer.beyond and event.seq > consumer.horizon):
             consumer.repeats += event.attempt > 1
             return
         cell = cell_for(state, consumer, event.seq)
         if cell is None:
             consumer.repeats += event.attempt > 1
-            if not old:
+            if not stale:
                 consumer.told += 1
                 _join(consumer, event.seq)
             return
-        put(consumer, cell, "acked" if old else "flight")
-        cell.guessed = old
+        put(consumer, cell, "acked" if stale else "flight")
+        cell.guessed = stale
     attempt = next((a for a in cell.attempts if a.n == event.attempt), None)
     if attempt is None:
-        before = cell.attempts[-1] if cell.attempts else None
-        if before is not None and before.n < event.attempt and not before.end:
-            # It came again: the time of the attempt before was over.
-            before.end, before.ended = "expired", min(event.t, before.since + consumer.wait(before.n))
+        previous = cell.attempts[-1] if cell.attempts else None
+        if previous is not None and previous.n < event.attempt and not previous.end:
+            # A redelivery implies that the previous attempt timed out.
+            previous.end, previous.ended = "expired", min(event.t, previous.since + consumer.wait(previous.n))
         consumer.told += event.cseq > consumer.file_dseq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
         cell.attempts = sorted([*cell.attempts[-ATTEMPTS + 1 :], attempt], key=lambda a: a.n)
@@ -93,7 +93,7 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
     cell.t = max(cell.t, event.t)
     if event.attempt > cell.attempt:
         came(consumer, cell, event.attempt)
-        if cell.waits or not old:
+        if cell.waits or not stale:
             put(consumer, cell, "flight")
     if cell.waits:
         cell.guessed = False
@@ -104,7 +104,7 @@ def arrive(state: State, consumer: Consumer, event: Deliver) -> None:
 
 
 def answer(state: State, consumer: Consumer, event: Ack) -> None:
-    """What became of an attempt."""
+    """Apply an ack, nak, +WPI, term, expiry or exhaustion to its cell, and advance the ack floor."""
     if _leave(consumer, event.seq) and event.verb in ("ack", "term"):
         _advance(consumer)
         return
@@ -152,7 +152,7 @@ def answer(state: State, consumer: Consumer, event: Ack) -> None:
 
 
 def wide_ack(consumer: Consumer, event: Ack) -> None:
-    """With ack policy "all" one ack is for everything up to it."""
+    """Settle all pending messages before the acked one and raise the floor, for ack policy "all"."""
     for seq in sorted(consumer.cells):
         if seq >= event.seq:
             break
@@ -168,7 +168,7 @@ def wide_ack(consumer: Consumer, event: Ack) -> None:
 
 
 def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
-    """The server does not wait for it any more."""
+    """Mark a cell as acked at time `t`, or as terminated if `guessed` and a +TERM was seen for it."""
     # Outdated reports can make a term look lost, although it did reach the server.
     end = (
         "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
@@ -180,7 +180,7 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
 
 
 def remove(consumer: Consumer, cell: Cell, t: float) -> None:
-    """The message left the stream while the server waited for it: nobody answered."""
+    """Mark a cell as removed: its message left the stream at time `t` without being acked."""
     put(consumer, cell, "removed")
     cell.guessed, cell.t = False, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
@@ -189,9 +189,12 @@ def remove(consumer: Consumer, cell: Cell, t: float) -> None:
 
 
 def _advance(consumer: Consumer) -> None:
-    """Move the floor as the server does: to the newest delivery when nothing waits, else up to what does."""
+    """Advance the ack floor as the server does: to just before the first pending or exhausted message.
+
+    If none is pending, it moves to the last delivery. It stays put while some deliveries are untracked.
+    """
     if consumer.beyond or consumer.told < consumer.dseq:
-        return  # the server knows of more than we do
+        return  # the server knows of deliveries that are not tracked here
     if consumer.ack == "none" or (not consumer.waiting and not consumer.runs):
         consumer.floor = consumer.delivered
         return
@@ -210,9 +213,9 @@ def _advance(consumer: Consumer) -> None:
 
 
 def cell_for(state: State, consumer: Consumer, seq: int) -> Cell | None:
-    """A new cell; an old acked one makes room, and None when there is no room."""
-    room = max(LEAST, KNOWN // max(1, len(state.consumers)))
-    if len(consumer.cells) >= room:
+    """Add and return a cell for `seq`, evicting a settled one at the limit; None if none can be evicted."""
+    limit = max(LEAST, KNOWN // max(1, len(state.consumers)))
+    if len(consumer.cells) >= limit:
         old = next((s for s, c in consumer.cells.items() if c.state in SETTLED), None)
         if old is None:
             return None
@@ -222,7 +225,7 @@ def cell_for(state: State, consumer: Consumer, seq: int) -> Cell | None:
 
 
 def _join(consumer: Consumer, seq: int) -> None:
-    """A pending message that cannot be known singly."""
+    """Track a pending message without a cell in `consumer.runs`, or count it in `beyond` if they are full."""
     runs = consumer.runs
     if runs and runs[-1][1] == seq - 1:
         runs[-1][1] = seq
@@ -234,7 +237,7 @@ def _join(consumer: Consumer, seq: int) -> None:
 
 
 def _leave(consumer: Consumer, seq: int) -> bool:
-    """Take a message out of the runs; False when it is in none."""
+    """Remove a sequence from `consumer.runs`; return whether it was in one."""
     for i, (a, b) in enumerate(consumer.runs):
         if a <= seq <= b:
             consumer.runs[i : i + 1] = [r for r in ([a, seq - 1], [seq + 1, b]) if r[0] <= r[1]]
@@ -243,7 +246,7 @@ def _leave(consumer: Consumer, seq: int) -> bool:
 
 
 def lost(stream: Stream, a: int, b: int) -> None:
-    """The stream has lost its messages `a` to `b`."""
+    """Record that sequences `a` to `b` left the stream, updating its gaps, `first` and `last`."""
     if b < stream.first or b < a:
         return
     runs = sorted([*stream.gaps, [max(a, stream.first), b]])

@@ -1,4 +1,4 @@
-"""What the acks view knows: streams, their consumers, and the life of every message at each consumer."""
+"""The state of the acks view: streams, their consumers, and each message's history at each consumer."""
 
 from __future__ import annotations
 
@@ -10,69 +10,69 @@ from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
 from natslab.views.acks.once import once
 
-KNOWN = 5_000  # sequences known singly, over all consumers
-LEAST = 50  # of those, a consumer has at least so many
-ATTEMPTS = 8  # attempts of one message that are kept
-RUNS = 2_000  # runs of pending messages that are not known singly
-GAPS = 2_000  # runs of sequences that a stream lost
+KNOWN = 5_000  # sequences tracked individually, across all consumers
+LEAST = 50  # each consumer may track at least this many
+ATTEMPTS = 8  # attempts kept per message
+RUNS = 2_000  # ranges of pending messages that are not tracked individually
+GAPS = 2_000  # ranges of sequences removed from a stream
 LAG = 0.5  # seconds by which a report may be older than the events before it
-STILL = 1.5  # seconds without news after which counters and cells must agree
+STILL = 1.5  # seconds without events after which counters and cells must agree
 
 #: A cell's states. The first three are the server's "ack pending".
 WAITING = ("flight", "nak", "expired")
 SETTLED = ("acked", "terminated", "removed")
-LATE = 2.0  # seconds in which the news that a message left the stream explains why it is not waited for
+LATE = 2.0  # seconds within which a late removal event overrides an inferred ack
 
 
 class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
-    """One delivery of one message, and what became of it."""
+    """One delivery of one message, and its outcome."""
 
     n: int
-    t: float  # tape seconds of the delivery; below 0 where nobody saw when
-    client: str = ""  # who got it, where it is a client of this lab
+    t: float  # tape seconds of the delivery; negative if unknown
+    client: str = ""  # the receiver, if it is a client of this lab
     reply: str = ""
     cseq: int = 0
     pending: int = 0
     held: bool = False
-    inferred: bool = False  # only the consumer's counters told of it
+    inferred: bool = False  # known only from the consumer's counters
     wpi: list[float] = []
     end: str = ""  # acked | nak | terminated | removed | expired; "" while it is open
     ended: float = 0.0
-    silent: float = 0.0  # when its time was over, where an answer came after that; 0 where none did
+    silent: float = 0.0  # when it timed out, if a response came after that; else 0
     delay: float = 0.0  # of a nak
-    by: str = ""  # who answered
+    by: str = ""  # the client that responded
     wire: str = ""
     reason: str = ""
 
     @property
     def since(self) -> float:
-        """When its time to answer began: at the delivery, or at the last +WPI."""
+        """The tape time at which the ack wait last started: the delivery, or the latest +WPI."""
         return self.wpi[-1] if self.wpi else self.t
 
 
 class Cell(msgspec.Struct, omit_defaults=True, gc=False):
-    """One message at one consumer."""
+    """The state and delivery attempts of one message at one consumer."""
 
     seq: int
     state: str = "flight"  # flight | nak | expired | acked | terminated | removed | exhausted
     attempt: int = 1  # deliveries so far
     attempts: list[Attempt] = []
-    t: float = 0.0  # tape seconds of the newest news
-    guessed: bool = False  # its state follows from the server's counters; nobody saw why
+    t: float = 0.0  # tape seconds of the latest update
+    guessed: bool = False  # the state is inferred from counters; the cause was not observed
 
     @property
     def last(self) -> Attempt | None:
-        """The newest delivery that anybody saw, when it is the current one."""
+        """The current delivery attempt, or None if it was not observed."""
         return self.attempts[-1] if self.attempts and self.attempts[-1].n == self.attempt else None
 
     @property
     def waits(self) -> bool:
-        """Whether the server waits for an ack of it."""
+        """Whether the server is waiting for an ack of this message."""
         return self.state in WAITING
 
 
 class Totals(msgspec.Struct):
-    """What the cells of a consumer say, in the server's own counters."""
+    """A consumer's message counts by state, computed from its cells to compare with the server's."""
 
     flight: int
     retry: int
@@ -90,11 +90,11 @@ class Totals(msgspec.Struct):
 
 
 class Consumer(msgspec.Struct, omit_defaults=True):
-    """One consumer: its configuration as far as acks go, and its messages."""
+    """One consumer: its ack-related configuration, its position and its messages."""
 
     stream: str
     name: str
-    place: str = ""  # the server whose word it is: its leader
+    place: str = ""  # its leader, the server that reports on it
     ack: str = "explicit"  # explicit | all | none | flow_control
     ack_wait: float = 30.0  # seconds
     backoff: list[float] = []
@@ -105,57 +105,57 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     memory: bool = False
     paused: bool = False
     first: int = 0  # its first sequence; 0 = not known
-    newest: bool = False  # of what was stored when it was made it is for each subject's last one only ...
-    since: int = 0  # ... and it was made when this, or less, was stored
-    left: int = 0  # what it has not handed out yet, in the server's words
+    newest: bool = False  # deliver policy last_per_subject
+    since: int = 0  # upper bound on the stream's last sequence when it was created
+    left: int = 0  # undelivered messages, as reported by the server
     floor: int = 0
     delivered: int = 0
     dseq: int = 0  # deliveries so far, attempts of all messages
-    repeats: int = 0  # of these, those that were not a message's first
-    told: int = 0  # of these, those that an event or the state file told of
+    repeats: int = 0  # how many of those were redeliveries
+    told: int = 0  # how many of those an event or the state file accounted for
     cells: dict[int, Cell] = {}
-    waiting: int = 0  # cells the server waits for
-    runs: list[list[int]] = []  # pending ones that are not known singly: [first, last]
-    beyond: int = 0  # pending ones of which only the count is known: they come after `horizon`
+    waiting: int = 0  # number of cells with an ack pending
+    runs: list[list[int]] = []  # [first, last] ranges of pending messages without cells
+    beyond: int = 0  # number of pending messages after `horizon` whose sequences are unknown
     horizon: int = 0
-    again: int = 0  # redelivered ones that are not known singly
-    says: dict[str, int] = {}  # the server's counters ...
-    says_t: float = -1.0  # ... and when it gave them
-    file_t: float = -1.0  # when its state file was read last; below 0 = never
+    again: int = 0  # number of redelivered messages without cells
+    says: dict[str, int] = {}  # the server's counters
+    says_t: float = -1.0  # when they were reported; negative if never
+    file_t: float = -1.0  # when its state file was last read; negative if never
     file_pending: int = 0
-    file_dseq: int = 0  # deliveries that it counted
-    doubts: dict[int, str] = {}  # where the file, perhaps older, disagreed: sequence -> its state there
-    clients: dict[str, int] = {}  # who got how many
+    file_dseq: int = 0  # deliveries counted by the state file
+    doubts: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
+    clients: dict[str, int] = {}  # client -> deliveries
     changed: float = -9.0  # tape seconds of the newest event about it
 
     @property
     def key(self) -> str:
-        """Its place in `state.consumers`."""
+        """The consumer's key in `state.consumers`, e.g. "ORDERS/billing"."""
         return f"{self.stream}/{self.name}"
 
     @property
     def pending(self) -> int:
-        """Messages that wait for an ack, as the cells say."""
+        """The number of messages awaiting an ack, as tracked by this view."""
         return self.waiting + sum(b - a + 1 for a, b in self.runs) + self.beyond
 
     @property
     def reconstructed(self) -> bool:
-        """Whether there is no state file, so that everything here follows from events and counters."""
+        """Whether it is a memory consumer without a state file, known only from events and counters."""
         return self.memory and self.file_t < 0
 
     def wait(self, attempt: int) -> float:
-        """Seconds to answer that attempt: ack_wait, or what backoff says of it."""
+        """Return the seconds allowed to ack the 1-based `attempt`: its backoff step, or else ack_wait."""
         return self.backoff[min(attempt, len(self.backoff)) - 1] if self.backoff else self.ack_wait
 
     def deadline(self, cell: Cell) -> float | None:
-        """When the time to answer ends, in tape seconds; None where that is not known."""
+        """Return the tape time at which a cell's ack wait ends; None if it is not in flight or unknown."""
         last = cell.last
         if cell.state != "flight" or last is None or last.t < 0:
             return None
         return last.since + self.wait(cell.attempt)
 
     def due(self, cell: Cell) -> float | None:
-        """When the next attempt may come, in tape seconds; None where that is not known."""
+        """Return the tape time from which a pending cell may be redelivered; None if settled or unknown."""
         last = cell.last
         if cell.state == "nak" and last is not None:
             return last.ended + last.delay
@@ -164,23 +164,23 @@ class Consumer(msgspec.Struct, omit_defaults=True):
         return self.deadline(cell)
 
     def shown(self, cell: Cell, now: float) -> str:
-        """The state of a cell at that moment: one whose time is over is expired, told or not."""
+        """Return a cell's state at tape time `now`: "expired" if it is in flight past its deadline."""
         if cell.state != "flight":
             return cell.state
         end = self.deadline(cell)
         return "expired" if end is not None and now > end + 0.05 else cell.state
 
     def last_chance(self, cell: Cell) -> bool:
-        """Whether no further attempt comes after this one."""
+        """Return whether the cell has reached max_deliver, so that it will not be delivered again."""
         return 0 < self.max_deliver <= cell.attempt
 
     def wants(self, subject: str) -> bool:
-        """Whether a message to that subject is one for it."""
+        """Return whether `subject` matches the consumer's filters; True if it has none."""
         return not self.filters or any(matches(f, subject) for f in self.filters)
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
-    """One stream: which sequences there are."""
+    """One stream, and which sequences it holds."""
 
     name: str
     first: int = 1
@@ -188,46 +188,49 @@ class Stream(msgspec.Struct, omit_defaults=True):
     memory: bool = False
     retention: str = "limits"
     subjects: dict[int, str] = {}  # of the newest sequences
-    gaps: list[list[int]] = []  # lost sequences, [first, last], in order
-    says: int = -1  # messages, by the server's report
+    gaps: list[list[int]] = []  # sorted [first, last] ranges of removed sequences
+    says: int = -1  # message count reported by the server
     says_t: float = -1.0
     active: float = 0.0  # tape seconds of the newest event
     dropped: float = -9.0  # tape seconds of the newest removal
 
     @property
     def messages(self) -> int:
-        """How many messages it holds, as the events say."""
+        """The number of messages in the stream, according to the events."""
         return self.within(self.first, self.last)
 
     def within(self, a: int, b: int) -> int:
-        """How many messages it holds from `a` to `b`."""
+        """Return the number of stored messages with sequences from `a` to `b`, inclusive."""
         a, b = max(a, self.first), min(b, self.last)
         if b < a:
             return 0
         return b - a + 1 - sum(max(0, min(b, y) - max(a, x) + 1) for x, y in self.gaps)
 
     def holds(self, seq: int) -> bool:
-        """Whether that message is there."""
+        """Return whether the message with this sequence is still in the stream."""
         return self.first <= seq <= self.last and not any(a <= seq <= b for a, b in self.gaps)
 
 
 class State(ViewState, kw_only=True):
-    """All consumers, or those that `of` names: a stream, and one of its consumers."""
+    """The state of the acks view: all streams and consumers, or those that `of` names."""
 
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}  # "ORDERS/billing"
-    deleted: dict[str, str] = {}  # stream -> the consumer that went last
+    deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer
 
     def consumer(self, stream: str, name: str) -> Consumer:
-        """That consumer; KeyError when there is none."""
+        """Return the named consumer of a stream; raise KeyError if it is unknown."""
         return self.consumers[f"{stream}/{name}"]
 
     def of_stream(self, stream: str) -> list[Consumer]:
-        """The consumers of a stream, in the order in which they came."""
+        """Return the consumers of a stream, in the order in which they were first seen."""
         return [c for c in self.consumers.values() if c.stream == stream]
 
     def status(self, consumer: Consumer, seq: int) -> str:
-        """What a message is to a consumer: a cell's state, stored, settled, or "" where it is not its."""
+        """Return a message's status at a consumer: a cell state, "stored" (undelivered) or "settled".
+
+        Return "" if the message is gone or not known to belong to this consumer.
+        """
         cell = consumer.cells.get(seq)
         if cell is not None:
             return cell.state
@@ -248,43 +251,43 @@ class State(ViewState, kw_only=True):
         return ""
 
     def stored(self, consumer: Consumer) -> int:
-        """Messages that it has not handed out yet: the server's num_pending."""
+        """Return the number of messages that the consumer has not delivered yet: the server's num_pending."""
         if consumer.newest:
             return consumer.left
         stream = self.streams[consumer.stream]
         start = max(consumer.delivered + 1, consumer.first, stream.first)
         if not consumer.filters:
             return stream.within(start, stream.last)
-        ours = [s for s, subject in stream.subjects.items() if s >= start and consumer.wants(subject)]
+        matching = [s for s, subject in stream.subjects.items() if s >= start and consumer.wants(subject)]
         if sum(1 for s in stream.subjects if s >= start and stream.holds(s)) < stream.within(
             start, stream.last
         ):
-            return consumer.says.get("stored", 0)  # not every subject is known: only the server can tell
-        return sum(1 for s in ours if stream.holds(s))
+            return consumer.says.get("stored", 0)  # some subjects are unknown: trust the server
+        return sum(1 for s in matching if stream.holds(s))
 
     def totals(self, stream: str, consumer: str) -> Totals:
-        """What the cells say of a consumer; at rest they are the server's counters."""
+        """Return the named consumer's message counts by state; when idle they match the server's counters."""
         return totals_of(self, self.consumer(stream, consumer))
 
 
 @once
 def totals_of(state: State, consumer: Consumer) -> Totals:
-    """What the cells say, every message counted once."""
+    """Return a consumer's message counts by state at `state.now`, counting each message once."""
     count = dict.fromkeys((*WAITING, *SETTLED, "exhausted"), 0)
-    again, given_up = consumer.again, 0
+    redelivered, given_up = consumer.again, 0
     for cell in consumer.cells.values():
         count[consumer.shown(cell, state.now)] += 1
-        again += cell.attempt > 1 and cell.state not in SETTLED
+        redelivered += cell.attempt > 1 and cell.state not in SETTLED
         given_up += cell.attempt > 1 and cell.state == "exhausted" and cell.t <= consumer.says_t
     # The server stops counting an exhausted message when a late ack reaches it. With ack policy "all" that
     # depends on how many others are pending, so only its counter can tell.
-    again -= min(given_up, max(0, again - consumer.says.get("redelivered", again)))
-    single = consumer.waiting
+    redelivered -= min(given_up, max(0, redelivered - consumer.says.get("redelivered", redelivered)))
+    tracked = consumer.waiting
     return Totals(
-        flight=count["flight"] + consumer.pending - single,
+        flight=count["flight"] + consumer.pending - tracked,
         retry=count["nak"] + count["expired"],
         stored=state.stored(consumer),
-        redelivered=again,
+        redelivered=redelivered,
         acked=count["acked"] + settled_of(state, consumer),
         terminated=count["terminated"],
         exhausted=count["exhausted"],
@@ -294,13 +297,13 @@ def totals_of(state: State, consumer: Consumer) -> Totals:
 
 @once
 def settled_of(state: State, consumer: Consumer) -> int:
-    """Messages that the consumer is done with and that have no cell any more."""
+    """Return the number of messages that the consumer has settled and that have no cell."""
     stream = state.streams[consumer.stream]
     a, b = max(consumer.first, 1), consumer.delivered
     cells = sum(1 for s in consumer.cells if a <= s <= b)
     runs = consumer.pending - consumer.waiting
     if consumer.newest or not consumer.first or (consumer.filters and not _all_known(stream, a, b)):
-        # Which ones it handed out is not known, but how many.
+        # Only the number of delivered messages is known, not their sequences.
         return max(0, consumer.dseq - consumer.repeats - len(consumer.cells) - runs)
     if consumer.filters:
         return sum(
@@ -308,17 +311,20 @@ def settled_of(state: State, consumer: Consumer) -> int:
             for s, subject in stream.subjects.items()
             if a <= s <= b and s not in consumer.cells and consumer.wants(subject) and stream.holds(s)
         ) - (runs if runs else 0)
-    there = stream.within(a, b) + (0 if stream.retention == "limits" else b - a + 1 - stream.within(a, b))
+    present = stream.within(a, b) + (0 if stream.retention == "limits" else b - a + 1 - stream.within(a, b))
     lost = (
         0
         if stream.retention != "limits"
         else sum(1 for s in consumer.cells if a <= s <= b and not stream.holds(s))
     )
-    return max(0, there + lost - cells - runs)
+    return max(0, present + lost - cells - runs)
 
 
 def _all_known(stream: Stream, a: int, b: int) -> bool:
-    """Whether it is known what subject each message from `a` to `b` had."""
+    """Return whether the subject of every stored message from `a` to `b` is known.
+
+    Always False unless the stream has limits retention.
+    """
     if stream.retention != "limits" or sum(a <= s <= b for s in stream.subjects) < stream.within(a, b):
         return False
     return sum(1 for s in stream.subjects if a <= s <= b and stream.holds(s)) == stream.within(a, b)
@@ -326,27 +332,27 @@ def _all_known(stream: Stream, a: int, b: int) -> bool:
 
 @once
 def newest_of(state: State, consumer: Consumer) -> frozenset[int]:
-    """Of what was stored when it was made, the messages that are surely each the last of their subject."""
+    """Return the sequences known to be the last of their subject when the consumer was created."""
     stream = state.streams[consumer.stream]
-    found: dict[str, int] = {}
+    latest: dict[str, int] = {}
     above = consumer.since + 1
     for seq in sorted((s for s in stream.subjects if s <= consumer.since), reverse=True):
         if stream.within(seq + 1, above - 1):
-            break  # of what subject these are is not known
-        found.setdefault(stream.subjects[seq], seq)
+            break  # the subjects of these messages are unknown
+        latest.setdefault(stream.subjects[seq], seq)
         above = seq
-    return frozenset(found.values())
+    return frozenset(latest.values())
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: a stream, or a stream and one of its consumers; without any, everything there is."""
+    """Return an empty state. `filters` is a stream name, then consumer names; empty means everything."""
     return State(of=of)
 
 
 def wanted(state: State, stream: str, consumer: str = "") -> bool:
-    """Whether the view is about that stream or consumer.
+    """Return whether the view's filters include this stream or consumer.
 
-    Without `of`, streams that other things are made of (buckets, MQTT) stay away.
+    Without filters, internal streams (buckets, object stores, MQTT) are excluded.
     """
     if not state.of:
         return not stream.startswith(("KV_", "OBJ_", "$"))
@@ -354,5 +360,5 @@ def wanted(state: State, stream: str, consumer: str = "") -> bool:
 
 
 def seconds(value: Any) -> float:
-    """A duration of the server's, nanoseconds, in seconds."""
+    """Convert a server duration in nanoseconds to seconds; None gives 0."""
     return float(value or 0) / 1e9
