@@ -1,9 +1,9 @@
-"""Queue group: who of a group got which message, and was that fair?
+"""The queue view: which member of a queue group got which message, and whether the split was fair.
 
-A group's lanes are its members. Each message of the group goes to one of the members whose
-subscription matches, chosen at random (measured on 2.15.1: binomial, not round robin). So a fair
-share is not n/k but a band around it: `mean` sums 1/k over the messages that were sent while the
-member was one of k, `var` sums (1/k)(1 - 1/k), and 19 of 20 fair draws end within two sigma.
+A group's lanes are its members. Each message goes to one of the members whose subscription matches,
+chosen at random (measured on 2.15.1: binomial, not round robin). A fair share is therefore not n/k but a
+band around it: `mean` sums 1/k over the messages sent while the member was one of k, `var` sums
+(1/k)(1 - 1/k), and 95 % of fair draws end within two sigma.
 
 For lessons:
 
@@ -11,7 +11,7 @@ For lessons:
     state.groups["workers"].total        48                        their sum
     state.groups["workers"].expected     {"w1": (14.0, 3.1), ...}  mean and sigma of a fair draw
     state.groups["workers"].lost         [23]                      numbers of lost messages
-    state.groups["workers"].chi2, .p     of the shares; `p` is the chance of a draw this uneven
+    state.groups["workers"].chi2, .p     chi-squared of the shares, and its p-value
     state.groups["workers"].fair         True, False, or None: too few to judge
     state.shares                         {"workers": {"w1": 17, ...}}
     state.plain                          {"audit": 48}             copies for plain subscribers

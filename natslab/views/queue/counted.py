@@ -1,4 +1,4 @@
-"""Queue groups on an attached NATS: each member's share, by the servers' counters."""
+"""The queue view of an attached NATS: each member's share, from the servers' counters."""
 
 from __future__ import annotations
 
@@ -8,23 +8,23 @@ from natslab.tape.subject import overlaps
 from natslab.views._traffic.chart import Chart, Members, Row, Section, rows_of
 from natslab.views.queue.state import State
 
-GROUPS, ROWS = 3, 18  # up to so many groups are drawn member by member, in about so many rows
+GROUPS, ROWS = 3, 18  # groups that are drawn member by member; approximate total of rows
 
 
 def members_of(state: State) -> Members:
-    """The subscriptions of the groups that the view is about."""
+    """Return a (client, meter) pair for each queue subscription that matches the view's filters."""
     return [
         (client, meter)
         for client, meter in state.traffic.subscriptions
         if meter.queue
-        and (not state.of or any(o == meter.queue or overlaps(o, meter.subject) for o in state.of))
+        and (not state.of or any(name == meter.queue or overlaps(name, meter.subject) for name in state.of))
     ]
 
 
 def chart_of(state: State) -> Chart:
-    """A row for each member of a few groups, or one for each of many.
+    """Return the chart of queue groups: a row per member, or a row per group if there are many.
 
-    Groups are told apart by subject too: every service calls its own "q".
+    Groups are also distinguished by subject, because every NATS service names its queue group "q".
     """
     members = members_of(state)
     groups = sorted(
@@ -54,4 +54,5 @@ def chart_of(state: State) -> Chart:
 
 
 def _group(members: Members) -> str:
+    """Return a group's subtitle, e.g. "3 members in queue workers"."""
     return f"{count_of(len(members), 'member')} in queue {members[0][1].queue}"

@@ -1,4 +1,4 @@
-"""How each event changes what the queue view knows."""
+"""Apply events to the state of the queue view."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from natslab.views.queue.state import (
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Apply one event to the queue groups, plain subscribers and publishers in `state`."""
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -57,10 +57,12 @@ def fold(state: State, event: Event) -> None:
 
 
 def _wanted(state: State, queue: str, pattern: str) -> bool:
-    return not state.of or any(o == queue or overlaps(o, pattern) for o in state.of)
+    """Return whether the view's filters name this queue group or overlap its subject; True without any."""
+    return not state.of or any(name == queue or overlaps(name, pattern) for name in state.of)
 
 
 def _sub(state: State, event: Sub) -> None:
+    """Add a subscription to its client's lane, creating lane and group if needed, or remove a closed one."""
     if event.state == "closed":
         for group, lane in lanes_of(state):
             if lane.client == event.client and event.sid in lane.subs:
@@ -74,16 +76,16 @@ def _sub(state: State, event: Sub) -> None:
         lane.client == event.client and event.sid in lane.subs and not lane.gone
         for _, lane in lanes_of(state)
     ):
-        return  # it only got a limit
+        return  # only its auto-unsubscribe limit changed
     group = None
     if not event.queue:
         lane = _home(state.copies, event.client, event.subject)
     elif _wanted(state, event.queue, event.subject):
         name = qualified(state, event.queue, event.client)
         group = state.groups.setdefault(name, Group(name, state.tenants.get(event.client, "")))
-        known = len(group.lanes)
+        before = len(group.lanes)
         lane = _home(group.lanes, event.client, event.subject)
-        if len(group.lanes) > known:
+        if len(group.lanes) > before:
             lane.came = group.seen
             _forget(group)
     else:
@@ -96,8 +98,8 @@ def _sub(state: State, event: Sub) -> None:
         lane.opened, lane.closed = event.t, math.inf
     lane.gone, lane.foreign = "", event.source == "monitor" or event.client in state.strangers
     if group is not None and not group.apart:
-        homes = homes_of(state, group)
-        group.apart = len(homes) > 1 and any(home in state.clusters for home in homes)
+        clusters = homes_of(state, group)
+        group.apart = len(clusters) > 1 and any(home in state.clusters for home in clusters)
         if group.apart:
             _forget_draws(group)
     if lane.foreign and group is not None:
@@ -105,18 +107,22 @@ def _sub(state: State, event: Sub) -> None:
 
 
 def _mix(group: Group) -> None:
-    """A member is not a client of this lab: what a fair draw gives each is not known any more."""
+    """Flag a group as having an external member, and reset its now unknown expected shares."""
     group.mixed = True
     _forget_draws(group)
 
 
 def _forget_draws(group: Group) -> None:
+    """Reset the expected share (mean and variance) of every member to zero."""
     for lane in group.lanes.values():
         lane.mean = lane.var = 0.0
 
 
 def _home(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
-    """The lane for a new subscription: the client's own, or another where the two would overlap."""
+    """Return the lane for a client's new subscription, adding one to `lanes` if necessary.
+
+    The client's existing lane is reused unless one of its open subscriptions overlaps `pattern`.
+    """
     name, number = client, 1
     while name in lanes:
         lane = lanes[name]
@@ -129,7 +135,7 @@ def _home(lanes: dict[str, Lane], client: str, pattern: str) -> Lane:
 
 
 def _forget(group: Group) -> None:
-    """Many short-lived members: the oldest that are gone and got nothing, then the oldest gone, go."""
+    """Drop one departed member if the group has more than MAX_LANES, preferring one that got nothing."""
     if len(group.lanes) <= LANES:
         return
     gone = [lane for lane in group.lanes.values() if not lane.alive]
@@ -140,6 +146,7 @@ def _forget(group: Group) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
+    """Record a client's server and whether it is external; close or revive its lanes accordingly."""
     if event.place and (event.client in state.places or len(state.places) < PLACES):
         state.places[event.client] = event.place
     if event.state != "open":
@@ -159,6 +166,7 @@ def _conn(state: State, event: Conn) -> None:
 
 
 def _leave(state: State, group: Group | None, lane: Lane, how: str, t: float) -> None:
+    """Mark a lane as gone at time `t`, and its in-flight messages as lost."""
     lane.gone, lane.closed = how, t
     if group is not None:
         lane.went = group.seen
@@ -168,6 +176,7 @@ def _leave(state: State, group: Group | None, lane: Lane, how: str, t: float) ->
 
 
 def _lose(lane: Lane, brick: Brick) -> None:
+    """Mark a message as lost, and add it to the lane's count and list of lost numbers."""
     brick.state = "lost"
     lane.lost += 1
     if brick.n:
@@ -175,6 +184,7 @@ def _lose(lane: Lane, brick: Brick) -> None:
 
 
 def _pub(state: State, event: Pub) -> None:
+    """Number a published message for each group that should get it, or count it as missed by empty ones."""
     if _private(event.subject):
         return
     due = {}
@@ -192,11 +202,12 @@ def _pub(state: State, event: Pub) -> None:
 
 
 def _groups_of(state: State, client: str) -> list[Group]:
-    """Those in the client's account."""
+    """Return the queue groups in the client's account."""
     return [group for group in state.groups.values() if group.account == state.tenants.get(client, "")]
 
 
 def _among(group: Group, subject: str) -> list[str]:
+    """Return the labels of the live members that could get `subject`, once per matching subscription."""
     return [
         lane.label
         for lane in group.lanes.values()
@@ -207,16 +218,18 @@ def _among(group: Group, subject: str) -> list[str]:
 
 
 def _publisher(state: State, client: str, subject: str, count: int) -> None:
-    known = state.publishers.get(client)
-    if known is None:
+    """Add `count` messages and their subject to the client's Publisher, creating it if there is space."""
+    publisher = state.publishers.get(client)
+    if publisher is None:
         if len(state.publishers) >= CLIENTS:
             return
-        known = state.publishers[client] = Publisher(client=client, subjects=[])
-    known.subjects = [*[s for s in known.subjects if s != subject][-7:], subject]
-    known.count += count
+        publisher = state.publishers[client] = Publisher(client=client, subjects=[])
+    publisher.subjects = [*[s for s in publisher.subjects if s != subject][-7:], subject]
+    publisher.count += count
 
 
 def _remember(state: State, message: Message) -> None:
+    """Store `message` as the newest in the state, evicting the oldest beyond MAX_MESSAGES."""
     state.messages[message.id] = message
     state.newest = message.id
     if len(state.messages) > RECENT:
@@ -224,6 +237,7 @@ def _remember(state: State, message: Message) -> None:
 
 
 def _recv(state: State, event: Recv) -> None:
+    """Record a received message in the lane of the group member or plain subscriber that got it."""
     message = state.messages.get(event.id) if event.id else None
     if not event.queue:
         lane = _lane(state.copies, event.client, event.sid)
@@ -246,6 +260,7 @@ def _recv(state: State, event: Recv) -> None:
 
 
 def _hop(state: State, event: Hop) -> None:
+    """Record a trace's delivery to a queue member, adding a lane if the member is external."""
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
     group, message = (
@@ -254,47 +269,50 @@ def _hop(state: State, event: Hop) -> None:
     )
     if group is None or message is None:
         return
-    who = event.client or f"cid {event.cid}"
-    lanes = [lane for lane in group.lanes.values() if lane.client == who]
+    client = event.client or f"cid {event.cid}"
+    lanes = [lane for lane in group.lanes.values() if lane.client == client]
     if not lanes:
-        lane = _home(group.lanes, who, event.sub)
+        lane = _home(group.lanes, client, event.sub)
         lane.foreign, lane.opened, lane.came = True, event.t, max(0, group.seen - 1)
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
         _mix(group)
-    # Several subscriptions of one client look alike in a trace; its own report tells them apart.
+    # A trace cannot distinguish one client's subscriptions; its Recv event will.
     alive = [lane for lane in lanes if lane.alive]
     if len(alive) > 1:
         return
     lane = alive[0] if alive else lanes[-1]
     if lane.foreign and lane.gone:
         lane.gone, lane.opened, lane.closed = "", event.t, math.inf
-    how = "here" if lane.foreign and not event.error else "way"
-    _land(state, group, lane, event.id, event.subject or message.subject, event.t, how)
+    status = "here" if lane.foreign and not event.error else "way"
+    _land(state, group, lane, event.id, event.subject or message.subject, event.t, status)
     if event.error or lane.gone:
         for brick in lane.bricks[-50:]:
             if brick.id == event.id and brick.state == "way":
                 _lose(lane, brick)
 
 
-def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: float, how: str) -> None:
-    """News that `lane` was chosen for a message ("way"), or received it ("here")."""
+def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: float, status: str) -> None:
+    """Record that a message was sent to `lane` (status "way") or received by it ("here").
+
+    The first report adds a brick and updates counts and expected shares; later ones only update the brick.
+    """
     message = state.messages.get(id) if id else None
     if message is None and id:
-        # Published before the group existed as far as we know, or mapped to another subject.
+        # Published before the group was known here, or mapped from another subject.
         message = Message(id, "", subject, t, {})
         _remember(state, message)
     due = message.due.get(group.name) if message else None
     brick = next((b for b in reversed(lane.bricks) if id and b.id == id), None)
     if brick is not None:
-        if how == "here" and brick.state != "here":
+        if status == "here" and brick.state != "here":
             if brick.state == "lost":
                 lane.lost -= 1
                 lane.numbers = [n for n in lane.numbers if n != brick.n]
             brick.state, brick.t = "here", t
         return
     if due is not None and due.to == lane.label:
-        return  # only counted by now
+        return  # already counted; its brick was evicted
     if due is None:
         due = Due(n=0, among=_among(group, subject))
         if message is not None:
@@ -304,9 +322,9 @@ def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: floa
             message.due[group.name] = due
     among = due.among if lane.label in due.among else [*due.among, lane.label]
     due.to, due.among = lane.label, []
-    # Members in the publisher's own cluster come first: the draw was among those of one cluster.
-    home = home_of(state, lane.client)
-    among = [n for n in among if n not in group.lanes or home_of(state, group.lanes[n].client) == home]
+    # The server prefers members in the publisher's cluster, so the draw was within one cluster.
+    cluster = home_of(state, lane.client)
+    among = [n for n in among if n not in group.lanes or home_of(state, group.lanes[n].client) == cluster]
     for name, weight in Counter(among).items():
         if name in group.lanes and not group.mixed and not group.apart:
             p = weight / len(among)
@@ -320,21 +338,22 @@ def _land(state: State, group: Group, lane: Lane, id: str, subject: str, t: floa
         group.total += 1
         lane.count += 1
     key = id or f"{group.name}#{group.total}"
-    _lay(state, lane, Brick(key, due.n, how, message.t if message else t, t))
+    _lay(state, lane, Brick(key, due.n, status, message.t if message else t, t))
 
 
 def _lay(state: State, lane: Lane, brick: Brick) -> None:
-    """Put a brick in order of publishing; a long lane keeps only its newest."""
+    """Insert a brick into the lane in publishing order, dropping the oldest if the lane is too long."""
     at = len(lane.bricks)
     while at and brick.n and lane.bricks[at - 1].n > brick.n:
         at -= 1
     lane.bricks.insert(at, brick)
-    room = max(24, min(160, BRICKS // (1 + sum(1 for _ in lanes_of(state)))))
-    if len(lane.bricks) > room:
-        del lane.bricks[: len(lane.bricks) - room]
+    limit = max(24, min(160, BRICKS // (1 + sum(1 for _ in lanes_of(state)))))
+    if len(lane.bricks) > limit:
+        del lane.bricks[: len(lane.bricks) - limit]
 
 
 def _many(state: State, event: Many) -> None:
+    """Add a batch of published or received messages to the counts of groups, lanes and publishers."""
     if event.count <= 0 or _private(event.subject):
         return
     if event.way == "pub":
@@ -349,16 +368,16 @@ def _many(state: State, event: Many) -> None:
             _publisher(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
     elif event.queue:
-        found = state.groups.get(qualified(state, event.queue, event.client))
-        lane = _lane(found.lanes, event.client, event.sid) if found else None
-        if found and lane:
-            if not found.mixed and not found.apart:
-                _share(state, found, lane, event)
+        target = state.groups.get(qualified(state, event.queue, event.client))
+        lane = _lane(target.lanes, event.client, event.sid) if target else None
+        if target and lane:
+            if not target.mixed and not target.apart:
+                _share(state, target, lane, event)
             lane.count += event.count
             lane.bulk += event.count
-            found.total += event.count
-            found.bulk += event.count
-            found.last = max(found.last, event.t)
+            target.total += event.count
+            target.bulk += event.count
+            target.last = max(target.last, event.t)
     else:
         lane = _lane(state.copies, event.client, event.sid)
         if lane and any(overlaps(event.subject, p) for g in state.groups.values() for p in patterns_of(g)):
@@ -367,51 +386,58 @@ def _many(state: State, event: Many) -> None:
 
 
 def _share(state: State, group: Group, lane: Lane, event: Many) -> None:
-    """What a fair draw gives each member of messages spread evenly over the event's window."""
+    """Add a batch's fair shares to the mean and variance of `lane` and its competing members.
+
+    The messages are assumed to be spread evenly over the event's time window.
+    """
 
     def opened(member: Lane) -> float:
-        # The window may begin before the first message; who was there by then was there for all of them.
+        """Return when a member joined, or 0 if it was there before the group's first message."""
+        # The window may start before the first message; a member present by then saw all of them.
         return member.opened if member.came else 0.0
 
     begin, end = max(event.since, opened(lane)), min(event.t, lane.closed)
     if begin >= end:
         begin = end = event.t
-    home = home_of(state, lane.client)
-    near = [o for o in group.lanes.values() if home_of(state, o.client) == home]
+    cluster = home_of(state, lane.client)
+    near = [o for o in group.lanes.values() if home_of(state, o.client) == cluster]
     rivals = [o for o in near if any(overlaps(event.subject, p) for p in o.patterns)]
     edges = {begin, end, *(opened(o) for o in rivals), *(o.closed for o in rivals)}
     cuts = sorted(e for e in edges if begin <= e <= end)
     for a, b in list(pairwise(cuts)) or [(begin, end)]:
-        there = [o for o in rivals if opened(o) <= a and o.closed >= b] or [lane]
+        present = [o for o in rivals if opened(o) <= a and o.closed >= b] or [lane]
         n = event.count * ((b - a) / (end - begin) if end > begin else 1.0)
-        for other in there:
-            other.mean += n / len(there)
-            other.var += n / len(there) * (1 - 1 / len(there))
+        for member in present:
+            member.mean += n / len(present)
+            member.var += n / len(present) * (1 - 1 / len(present))
 
 
 def _snap(state: State, event: Snap) -> None:
-    """What the server counted for subscriptions of clients that are not this lab's."""
+    """Update the lanes of external clients from the per-subscription counts in a connz report."""
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
-        for said in conn.get("subscriptions") or []:
-            group = state.groups.get(qualified(state, str(said.get("qgroup", "")), client))
+        for sub in conn.get("subscriptions") or []:
+            group = state.groups.get(qualified(state, str(sub.get("qgroup", "")), client))
             for lane in (group.lanes if group else state.copies).values():
                 if lane.client != client or not lane.foreign:
                     continue
-                sid = _sid(lane, str(said.get("sid", "")), str(said.get("subject", "")))
+                sid = _sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
                 if sid is not None:
-                    lane.served[sid] = int(said.get("msgs", 0))
+                    lane.served[sid] = int(sub.get("msgs", 0))
                     _counted(group, lane)
 
 
 def _sid(lane: Lane, sid: str, pattern: str) -> int | None:
-    """The lane's number of a subscription; clients other than nats-py may use words for theirs."""
-    found = (s for s, p in lane.subs.items() if (str(s) == sid if sid.isdecimal() else p == pattern))
-    return next(found, None)
+    """Return the lane's id of a subscription that connz reported, or None if it has no such subscription.
+
+    A non-numeric `sid`, which clients other than nats-py may use, is matched by `pattern` instead.
+    """
+    sids = (s for s, p in lane.subs.items() if (str(s) == sid if sid.isdecimal() else p == pattern))
+    return next(sids, None)
 
 
 def _counted(group: Group | None, lane: Lane) -> None:
-    """A foreign lane got what the server counted, or what traces named since."""
+    """Raise an external lane's count to the larger of the server's and the traces'; update its group."""
     count = max(lane.told, lane.past + sum(lane.served.values()), lane.count)
     bulk = count - lane.told
     if group is not None:
@@ -421,29 +447,30 @@ def _counted(group: Group | None, lane: Lane) -> None:
 
 
 def _drop(state: State, event: Drop) -> None:
-    """A client threw away the message that it received last, because its handler is too slow."""
+    """Record that a slow client discarded messages: mark its most recently used lane slow, count the loss."""
     lanes = [lane for group, lane in lanes_of(state) if group and lane.client == event.client and lane.count]
     if not lanes:
         return
     lane = max(lanes, key=lambda la: max((b.t for b in la.bricks), default=0.0))
     lane.slow = True
-    here = [b for b in lane.bricks if b.state == "here" and (not event.id or b.id == event.id)]
-    if here and lane.count == len(lane.bricks):
-        _lose(lane, max(here, key=lambda b: b.t))
+    received = [b for b in lane.bricks if b.state == "here" and (not event.id or b.id == event.id)]
+    if received and lane.count == len(lane.bricks):
+        _lose(lane, max(received, key=lambda b: b.t))
     else:
         lane.lost = min(lane.count, lane.lost + event.count)
 
 
 def _lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
-    """The lane of a subscription; after its end, the client's newest."""
-    found = None
+    """Return the client's lane that has subscription `sid`, else its newest lane, else None."""
+    newest = None
     for lane in lanes.values():
         if lane.client == client:
             if sid in lane.subs:
                 return lane
-            found = lane
-    return found
+            newest = lane
+    return newest
 
 
 def _private(subject: str) -> bool:
+    """Return whether a subject belongs to an inbox, to natslab itself or to a "$" system API."""
     return subject.startswith(("_INBOX.", "_NATSLAB.", "$"))

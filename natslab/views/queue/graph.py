@@ -1,4 +1,4 @@
-"""The queue view as a graph in DOT."""
+"""The queue view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from natslab.views.queue.state import State, copies_of
 
 
 def dot(state: State) -> str:
-    """Publishers, groups, members and how many messages went where."""
+    """Return a DOT graph of publishers, groups and subscribers, with message counts on the edges."""
     graph = Graph("queue")
     for client, meter in members_of(state):
         group = f"group/{client.account}/{meter.subject}/{meter.queue}"

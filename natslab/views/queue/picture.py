@@ -1,4 +1,4 @@
-"""The queue picture: publishers left, members right, a brick for each message."""
+"""The scene of the queue view: publishers on the left, members on the right, a brick per message."""
 
 from __future__ import annotations
 
@@ -22,7 +22,10 @@ SOURCES = "seen by this lab's clients and the server's trace"
 
 
 def draw(state: State) -> Scene:
-    """Publishers left, plain subscribers above, one hull per group with a lane per member."""
+    """Return the scene: publishers, plain subscribers, and a box per group with a lane per member.
+
+    For an attached NATS, return a bar chart of the servers' counters instead.
+    """
     if state.foreign:
         return chart_of(state).scene(state, "queue", TITLE)
     sentence, note = describe(state)
@@ -37,93 +40,99 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """Lines that make more happen with the first group."""
+    """Return the buttons that publish to the first group and add a member to it; [] without a group."""
     group = next(iter(state.groups.values()), None)
     if group is None:
         return []
     patterns = [p for lane in group.lanes.values() for p in lane.patterns]
     published = [p.subjects[-1] for p in state.publishers.values()]
     literal = [p for p in patterns if "*" not in p and ">" not in p]
-    out = []
+    actions = []
     for subject in (published or literal)[-1:]:
-        out += [
+        actions += [
             Action(command("nats pub", subject, flags=f"--count {n}"), f"Publish {n}")
             for n in (10, 100, 1000)
         ]
     for pattern in patterns[:1]:
         flags = f"--queue {quoted(group.name)}"
-        out.append(Action(command("nats sub", pattern, flags=flags), "Add a member"))
-    return out
+        actions.append(Action(command("nats sub", pattern, flags=flags), "Add a member"))
+    return actions
 
 
 def _way(key: str, points: list[Point], classes: str, width: float = 1, dash: str = "") -> Path:
+    """Return a path mark with rounded corners through `points`."""
     return path(key, points_path(points, 8), f"{classes} way", width, dash=dash)
 
 
-def _route(at: Places, seat: float, to: Point) -> list[Point]:
-    """From a publisher's port over the trunk."""
-    (x, y), start = to, (at.source, seat)
-    return [start, to] if abs(seat - y) < 0.01 else [start, (at.trunk, seat), (at.trunk, y), (x, y)]
+def _route(at: Places, source_y: float, target: Point) -> list[Point]:
+    """Return the points from a publisher's port at `source_y`, along the trunk, to `target`."""
+    (x, y), start = target, (at.source, source_y)
+    return (
+        [start, target] if abs(source_y - y) < 0.01 else [start, (at.trunk, source_y), (at.trunk, y), (x, y)]
+    )
 
 
 class _Canvas:
-    """The marks of one picture, from top to bottom."""
+    """Builds the marks, animations and legend of one queue scene."""
 
     def __init__(self, state: State) -> None:
         self.state = state
         self.lanes = Lanes(state)
         self.at = self.lanes.plan.at
         self.bottom = self.lanes.bottom
-        self.seats: dict[str, float] = {}  # publisher -> height of its port
+        self.seats: dict[str, float] = {}  # publisher -> y of its port
 
     def everything(self) -> list[Mark]:
-        """All marks, in drawing order."""
+        """Return all marks in drawing order; this also places the publishers and updates `bottom`."""
         lanes = self.lanes
-        signs = self.publishers(TOP if lanes.plain else next(iter(lanes.gates.values())))
+        publishers = self.publishers(TOP if lanes.plain else next(iter(lanes.gates.values())))
         pen = Pen()
         pen.label("head/bricks", lanes.plan.x0, 132, self.caption(), "t11 ink3")
         pen.label("head/count", self.at.end, 132, "messages", "t11 ink3 end")
         if self.seats:
             pen.label("head/publisher", 24, 132, "publisher", "t11 ink3")
-        return [*pen.marks, *lanes.hulls.marks, *self.ways(), *signs, *lanes.pen.marks]
+        return [*pen.marks, *lanes.hulls.marks, *self.ways(), *publishers, *lanes.pen.marks]
 
     def caption(self) -> str:
-        """What a brick or a bar is, in so many words as there is room for."""
+        """Return the longest caption that fits to explain the bricks or bars, or "" if none fits."""
         if self.lanes.plan.how == "bar":
             end = ", sorted" if self.lanes.plan.tight else ""
-            told = [f"how many messages each one got{end}", f"how many each got{end}"]
+            captions = [f"how many messages each one got{end}", f"how many each got{end}"]
         else:
-            told = ["each brick is one message"]
+            captions = ["each brick is one message"]
             if any(b.n for group, lane in lanes_of(self.state) if group for b in lane.bricks):
-                told.insert(0, f"{told[0]}, numbered as it was published")
-        room = self.at.end - self.lanes.plan.x0 - 66
-        return next((words for words in told if text_width(words, "t11") <= room), "")
+                captions.insert(0, f"{captions[0]}, numbered as it was published")
+        available = self.at.end - self.lanes.plan.x0 - 66
+        return next((text for text in captions if text_width(text, "t11") <= available), "")
 
     def publishers(self, y: float) -> list[Mark]:
-        """Who publishes, the newest one surely among them."""
-        people = list(self.state.publishers.values())
+        """Return the marks of the first few publishers from `y` down, always including the latest one.
+
+        Their positions are recorded in `publisher_y`, and `bottom` is extended to cover them.
+        """
+        publishers = list(self.state.publishers.values())
         newest = self.state.messages.get(self.state.newest)
-        if newest and newest.client not in [p.client for p in people[:SEATS]]:
-            people.sort(key=lambda p: p.client != newest.client)
+        if newest and newest.client not in [p.client for p in publishers[:SEATS]]:
+            publishers.sort(key=lambda p: p.client != newest.client)
         marks = Pen()
-        for i, person in enumerate(people[:SEATS]):
-            seat = self.seats[person.client] = y + i * SEAT
-            subject, pen = person.subjects[-1], Pen(f"pub/{person.client}")
-            pen.label("name", 24, seat - 4, person.client, "t14 w6", room=self.at.source - 31)
-            pen.label("subject", 24, seat + 13, subject, "mono t11 ink2", room=self.at.source - 18)
-            pen.add(port(f"{pen.key}/port", self.at.source, seat))
-            title = f"{short_name(person.client)} published {count_of(person.count, 'message')}"
+        for i, publisher in enumerate(publishers[:SEATS]):
+            port_y = self.seats[publisher.client] = y + i * SEAT
+            subject, pen = publisher.subjects[-1], Pen(f"pub/{publisher.client}")
+            pen.label("name", 24, port_y - 4, publisher.client, "t14 w6", room=self.at.source - 31)
+            pen.label("subject", 24, port_y + 13, subject, "mono t11 ink2", room=self.at.source - 18)
+            pen.add(port(f"{pen.key}/port", self.at.source, port_y))
+            title = f"{short_name(publisher.client)} published {count_of(publisher.count, 'message')}"
             title += f", the newest to {short_name(subject, 80)}."
-            marks.add(pen.group(title, state={"messages": person.count}))
-            self.bottom = max(self.bottom, seat + 40)
-        if len(people) > SEATS:
+            marks.add(pen.group(title, state={"messages": publisher.count}))
+            self.bottom = max(self.bottom, port_y + 40)
+        if len(publishers) > SEATS:
             last = y + SEATS * SEAT - 12
-            marks.label("more/publishers", 24, last, f"and {len(people) - SEATS} more", "t12 ink3")
+            marks.label("more/publishers", 24, last, f"and {len(publishers) - SEATS} more", "t12 ink3")
             self.bottom = max(self.bottom, last + 24)
         return marks.marks
 
     def way(self, group: str, lane: Lane) -> list[Point]:
-        """The way to a lane: from its group's gate, or, for a plain subscriber, just its port."""
+        """Return the points from a group's entry to a lane's port; only the port if `group` is ""."""
         y = self.lanes.places[group, lane.label]
         if not group:
             return [(self.at.port, y)]
@@ -132,51 +141,51 @@ class _Canvas:
         return [(self.at.gate, gate), *turn, (self.at.port, y)]
 
     def ways(self) -> list[Mark]:
-        """From the publishers to every port; the newest message's way is drawn strong."""
+        """Return the paths from the publishers to every port, with the newest message's path highlighted."""
         state = self.state
         thin: list[Mark] = []
-        for client, seat in self.seats.items():
+        for client, port_y in self.seats.items():
             subjects = state.publishers[client].subjects
             for name, gate in self.lanes.gates.items():
                 if any(meant(state.groups[name], s) for s in subjects):
-                    way = _route(self.at, seat, (self.at.gate, gate))
-                    thin.append(_way(f"way/{client}>{name}", way, "edge line"))
+                    points = _route(self.at, port_y, (self.at.gate, gate))
+                    thin.append(_way(f"way/{client}>{name}", points, "edge line"))
             for lane in self.lanes.plain[:PLAIN]:
                 if any(matches(p, s) for p in lane.patterns for s in subjects):
-                    way = _route(self.at, seat, (self.at.port, self.lanes.places["", lane.label]))
-                    thin.append(_way(f"way/{client}>plain/{lane.label}", way, "edge line"))
+                    points = _route(self.at, port_y, (self.at.port, self.lanes.places["", lane.label]))
+                    thin.append(_way(f"way/{client}>plain/{lane.label}", points, "edge line"))
         for group in state.groups.values():
             for lane in order(state, group)[0]:
-                way, dash = self.way(group.name, lane), "4 3" if lane.gone else ""
-                thin.append(_way(f"way/{group.name}/{lane.label}", way, "edge line", dash=dash))
+                points, dash = self.way(group.name, lane), "4 3" if lane.gone else ""
+                thin.append(_way(f"way/{group.name}/{lane.label}", points, "edge line", dash=dash))
         strong: dict[str, Mark] = {}
         newest = state.messages.get(state.newest)
         if newest:
             for name, lane, _ in self.landings(newest):
-                way = self.way(name, lane)
+                points = self.way(name, lane)
                 if newest.client in self.seats:
-                    key, before = f"taken/{name or lane.label}/", self.seats[newest.client]
-                    strong[key] = _way(key, _route(self.at, before, way[0]), "edge flight", 3)
+                    key, source_y = f"taken/{name or lane.label}/", self.seats[newest.client]
+                    strong[key] = _way(key, _route(self.at, source_y, points[0]), "edge flight", 3)
                 if name:
                     key = f"taken/{name}/{lane.label}"
-                    strong[key] = _way(key, way, "edge flight", 3)
+                    strong[key] = _way(key, points, "edge flight", 3)
         gates = [port(f"gate/{name}", self.at.gate, gate) for name, gate in self.lanes.gates.items()]
         return [*thin, *strong.values(), *gates]
 
     def landings(self, message: Message) -> list[tuple[str, Lane, Brick]]:
-        """The drawn lanes that got a copy of the message."""
-        out = []
+        """Return (group name or "", lane, brick) for each drawn lane that got a copy of the message."""
+        copies = []
         for group, lane in lanes_of(self.state):
             name = group.name if group else ""
             if (name, lane.label) in self.lanes.places:
                 brick = next((b for b in reversed(lane.bricks) if b.id == message.id), None)
                 if brick is not None:
-                    out.append((name, lane, brick))
-        return out
+                    copies.append((name, lane, brick))
+        return copies
 
     def flights(self) -> list[Flight]:
-        """At most the eight newest messages travel, while they are new; the newest large and numbered."""
-        out: list[Flight] = []
+        """Return animations for up to eight just published messages; the newest is large and numbered."""
+        flights: list[Flight] = []
         since, newest = self.state.now - RECENTLY, list(self.state.messages.values())[-8:]
         recent = [m for m in newest if m.t >= since and m.client in self.seats]
         for message in recent:
@@ -184,12 +193,12 @@ class _Canvas:
             for name, lane, brick in self.landings(message):
                 if lane.gone and brick.state != "lost":
                     continue
-                way = self.way(name, lane)
+                points = self.way(name, lane)
                 flight = Flight(
                     key=f"fly/{message.id}@{lane.label}/{name}",
-                    d=points_path([*_route(self.at, self.seats[message.client], way[0]), *way[1:]], 8),
+                    d=points_path([*_route(self.at, self.seats[message.client], points[0]), *points[1:]], 8),
                     x=self.at.port,
-                    y=way[-1][1],
+                    y=points[-1][1],
                     t0=message.t,
                     t1=brick.t,
                     r=8 if large else 5,
@@ -202,20 +211,22 @@ class _Canvas:
                 elif brick.state == "lost":
                     flight.end, flight.stop, flight.classes = "lost", 0.9, "dead fill"
                     flight.x = self.at.port - 14
-                out.append(flight)
-        return out
+                flights.append(flight)
+        return flights
 
     def legend(self) -> list[Legend]:
-        """The states that are there now; where bars stand for messages, the messages are counted."""
+        """Return legend entries, with message counts, for the states present, and one for the fair share
+        band.
+        """
         lanes = [lane for _, lane in lanes_of(self.state) if lane.count]
         lost = sum(lane.lost for lane in lanes)
-        way = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)
-        here = sum(lane.count for lane in lanes) - lost - way
-        out = [Legend("flight fill", "square", "delivered", here)] if here else []
-        if way:
-            out.append(Legend("flight edge none", "square", "on its way", way))
+        in_flight = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)
+        delivered = sum(lane.count for lane in lanes) - lost - in_flight
+        entries = [Legend("flight fill", "square", "delivered", delivered)] if delivered else []
+        if in_flight:
+            entries.append(Legend("flight edge none", "square", "on its way", in_flight))
         if lost:
-            out.append(Legend("dead fill", "square", "lost", lost))
+            entries.append(Legend("dead fill", "square", "lost", lost))
         if any(lane.var > 0 for lane in lanes):
-            out.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
-        return out
+            entries.append(Legend("panel2 fill", "square", "19 of 20 fair draws end in here"))
+        return entries

@@ -1,4 +1,4 @@
-"""What stands where in the queue picture, and its scale."""
+"""The layout and scale of the queue scene."""
 
 from __future__ import annotations
 
@@ -14,55 +14,55 @@ from natslab.views.queue.state import Group, Lane, State, copies_of
 
 
 class Places(NamedTuple):
-    """What stands where, from left to right."""
+    """The x coordinates of the scene's elements, from left to right."""
 
-    source: float  # the ports of the publishers
+    source: float  # the publishers' ports
     trunk: float
-    gate: float  # where a group begins
+    gate: float  # left edge of a group's box
     split: float
-    port: float  # of the members
-    names: float  # they begin
-    most: float  # room for a name
-    right: float  # at most to here go bricks, bands and words
-    end: float  # counts end here
+    port: float  # the members' ports
+    names: float  # left edge of the names
+    most: float  # maximum width of a name
+    right: float  # right limit of bricks, bands and labels
+    end: float  # right edge of the counts
 
 
 WIDE = Places(129.0, 150.0, 168.5, 190.0, 226.0, 238.0, 150.0, 816.0, 862.0)
 CLOSE = Places(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 74.0, NARROW - 40.0, NARROW - 34.0)
 
-PITCH, SLIM, LEAST = 22.0, 8.9, 3.5  # one message: as a numbered brick, a slim one, the least of a copy
+PITCH, SLIM, LEAST = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
 COPY = (SLIM, 7.2, 5.9, 4.9, 4.1, LEAST)
-NEAR = 19.0  # a numbered brick in a narrow picture
+NEAR = 19.0  # pitch of numbered bricks in a narrow scene
 LANE, TIGHT = 52.0, 20.0  # lane to lane
-TOP = 168.0  # of the first lane's middle
+TOP = 168.0  # y of the first lane's centre
 SEAT = 46.0  # publisher to publisher
-MANY = 12  # more members than this: sorted tight lanes
-SHOWN = 30  # of the tight lanes; the middle ones are counted
-PLAIN, SEATS = 5, 3  # plain subscribers and publishers shown singly
+MANY = 12  # with more members than this, lanes are sorted and packed
+SHOWN = 30  # per group when packed; the middle ones are only counted
+PLAIN, SEATS = 5, 3  # plain subscribers and publishers drawn individually
 
 
 class Plan(msgspec.Struct):
-    """The scale of one picture."""
+    """The scale and drawing style of one queue scene."""
 
-    x0: float  # bricks begin
-    right: float  # bricks, bands and words end
+    x0: float  # left edge of the bricks
+    right: float  # right limit of bricks, bands and labels
     unit: float  # pixels per message
     how: str  # numbered | slim | bar
     tight: bool
     at: Places
 
     def x(self, messages: float) -> float:
-        """Where so many messages end."""
+        """Return the x at which a lane with this many messages ends."""
         return self.x0 + messages * self.unit
 
 
 def tight(state: State) -> bool:
-    """Whether there are so many members that their lanes are sorted and close together."""
+    """Return whether there are so many members that their lanes are sorted and packed closely."""
     return sum(len(g.lanes) for g in state.groups.values()) > MANY
 
 
 def order(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
-    """Lanes from top to bottom, and those that are only counted."""
+    """Return the group's lanes to draw, top to bottom, and the remaining ones that are only counted."""
     lanes = list(group.lanes.values())
     if not tight(state):
         return lanes, []
@@ -74,30 +74,30 @@ def order(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:
 
 
 def plan_of(state: State) -> Plan:
-    """The largest scale at which everything fits."""
+    """Return the layout with the largest scale that fits: numbered bricks, thin bricks or bars."""
     at = WIDE if state.width == WIDTH else CLOSE
     lanes = [lane for group in state.groups.values() for lane in group.lanes.values()]
-    others = list(copies_of(state).values())
-    narrow = tight(state)
-    longest = max((text_width(short_name(lane.label), "t14 w6") for lane in lanes + others), default=0)
-    if len(state.clusters) > 1 and not narrow:
-        # Under its name a lane has the server.
-        places = [state.places.get(lane.client, "") for lane in lanes + others]
+    plain = list(copies_of(state).values())
+    packed = tight(state)
+    longest = max((text_width(short_name(lane.label), "t14 w6") for lane in lanes + plain), default=0)
+    if len(state.clusters) > 1 and not packed:
+        # A lane shows its server below its name.
+        places = [state.places.get(lane.client, "") for lane in lanes + plain]
         longest = max([longest, *(text_width(f"at {short_name(place)}", "t11") for place in places if place)])
     x0 = at.names + min(max(longest + 9, 50), at.most)
-    most = max((lane.count for lane in lanes + others), default=0)
-    right = min(at.right, at.end - text_width(amount(most), "t20 w6") - 14)
+    max_count = max((lane.count for lane in lanes + plain), default=0)
+    right = min(at.right, at.end - text_width(amount(max_count), "t20 w6") - 14)
     reach = max(
         [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0] + [la.count for la in lanes] + [1]
     )
     numbers = max((brick.n for lane in lanes for brick in lane.bricks), default=0)
     pitch = (PITCH if at is WIDE else NEAR) if numbers < 1000 else PITCH + 8
-    singly = not narrow and all(lane.count == len(lane.bricks) for lane in lanes)
-    if singly and reach * pitch <= right - x0:
-        return Plan(x0, right, pitch, "numbered", narrow, at)
-    if singly and reach * SLIM <= right - x0:
-        return Plan(x0, right, SLIM, "slim", narrow, at)
-    # In steps, so that the bars grow most of the time instead of always being rescaled.
+    as_bricks = not packed and all(lane.count == len(lane.bricks) for lane in lanes)
+    if as_bricks and reach * pitch <= right - x0:
+        return Plan(x0, right, pitch, "numbered", packed, at)
+    if as_bricks and reach * SLIM <= right - x0:
+        return Plan(x0, right, SLIM, "slim", packed, at)
+    # Round the scale up in steps, so that bars usually grow instead of being rescaled.
     scale = 10 ** math.floor(math.log10(reach))
     top = next(scale * f for f in (1, 1.2, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10) if scale * f >= reach)
-    return Plan(x0, right, (right - x0) / top, "bar", narrow, at)
+    return Plan(x0, right, (right - x0) / top, "bar", packed, at)

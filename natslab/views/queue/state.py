@@ -1,4 +1,4 @@
-"""What the queue view knows: groups, their members, and what each got."""
+"""The state of the queue view: groups, their members, and the messages that each received."""
 
 from __future__ import annotations
 
@@ -11,25 +11,29 @@ from natslab.tape.subject import matches, overlaps
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
-# Limits of what is remembered singly; counts go on for ever.
+# Limits on what is stored individually; counts are unbounded.
 BRICKS, RECENT, LANES, CLIENTS, PLACES = 2_000, 1_000, 200, 50, 2_000
-ENOUGH = 5.0  # messages a member should expect before chance can be judged
-HARDLY = 0.001  # a draw this improbable is called unfair
+ENOUGH = 5.0  # messages that a member must expect before fairness is tested
+HARDLY = 0.001  # a p-value below this is called unfair
 UNEVEN = 0.05
 
 
 class Brick(msgspec.Struct, array_like=True):
-    """One message in one lane."""
+    """One message in one lane, drawn as a small rectangle."""
 
     id: str
     n: int  # its number in order of publishing; 0 = not known
     state: str  # way: sent to the member | here: received | lost
     sent: float
-    t: float  # tape seconds of the newest news about it
+    t: float  # tape seconds of its latest update
 
 
 class Lane(msgspec.Struct, omit_defaults=True):
-    """What one member, or one plain subscriber, got."""
+    """The messages that one group member or plain subscriber received.
+
+    `mean` and `var` describe its expected message count under fair random distribution. `came` and `went` are
+    the group's message count when it joined and left; `opened` and `closed` are the tape times of that.
+    """
 
     label: str
     client: str
@@ -37,116 +41,118 @@ class Lane(msgspec.Struct, omit_defaults=True):
     patterns: list[str] = []  # every pattern it ever had
     count: int = 0  # messages sent to it, lost ones included
     lost: int = 0
-    numbers: list[int] = []  # of the lost ones, the newest 20
+    numbers: list[int] = []  # numbers of the last 20 lost messages
     mean: float = 0.0
     var: float = 0.0
     bricks: list[Brick] = []
-    bulk: int = 0  # of `count`, how many were only counted
+    bulk: int = 0  # how many of `count` were only counted in batches
     gone: str = ""  # left: unsubscribed | closed | lost: its connection
-    came: int = 0  # it came after so many messages of the group
+    came: int = 0  # number of group messages before it joined
     went: int = 0
     opened: float = 0.0
     closed: float = math.inf
-    foreign: bool = False  # not a client of this lab, so that only the server tells of it
-    told: int = 0  # of a foreign one: messages that traces name
-    served: dict[int, int] = {}  # of a foreign one: sid -> messages that the server counted
-    past: int = 0  # the same of subscriptions that ended
-    slow: bool = False  # it threw messages away, because its handler was too slow
+    foreign: bool = False  # an external client, known only through the server
+    told: int = 0  # external: messages seen in traces
+    served: dict[int, int] = {}  # external: sid -> messages that the server counted
+    past: int = 0  # external: the server's counts of closed subscriptions
+    slow: bool = False  # it dropped messages because its handler was too slow
 
     @property
     def alive(self) -> bool:
-        """Whether the server can choose it now."""
+        """Whether it is still subscribed, so that the server can choose it."""
         return not self.gone and (bool(self.subs) or self.foreign)
 
     @property
     def sigma(self) -> float:
-        """Standard deviation of a fair draw."""
+        """The standard deviation of its message count under fair random distribution."""
         return math.sqrt(max(0.0, self.var))
 
 
 class Group(msgspec.Struct, omit_defaults=True):
-    """One queue group: its members and what they shared."""
+    """One queue group: its members and the messages that they shared."""
 
     name: str
-    account: str = ""  # unless it is the learner's
+    account: str = ""  # "" for the learner's account
     lanes: dict[str, Lane] = {}
     issued: int = 0  # messages published for it while it had members
     total: int = 0  # messages that a member was chosen for
     bulk: int = 0
     missed: int = 0  # messages published while it had no member
-    mixed: bool = False  # it had a foreign member: counts are from two sources, so chance is not judged
+    mixed: bool = False  # had an external member: counts have two sources, so fairness is not tested
     last: float = 0.0  # tape seconds of the newest arrival
-    #: Some members are reached through leafnodes: those of the server that has the message come first, and
-    #: the others do not make the draw among them even (measured), so chance is not judged.
+    #: Some members are behind leafnodes. The server that has the message prefers its own members, and the
+    #: choice among the others is uneven (measured), so fairness is not tested.
     apart: bool = False
 
     @property
     def members(self) -> dict[str, int]:
-        """Messages sent to each member, lost ones included; members that are gone stay."""
+        """The number of messages sent to each member, including lost messages and departed members."""
         return {lane.label: lane.count for lane in self.lanes.values()}
 
     @property
     def alive(self) -> list[str]:
-        """Members that the server can choose now."""
+        """The labels of the members that are still subscribed."""
         return [lane.label for lane in self.lanes.values() if lane.alive]
 
     @property
     def expected(self) -> dict[str, tuple[float, float]]:
-        """Mean and sigma of a fair draw for each member, over its own lifetime."""
+        """The (mean, sigma) of each member's fair share, over the time for which it was a member."""
         return {lane.label: (lane.mean, lane.sigma) for lane in self.lanes.values()}
 
     @property
     def lost(self) -> list[int]:
-        """Numbers of the messages that were sent to a member and never arrived."""
+        """The sorted numbers of messages sent to a member that never arrived; at most 20 per member."""
         return sorted(n for lane in self.lanes.values() for n in lane.numbers)
 
     @property
     def losses(self) -> int:
-        """How many messages were lost, those without a number included."""
+        """The total count of lost messages, including those without a number."""
         return sum(lane.lost for lane in self.lanes.values())
 
     @property
     def seen(self) -> int:
-        """How many messages there were for the group, as far as is known."""
+        """The number of messages known for the group: published or delivered, whichever is greater."""
         return max(self.issued, self.total)
 
     def _judged(self) -> list[Lane]:
+        """Return the members that expect enough messages for a chi-squared test; [] if fewer than two."""
         lanes = [lane for lane in self.lanes.values() if lane.mean >= ENOUGH and lane.var > 0]
         return lanes if len(lanes) > 1 else []
 
     @property
     def chi2(self) -> float:
-        """Pearson's statistic over the members that expect at least five messages."""
+        """Pearson's chi-squared statistic over the members that expect at least five messages."""
         return sum((lane.count - lane.mean) ** 2 / lane.mean for lane in self._judged())
 
     @property
     def p(self) -> float | None:
-        """Chance that a fair draw is at least this uneven; None when there are too few messages, or when
-        one of the members is not a client of this lab.
+        """The p-value: the probability that a fair draw is at least this uneven.
 
-        Degrees of freedom are the mean that `chi2` has in fair draws, sum of var/mean: k - 1 for
-        members that were there all the time. Wilson and Hilferty's approximation.
+        None if there are too few messages, or a member is external or behind a leafnode. The degrees of
+        freedom
+        are the mean of `chi2` in fair draws, the sum of var/mean: k - 1 if all k members were always present.
+        Uses the Wilson-Hilferty approximation.
         """
         lanes = self._judged()
         if self.mixed or self.apart or not lanes:
             return None
-        free = sum(lane.var / lane.mean for lane in lanes)
-        spread = 2 / (9 * free)
-        z = ((self.chi2 / free) ** (1 / 3) - (1 - spread)) / math.sqrt(spread)
+        dof = sum(lane.var / lane.mean for lane in lanes)
+        spread = 2 / (9 * dof)
+        z = ((self.chi2 / dof) ** (1 / 3) - (1 - spread)) / math.sqrt(spread)
         return 0.5 * math.erfc(z / math.sqrt(2))
 
     @property
     def fair(self) -> bool | None:
-        """Whether chance explains the shares; None when that cannot be judged, as with `p`."""
+        """Whether randomness explains the shares (p >= 0.001); None if `p` is None."""
         p = self.p
         return None if p is None else p >= HARDLY
 
 
 class Due(msgspec.Struct, array_like=True):
-    """One message and one group that should get it."""
+    """One message's pending delivery to one group; `n` is its number within that group."""
 
     n: int
-    among: list[str]  # the members it could go to, named once per matching subscription
+    among: list[str]  # candidate members, once per matching subscription
     to: str = ""  # the member that was chosen
 
 
@@ -161,7 +167,7 @@ class Message(msgspec.Struct, array_like=True):
 
 
 class Publisher(msgspec.Struct):
-    """Who publishes for the groups."""
+    """A client that publishes to the groups' subjects."""
 
     client: str
     subjects: list[str]  # the newest last
@@ -169,48 +175,48 @@ class Publisher(msgspec.Struct):
 
 
 class State(ViewState, kw_only=True):
-    """All groups of the lab, or those that `of` names by group or subject."""
+    """The state of the queue view: all groups of the lab, or those that `of` names by group or subject."""
 
-    traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
+    traffic: Traffic = msgspec.field(default_factory=Traffic)  # counters of an attached NATS
     groups: dict[str, Group] = {}
     copies: dict[str, Lane] = {}  # plain subscribers
     publishers: dict[str, Publisher] = {}
     messages: dict[str, Message] = {}  # the newest, by id
     newest: str = ""  # id of the newest message
     twice: int = 0
-    strangers: dict[str, bool] = {}  # open connections that are not the lab's own
+    strangers: dict[str, bool] = {}  # open connections of external clients
     places: dict[str, str] = {}  # client -> the server that it is connected to
     clusters: dict[str, str] = {}  # server -> its cluster
 
     @property
     def shares(self) -> dict[str, dict[str, int]]:
-        """Messages sent to each member of each group."""
+        """The number of messages sent to each member, by group name and member label."""
         return {name: group.members for name, group in self.groups.items()}
 
     @property
     def plain(self) -> dict[str, int]:
-        """Copies that each plain subscriber received of the groups' messages."""
+        """The number of copies of the groups' messages that each plain subscriber received."""
         return {name: lane.count for name, lane in copies_of(self).items()}
 
 
 def home_of(state: State, client: str) -> str:
-    """Where a member counts as near: the cluster of its server, or a server alone; "" if it is not known."""
+    """Return the cluster of a client's server, or the server's name if unclustered; "" if unknown."""
     place = state.places.get(client, "")
     return state.clusters.get(place) or place
 
 
 def homes_of(state: State, group: Group) -> list[str]:
-    """Where the members are that can be chosen now, sorted."""
+    """Return the sorted clusters (or unclustered servers) in which the group has live members."""
     return sorted({home_of(state, lane.client) for lane in group.lanes.values() if lane.alive} - {""})
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: queue groups or subjects; without any, every group of the lab."""
+    """Return an empty state. `of` names the queue groups or subjects to show; empty means all."""
     return State(of=of)
 
 
 def lanes_of(state: State) -> Iterator[tuple[Group | None, Lane]]:
-    """Every lane with its group; plain subscribers have none."""
+    """Yield (group, lane) for every member, then (None, lane) for every plain subscriber."""
     for group in state.groups.values():
         for lane in group.lanes.values():
             yield group, lane
@@ -219,12 +225,15 @@ def lanes_of(state: State) -> Iterator[tuple[Group | None, Lane]]:
 
 
 def patterns_of(group: Group) -> set[str]:
-    """Every pattern that a member ever had."""
+    """Return every subject pattern that a current or former member subscribed to."""
     return {p for lane in group.lanes.values() for p in lane.patterns}
 
 
 def copies_of(state: State) -> dict[str, Lane]:
-    """Plain subscribers that hear what a shown group hears."""
+    """Return, by label, the plain subscribers whose subjects overlap those of a shown group.
+
+    Departed subscribers that received nothing are left out.
+    """
     patterns = {p for group in state.groups.values() for p in patterns_of(group)}
     return {
         name: lane
@@ -234,5 +243,5 @@ def copies_of(state: State) -> dict[str, Lane]:
 
 
 def meant(group: Group, subject: str) -> bool:
-    """Whether a message to `subject` is one for the group, even if no member is there."""
+    """Return whether `subject` matches a pattern of any current or former member of the group."""
     return any(matches(p, subject) for lane in group.lanes.values() for p in lane.patterns)

@@ -1,4 +1,4 @@
-"""The queue view in words: the sentence, the note under it, and the table."""
+"""The queue view as text: the headline, the note under it, and the table."""
 
 from __future__ import annotations
 
@@ -13,32 +13,32 @@ from natslab.views.queue.state import ENOUGH, UNEVEN, Group, Lane, State, copies
 
 
 def verb(lane: Lane) -> str:
-    """How a member that is gone went."""
+    """Return how a departed member went: "died", "lost its connection" or "left"."""
     if lane.lost and not lane.slow:
         return "died"
     return "lost its connection" if lane.gone == "lost" else "left"
 
 
 def share_of(lane: Lane) -> str:
-    """A fair share with its two sigma: "14 ± 6"."""
+    """Return a lane's fair share as mean ± two sigma, e.g. "14 ± 6"."""
     if lane.mean < ENOUGH:
         return f"{lane.mean:.1f} ± {2 * lane.sigma:.1f}"
     return f"{amount(round(lane.mean))} ± {amount(round(2 * lane.sigma))}"
 
 
 def _there(group: Group) -> list[Lane]:
-    """Members worth a word: those that are there, and those that got something."""
+    """Return the members that are still subscribed or have received a message."""
     return [lane for lane in group.lanes.values() if lane.count or lane.alive]
 
 
 def spread(lanes: Sequence[Lane]) -> str:
-    """The fewest and the most messages that one of them got."""
+    """Return the range of the lanes' message counts, e.g. "3 to 9 each" or "5 each"."""
     low, high = min(lane.count for lane in lanes), max(lane.count for lane in lanes)
     return f"{amount(low)} to {amount(high)} each" if low < high else f"{amount(low)} each"
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The shares and whether chance explains them; deaths, losses, and a second group in the note."""
+    """Return the headline (the shares, and whether they are fair) and a note on losses and membership."""
     if state.foreign:
         return chart_of(state).words
     groups = list(state.groups.values())
@@ -46,7 +46,7 @@ def describe(state: State) -> tuple[str, str]:
         if unheard(state):
             return unheard(state), "Queue groups appear here when one is up."
         if state.of:
-            return f"No queue group yet for {listed([short_name(o, 30) for o in state.of])}.", ""
+            return f"No queue group yet for {listed([short_name(name, 30) for name in state.of])}.", ""
         return (
             "No queue group yet: nobody subscribes with a queue name.",
             "A subscription without a queue name gets its own copy of every message.",
@@ -57,6 +57,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def _sentence(group: Group) -> str:
+    """Return the headline for a single group: how it shared its messages, and whether that was fair."""
     name, lanes, messages = short_name(group.name), _there(group), count_of(group.total, "message")
     if not group.total:
         k = len(group.alive)
@@ -66,8 +67,8 @@ def _sentence(group: Group) -> str:
             f"{short_name(lanes[0].label)} is alone in {name}: it got {'all ' * (group.total > 1)}{messages}."
         )
     if group.total == 1:
-        got = next(lane.label for lane in lanes if lane.count)
-        return f"{name} shared 1 message: {short_name(got)} got it."
+        receiver = next(lane.label for lane in lanes if lane.count)
+        return f"{name} shared 1 message: {short_name(receiver)} got it."
     counts = listed([amount(lane.count) for lane in lanes])
     if group.mixed or group.apart:
         return brief(
@@ -76,8 +77,8 @@ def _sentence(group: Group) -> str:
             f"{len(lanes)} members shared {messages}.",
         )
     if not any(lane.var > 0 for lane in lanes):
-        one = f"{name} handled {messages}, one member at a time"
-        return brief(f"{one}: {counts}.", f"{one}.")
+        lead = f"{name} handled {messages}, one member at a time"
+        return brief(f"{lead}: {counts}.", f"{lead}.")
     verdict = "Too few to judge."
     if group.fair is False:
         verdict = "That is unlikely to be chance."
@@ -91,8 +92,9 @@ def _sentence(group: Group) -> str:
 
 
 def _several(state: State, groups: list[Group]) -> str:
-    some = f"{in_words(len(groups)).capitalize()} groups"
-    named = f"{some}, {listed([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else some
+    """Return the headline for several groups, which says whether messages were handled more than once."""
+    lead = f"{in_words(len(groups)).capitalize()} groups"
+    named = f"{lead}, {listed([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"no message yet for {'both' if len(groups) == 2 else 'any'}."
@@ -103,29 +105,29 @@ def _several(state: State, groups: list[Group]) -> str:
         end = "some messages were handled more than once."
     else:
         end = f"they shared {listed([amount(g.total) for g in groups])} messages."
-    return brief(f"{named}: {end}", f"{some}: {end}", f"{some} share messages.")
+    return brief(f"{named}: {end}", f"{lead}: {end}", f"{lead} share messages.")
 
 
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:
-    """What else is worth saying, the most important first."""
-    near = [(a.name, b.name) for i, a in enumerate(groups) for b in groups[i + 1 :] if _typo(a.name, b.name)]
-    if near:
-        a, b = (short_name(n, 14) for n in near[0])
+    """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
+    typos = [(a.name, b.name) for i, a in enumerate(groups) for b in groups[i + 1 :] if _typo(a.name, b.name)]
+    if typos:
+        a, b = (short_name(n, 14) for n in typos[0])
         yield f"{a} and {b} differ in one letter: another name is another group."
     elif len(groups) > 1 and state.twice:
         yield "Each group gets every message once; its members share."
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
-    hurt = [(g, lane) for g, lane in lanes if lane.lost]
-    if len(hurt) == 1:
-        yield _loss(*hurt[0])
-    elif hurt:
+    lossy = [(g, lane) for g, lane in lanes if lane.lost]
+    if len(lossy) == 1:
+        yield _loss(*lossy[0])
+    elif lossy:
         total = listed([amount(g.losses) for g in groups if g.losses])
-        who = f" with {listed([short_name(lane.label, 12) for _, lane in hurt])}" if len(hurt) < 5 else ""
-        yield f"{total} messages were lost{who}: core NATS never sends again."
-    foreign = sorted({lane.client for _, lane in lanes if lane.foreign})
-    if len(foreign) == 1:
-        yield f"{short_name(foreign[0])} is not a client of this lab: the server counts it."
-    elif foreign:
+        names = f" with {listed([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+        yield f"{total} messages were lost{names}: core NATS never sends again."
+    external = sorted({lane.client for _, lane in lanes if lane.foreign})
+    if len(external) == 1:
+        yield f"{short_name(external[0])} is not a client of this lab: the server counts it."
+    elif external:
         yield "Some members are not clients of this lab: the server counts them."
     for group in groups:
         if len(groups) == 1 and group.fair is False:
@@ -139,24 +141,24 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         missing = _missing(state, group)
         if missing:
             yield f"{count_of(missing, 'message')} of {amount(group.issued)} reached no member."
-    left = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
-    if left and not any(g.alive for g in groups):
-        yield "All members have left." if len(left) > 1 else "It has left."
-    elif len(left) == 1:
-        group, lane = left[0]
-        heirs = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
-        after = "; the others took over" if group.seen > lane.went and heirs else ""
+    departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
+    if departed and not any(g.alive for g in groups):
+        yield "All members have left." if len(departed) > 1 else "It has left."
+    elif len(departed) == 1:
+        group, lane = departed[0]
+        replaced = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
+        after = "; the others took over" if group.seen > lane.went and replaced else ""
         yield f"{short_name(lane.label)} {verb(lane)} after message {amount(lane.went)}{after}."
-    elif 1 < len(left) < 5:
-        yield f"{listed([short_name(lane.label, 12) for _, lane in left])} left."
+    elif 1 < len(departed) < 5:
+        yield f"{listed([short_name(lane.label, 12) for _, lane in departed])} left."
     late = [lane for _, lane in lanes if lane.came and lane.alive]
     if len(late) == 1:
         yield f"{short_name(late[0].label)} came after message {amount(late[0].came)}."
     if any(g.bulk for g in groups):
         yield "Counted in bulk: who got which message is not known."
-    elif len(groups) == 1 and len(groups[0].alive) > 1 and not left:
-        homes = homes_of(state, groups[0])
-        if len(homes) < 2:
+    elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
+        clusters = homes_of(state, groups[0])
+        if len(clusters) < 2:
             yield "Each message goes to one member, chosen at random."
         elif groups[0].apart:
             yield "Members at the publisher's own server come first; others get it when there is none."
@@ -165,28 +167,32 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
 
 
 def _loss(group: Group, lane: Lane) -> str:
+    """Return a sentence on the messages that a member lost, and why."""
     name = short_name(lane.label)
-    what = f"{count_of(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
+    subject = f"{count_of(lane.lost, 'message')} were" if lane.lost > 1 else "One message was"
     if lane.lost == 1 and lane.numbers:
-        what = f"Message {lane.numbers[0]} was"
+        subject = f"Message {lane.numbers[0]} was"
     if lane.slow:
-        return f"{name} was too slow: {what[0].lower()}{what[1:]} thrown away unread."
+        return f"{name} was too slow: {subject[0].lower()}{subject[1:]} thrown away unread."
     start = f"{name} {verb(lane)} after message {amount(lane.went)}. " if lane.gone else ""
     its, are = ("its", "is") if lane.lost == 1 else ("their", "are")
     end = "lost: core NATS never sends again."
-    long = f"{start}{what} on {its} way to {'it' if start else name} and {are} {end}"
-    return long if len(long) <= NOTE else f"{start}{what} {end}"
+    long = f"{start}{subject} on {its} way to {'it' if start else name} and {are} {end}"
+    return long if len(long) <= NOTE else f"{start}{subject} {end}"
 
 
 def _missing(state: State, group: Group) -> int:
-    """Messages counted out but never in, when all that was under way must have arrived."""
+    """Return how many messages were published to a batch-counted group but reached no member.
+
+    Return 0 until a second after the last arrival, and for groups with an external member.
+    """
     if group.mixed:
-        return 0  # the server's count of a foreign member may be older
+        return 0  # the server's count for an external member may be outdated
     return group.issued - group.total if group.bulk and state.now > group.last + 1 else 0
 
 
 def _typo(a: str, b: str) -> bool:
-    """Whether one letter more, less or other, or its case, makes one name of the other."""
+    """Return whether two names of three or more characters differ only in case or by one letter."""
     if a == b or min(len(a), len(b)) < 3:
         return False
     if a.lower() == b.lower():
@@ -194,50 +200,53 @@ def _typo(a: str, b: str) -> bool:
     short, long = sorted((a, b), key=len)
     if len(long) - len(short) == 1:
         return any(long[:i] + long[i + 1 :] == short for i in range(len(long)) if not long[i].isdigit())
-    odd = [(x, y) for x, y in zip(a, b, strict=False) if x != y]
-    # w1 and w2 are two names, not a slip.
-    return len(a) == len(b) and len(odd) == 1 and not (odd[0][0] + odd[0][1]).isdigit()
+    diffs = [(x, y) for x, y in zip(a, b, strict=False) if x != y]
+    # w1 and w2 are different names, not a typo.
+    return len(a) == len(b) and len(diffs) == 1 and not (diffs[0][0] + diffs[0][1]).isdigit()
 
 
 def table(state: State) -> Table:
-    """One row per group, member and plain subscriber, in the order of the lanes."""
+    """Return the table: a row per group, member and plain subscriber; a counter table if attached."""
     if state.foreign:
         return chart_of(state).table()
-    found = Table(
+    result = Table(
         columns=["group", "member", "messages", "lost", "fair share", "what happened"], rows=[], keys=[]
     )
 
-    def row(key: str, *cells: str) -> None:
-        found.rows.append(list(cells))
-        found.keys.append(key)
+    def add_row(key: str, *cells: str) -> None:
+        result.rows.append(list(cells))
+        result.keys.append(key)
 
     for group in state.groups.values():
         name, k = group.name, len(_there(group))
         lost = amount(group.losses) if group.losses else ""
         members = f"{k} member{'' if k == 1 else 's'}"
-        row(f"hull/{name}", name, members, amount(group.total), lost, "", verdict_of(state, group))
+        add_row(f"hull/{name}", name, members, amount(group.total), lost, "", verdict_of(state, group))
         shown, rest = order(state, group)
         for lane in shown:
             share, key = share_of(lane) if lane.var > 0 else "", f"lane/{name}/{lane.label}"
-            row(key, name, lane.label, amount(lane.count), losses(lane), share, _fate(state, lane))
+            add_row(key, name, lane.label, amount(lane.count), losses(lane), share, _fate(state, lane))
         if rest:
             hidden = sum(lane.lost for lane in rest)
             lost = amount(hidden) if hidden else ""
             total = amount(sum(lane.count for lane in rest))
-            row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", spread(rest))
+            add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", spread(rest))
     lanes = list(copies_of(state).values())
     for lane in lanes[:PLAIN]:
-        # The server counts all that a foreign subscription got, whatever it was for.
-        fate = ", ".join(s for s in ("" if lane.foreign else "a copy of each", _fate(state, lane)) if s)
-        row(f"plain/{lane.label}", "", lane.label, amount(lane.count), losses(lane), "", fate)
+        # The server counts everything that an external subscription got, not only the groups' messages.
+        status = ", ".join(s for s in ("" if lane.foreign else "a copy of each", _fate(state, lane)) if s)
+        add_row(f"plain/{lane.label}", "", lane.label, amount(lane.count), losses(lane), "", status)
     if len(lanes) > PLAIN:
         rest = lanes[PLAIN:]
-        row("more/", "", f"{len(rest)} more", amount(sum(lane.count for lane in rest)), "", "", "copies")
-    return found
+        add_row("more/", "", f"{len(rest)} more", amount(sum(lane.count for lane in rest)), "", "", "copies")
+    return result
 
 
 def losses(lane: Lane) -> str:
-    """How many messages were lost, with their numbers as far as known; "" if none."""
+    """Return a lane's losses as a count with known message numbers, e.g. "2 (7, 9)"; "" if none.
+
+    A single lost message is given by its number alone.
+    """
     numbers = ", ".join(amount(n) for n in lane.numbers)
     if lane.lost == len(lane.numbers) == 1 or not lane.lost:
         return numbers
@@ -245,11 +254,12 @@ def losses(lane: Lane) -> str:
 
 
 def place_of(state: State, lane: Lane) -> str:
-    """The server that a lane's client is connected to, where there are several; else ""."""
+    """Return the server that a lane's client is connected to; "" if unknown or the lab has only one."""
     return state.places.get(lane.client, "") if len(state.clusters) > 1 else ""
 
 
 def _fate(state: State, lane: Lane) -> str:
+    """Return a lane's "what happened" cell: its server, whether external, when it joined or left."""
     parts = [f"at {place_of(state, lane)}"] if place_of(state, lane) else []
     if lane.foreign:
         parts.append("not a client of this lab")
@@ -261,15 +271,15 @@ def _fate(state: State, lane: Lane) -> str:
 
 
 def verdict_of(state: State, group: Group) -> str:
-    """Whether chance explains the shares, and what reached nobody; "" if nothing is to say."""
+    """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
     parts = []
     if group.p is not None:
-        words = "a fair draw"
+        verdict = "a fair draw"
         if group.fair is False:
-            words = "fewer than 1 fair draw in 1000 is as uneven"
+            verdict = "fewer than 1 fair draw in 1000 is as uneven"
         elif group.p < UNEVEN:
-            words = f"about 1 fair draw in {1 / group.p:.0f} is as uneven"
-        parts.append(f"{spread(_there(group))}, χ² {group.chi2:.0f}: {words}")
+            verdict = f"about 1 fair draw in {1 / group.p:.0f} is as uneven"
+        parts.append(f"{spread(_there(group))}, χ² {group.chi2:.0f}: {verdict}")
     if group.missed:
         parts.append(f"{amount(group.missed)} while it was empty")
     if _missing(state, group):
