@@ -1,8 +1,8 @@
-"""Who gets a message, and why: publishers, the tree of subscribed patterns, subscriptions.
+"""The routing view: who gets a message and why, as publishers, a subject tree and subscriptions.
 
-Two layers lie over each other. The evidence is the server's own trace of the message; the rule is our
-matcher applied to the subscriptions that existed then. Where they differ the picture says so with a Δ.
-Messages that the server did not trace are counted on the ways they took, never drawn singly.
+It compares two accounts of each message: the server's own trace, and natslab's subject matcher applied to
+the subscriptions that existed at the time. Differences are marked with a Δ. Messages that the server did
+not trace are counted along their paths and never drawn individually.
 """
 
 from natslab.views.routing.fold import fold

@@ -1,4 +1,4 @@
-"""Routing on an attached NATS: what each subscription gets and each client sends, as counted."""
+"""The routing view of an attached NATS: message counts per subscription and per sending client."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from natslab.views.routing.state import State
 
 
 def chart_of(state: State) -> Chart:
-    """Subscriptions by subject, senders by name; fewer of them below a traced message."""
+    """Return the chart of subscriptions by subject and senders by name; shorter below a traced message."""
     traffic = state.traffic
     subs = [
         (c, m) for c, m in traffic.subscriptions if not state.hides(m.subject) and state.concerns(m.subject)
@@ -20,7 +20,7 @@ def chart_of(state: State) -> Chart:
     subjects = count_of(len({row.name for row in rows}), "subject")
     title = f"{count_of(len(subs), 'subscription')} to {subjects}"
     sections = [Section(title, rows, 5 if state.messages else 12, subjects=True)]
-    if not state.of:  # no counter says to which subject a client sends
+    if not state.of:  # no counter records which subject a client sends to
         sent = [(client, client.meters[SENT]) for client in traffic.clients.values() if SENT in client.meters]
         senders = rows_of(sent, lambda client, _: client.name, where)
         heading = f"Sent by {count_of(len(sent), 'client')}, to any subject"
@@ -38,5 +38,6 @@ def chart_of(state: State) -> Chart:
 
 
 def _subscribers(members: Members) -> str:
+    """Return a row's subtitle: its clients' names, and their queue group if they have one."""
     queue = members[0][1].queue
     return f"{who(members)}, queue {queue}" if queue else who(members)

@@ -1,4 +1,4 @@
-"""How each event changes what the routing view knows."""
+"""Apply events to the state of the routing view."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ from natslab.views.routing.state import (
     is_delivery,
 )
 
-PENDING = 200  # messages whose trace is not complete yet
-PATIENCE = 2.0  # seconds after which the rest of a trace will not come
-ENDED = 100  # ended subscriptions that are kept as long as a kept message may have met them
+PENDING = 200  # messages with an incomplete trace; also limits publishers and mapping counts
+PATIENCE = 2.0  # seconds after which an incomplete trace is given up
+ENDED = 100  # closed subscriptions kept because a retained message may have matched them
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into the state."""
+    """Apply one event to the subscriptions, traced messages, counts and mappings in `state`."""
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -59,28 +59,29 @@ def fold(state: State, event: Event) -> None:
 
 
 def _sub(state: State, event: Sub) -> None:
+    """Add, update or close a subscription; a new one replaces its placeholder from a trace, if any."""
     key = f"sub/{event.client}/{event.sid}"
-    known = state.subs.get(key)
+    existing = state.subs.get(key)
     if event.state == "closed":
-        if known is not None:
-            _close(known, event.n)
+        if existing is not None:
+            _close(existing, event.n)
             if len(state.subs) > 2 * ENDED:
                 _forget(state)
         return
     if not state.hides(event.subject):
         state.received.setdefault(event.client, 0)
-    if known is not None and known.open:
-        known.limit = event.limit
+    if existing is not None and existing.open:
+        existing.limit = event.limit
         return
-    if known is not None:
-        _drop(state, known)
-        known.was = known.spans[-1][1]
-        if known.key in state.subs:
-            _drop(state, state.subs[known.key])
-        _keep(state, known)
-    seen = state.subs.get(f"sub/{event.client}/{_unknown(event.subject, event.queue)}")
-    if seen is not None:
-        _drop(state, seen)
+    if existing is not None:
+        _drop(state, existing)
+        existing.was = existing.spans[-1][1]
+        if existing.key in state.subs:
+            _drop(state, state.subs[existing.key])
+        _keep(state, existing)
+    placeholder = state.subs.get(f"sub/{event.client}/{_unknown(event.subject, event.queue)}")
+    if placeholder is not None:
+        _drop(state, placeholder)
     _keep(
         state,
         Subscription(
@@ -89,33 +90,37 @@ def _sub(state: State, event: Sub) -> None:
             subject=event.subject,
             queue=event.queue,
             limit=event.limit,
-            told=seen.told if seen else 0,
+            told=placeholder.told if placeholder else 0,
             foreign=state.foreign or event.source == "monitor",
-            spans=[(seen.spans[0][0] if seen else event.n, 0)],
+            spans=[(placeholder.spans[0][0] if placeholder else event.n, 0)],
             since=event.t,
         ),
     )
 
 
 def _keep(state: State, sub: Subscription) -> None:
+    """Add a subscription to `state.subs` and to the `state.asked` index."""
     state.subs[sub.key] = sub
     state.asked.setdefault(f"{sub.client} {sub.subject} {sub.queue}", []).append(sub.key)
 
 
 def _drop(state: State, sub: Subscription) -> None:
+    """Remove a subscription from `state.subs` and from the `state.asked` index."""
     del state.subs[sub.key]
-    asked = f"{sub.client} {sub.subject} {sub.queue}"
-    state.asked[asked].remove(sub.key)
-    if not state.asked[asked]:
-        del state.asked[asked]
+    index_key = f"{sub.client} {sub.subject} {sub.queue}"
+    state.asked[index_key].remove(sub.key)
+    if not state.asked[index_key]:
+        del state.asked[index_key]
 
 
 def _close(sub: Subscription, n: int) -> None:
+    """Mark a subscription as closed at event number `n`, if it is open."""
     if sub.open:
         sub.spans[-1] = (sub.spans[-1][0], n)
 
 
 def _conn(state: State, event: Conn) -> None:
+    """Record a client's account and server, and suspend, restore or close its subscriptions with it."""
     if event.account:
         state.accounts[event.client] = event.account
     if event.place and event.state == "open":
@@ -129,7 +134,7 @@ def _conn(state: State, event: Conn) -> None:
             sub.limit = -sub.limit - 1
             sub.spans, sub.since = [*sub.spans[-3:], (event.n, 0)], event.t
         elif event.state == "lost" and sub.open:
-            # A negative limit remembers that it comes back with its connection.
+            # A negative limit marks a subscription that is restored when the client reconnects.
             _close(sub, event.n)
             sub.limit = -sub.limit - 1
         elif event.state == "closed":
@@ -144,16 +149,18 @@ def _conn(state: State, event: Conn) -> None:
 
 
 def _publisher(state: State, client: str, subject: str, count: int) -> Publisher:
+    """Add `count` messages to the client's Publisher and the total; return the (possibly new) Publisher."""
     if client not in state.publishers and len(state.publishers) >= PENDING:
         del state.publishers[next(iter(state.publishers))]
-    who = state.publishers.setdefault(client, Publisher())
-    who.count += count
-    who.subject = subject
+    publisher = state.publishers.setdefault(client, Publisher())
+    publisher.count += count
+    publisher.subject = subject
     state.published += count
-    return who
+    return publisher
 
 
 def _pub(state: State, event: Pub) -> None:
+    """Count a publish; start or fill in its Message if it is traced, else add it to the current burst."""
     if state.hides(event.subject):
         return
     if not event.dry:
@@ -173,6 +180,7 @@ def _pub(state: State, event: Pub) -> None:
 
 
 def _pend(state: State, message: Message) -> Message:
+    """Add `message` to those awaiting their trace, evicting the oldest if too many; return it."""
     state.pending[message.id] = message
     if len(state.pending) > PENDING:
         del state.pending[next(iter(state.pending))]
@@ -180,6 +188,10 @@ def _pend(state: State, message: Message) -> Message:
 
 
 def _hop(state: State, event: Hop) -> None:
+    """Append a trace step to its message, and count the delivery or stream copy that it reports.
+
+    A delivery to an unknown subscription adds a placeholder subscription.
+    """
     message = state.pending.get(event.id)
     if message is None:
         message = next((m for m in state.messages if m.id == event.id), None)
@@ -188,12 +200,12 @@ def _hop(state: State, event: Hop) -> None:
             return
         message = _pend(state, Message(id=event.id, n=event.n, t=event.t))
     if event.step == "in" and event.via == "client":
-        # A client that is not the lab's leaves the trace header in what it answers or passes on.
+        # An external client may copy the trace header into replies and forwarded messages.
         message.passed_on = any(h.step == "in" and h.via == "client" for h in message.hops)
     if message.passed_on:
         return
     if event.step in ("export", "import") and message.id in state.pending:
-        # The server ends the trace at the border unless the other account allows it.
+        # The trace stops at the account boundary unless the other account allows tracing.
         _finish(state, state.pending.pop(message.id))
     if event.step == "in" and not message.published_as:
         message.publisher, message.published_as = event.client, event.subject
@@ -207,12 +219,12 @@ def _hop(state: State, event: Hop) -> None:
         stream.last += 1
     if is_delivery(event):
         message.deliveries += 1
-        asked = f"{event.client} {event.sub} {event.queue}"
-        alike = state.asked.get(asked, [])
+        index_key = f"{event.client} {event.sub} {event.queue}"
+        keys = state.asked.get(index_key, [])
         # A trace can come long after its subscription ended; the client has counted that delivery already.
-        if not alike and asked not in state.forgotten and (state.foreign or len(state.subs) < 1000):
-            # A client that is not the lab's own: only the trace knows it.
-            guess = Subscription(
+        if not keys and index_key not in state.forgotten and (state.foreign or len(state.subs) < 1000):
+            # An external client, known only from the trace.
+            placeholder = Subscription(
                 client=event.client,
                 sid=_unknown(event.sub, event.queue),
                 subject=event.sub,
@@ -220,20 +232,23 @@ def _hop(state: State, event: Hop) -> None:
                 foreign=True,
                 spans=[(message.n, 0)],
             )
-            _keep(state, guess)
-            alike = [guess.key]
-        met = [key for key in alike if state.subs[key].there(message.n)] or alike
-        if len(met) == 1 and not message.dry:
-            # Of several alike, the server does not say which.
-            _count(state, event.client, state.subs[met[0]], told=1)
+            _keep(state, placeholder)
+            keys = [placeholder.key]
+        active = [key for key in keys if state.subs[key].there(message.n)] or keys
+        if len(active) == 1 and not message.dry:
+            # The trace cannot distinguish identical subscriptions, so count only a unique match.
+            _count(state, event.client, state.subs[active[0]], told=1)
 
 
 def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
-    """Behind a stream import a trace names the subscription in the exporter's terms; this in the client's."""
+    """Return a delivery hop with the client's own pattern as `sub`, for use after a stream import.
+
+    The trace names the subscription in the exporter's terms. Hops in other accounts are returned unchanged.
+    """
     crossing = message.hops[-1]
     if hop.account != crossing.account:
         return hop
-    served = [one.sub for one in message.hops if one.client == hop.client]
+    served = [h.sub for h in message.hops if h.client == hop.client]
     patterns = [
         sub.subject
         for sub in state.subs.values()
@@ -245,14 +260,15 @@ def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
 
 
 def _unknown(subject: str, queue: str) -> int:
-    """A number for a subscription whose own is not known: negative, the same in every run."""
-    out = 7
+    """Return a negative, reproducible sid for a subscription whose real sid is unknown."""
+    digest = 7
     for c in f"{subject} {queue}":
-        out = (out * 31 + ord(c)) % 1_000_003
-    return -out - 1
+        digest = (digest * 31 + ord(c)) % 1_000_003
+    return -digest - 1
 
 
 def _end(state: State, event: End) -> None:
+    """Complete a pending message with its trace's outcome and duration; ignore unknown ids."""
     message = state.pending.pop(event.id, None)
     if message is None:
         return
@@ -261,7 +277,7 @@ def _end(state: State, event: End) -> None:
 
 
 def _overdue(state: State, t: float) -> None:
-    """A trace of which a part is missing will not be complete any more: show what is known."""
+    """Give up on the oldest pending trace if it timed out by time `t`; keep any hops, flagged as torn."""
     message = next(iter(state.pending.values()))
     if t - message.t > PATIENCE:
         del state.pending[message.id]
@@ -271,9 +287,10 @@ def _overdue(state: State, t: float) -> None:
 
 
 def _finish(state: State, message: Message) -> None:
-    who = state.publishers.get(message.publisher)
-    if who is not None:
-        who.mapped = bool(message.mapped_to) or message.lost
+    """Count a traced message's mapping, and append it to `state.messages` if it matches the filters."""
+    publisher = state.publishers.get(message.publisher)
+    if publisher is not None:
+        publisher.mapped = bool(message.mapped_to) or message.lost
     _branch(state, message)
     if not state.wants(message.published_as, message.subject):
         return
@@ -283,7 +300,7 @@ def _finish(state: State, message: Message) -> None:
 
 
 def _forget(state: State) -> None:
-    """Drop ended subscriptions that none of the kept messages could have met."""
+    """Drop closed subscriptions that no retained message could have matched, and any beyond MAX_ENDED."""
     ended = [s for s in state.subs.values() if not s.open and s.limit >= 0]
     oldest = min((m.n for m in (*state.messages, *state.pending.values())), default=0)
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
@@ -294,14 +311,15 @@ def _forget(state: State) -> None:
 
 
 def _branch(state: State, message: Message) -> None:
+    """Count the mapping destination that a message took in `state.branches`; ignore dry runs."""
     step = message.mapping
     if step is None or message.dry:
         return
     source, name = branch_of(state, step)
-    if own := state.rules_at.get(step.place, {}).get(source):
+    if destinations := state.rules_at.get(step.place, {}).get(source):
         for account, rules in state.rules.items():
-            if rules.get(source) != own:
-                _rules(state, account, {**rules, source: own})
+            if rules.get(source) != destinations:
+                _rules(state, account, {**rules, source: destinations})
     if source not in state.branches and len(state.branches) >= PENDING:
         return
     state.mapped[source] = step
@@ -311,6 +329,7 @@ def _branch(state: State, message: Message) -> None:
 
 
 def _recv(state: State, event: Recv) -> None:
+    """Count one received message for its subscription and client, unless it is a status or hidden."""
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
@@ -330,6 +349,10 @@ def _count(
     bulk: int = 0,
     t: float = 0.0,
 ) -> None:
+    """Add messages to a subscription's counters, if `sub` is given, and to its client's total.
+
+    `traced` come from traces, `got` from the client or server, and `bulk` are untraced ones received at `t`.
+    """
     before = 0
     after = got + bulk
     if sub is not None:
@@ -346,6 +369,7 @@ def _count(
 
 
 def _many(state: State, event: Many) -> None:
+    """Count a batch of untraced published or received messages, as part of the current burst."""
     if event.way == "recv":
         sub = state.subs.get(f"sub/{event.client}/{event.sid}")
         if state.hides(sub.subject if sub else event.subject):
@@ -365,16 +389,17 @@ def _many(state: State, event: Many) -> None:
 
 
 def _burst(state: State, event: Base) -> None:
-    """Counted traffic goes on, or begins after a pause."""
+    """Extend `state.burst` to this event, first starting a new burst if more than GAP has passed."""
     if event.t - state.burst.t > GAP:
         state.burst = Burst()
         for sub in state.subs.values():
-            # Receivers tell at once, a publisher when it has sent all: theirs can be here before.
+            # Receivers report at once but a publisher only when done, so their counts can come first.
             sub.burst = sub.run if event.t - sub.run_t <= GAP else 0
     state.burst.n, state.burst.t = event.n, max(event.t, state.burst.t)
 
 
 def _add(burst: Burst, client: str, subject: str, count: int) -> None:
+    """Add `count` messages to a burst's total and to its counts by subject and publisher."""
     burst.count += count
     for counts, name in ((burst.subjects, subject), (burst.publishers, client)):
         if name in counts or len(counts) < RECENT:
@@ -382,13 +407,14 @@ def _add(burst: Burst, client: str, subject: str, count: int) -> None:
 
 
 def _snap(state: State, event: Snap) -> None:
+    """Apply a monitoring report: mappings (accountz), streams (jsz), or clients (traffic, connz)."""
     if event.what == "accountz":
         detail = event.data.get("account_detail") or event.data
         if isinstance(detail, dict):
             cluster = state.clusters.get(event.place, "")
-            own = state.rules_at[event.place] = _weights(detail.get("mappings") or {}, cluster)
-            every = {source: to for rules in state.rules_at.values() for source, to in rules.items()}
-            _rules(state, str(detail.get("account_name", "")), every | own)
+            local = state.rules_at[event.place] = _weights(detail.get("mappings") or {}, cluster)
+            merged = {source: to for rules in state.rules_at.values() for source, to in rules.items()}
+            _rules(state, str(detail.get("account_name", "")), merged | local)
     elif event.what == "jsz":
         _streams(state, event.place, event.data.get("streams") or [])
     elif event.what == "traffic":
@@ -397,7 +423,7 @@ def _snap(state: State, event: Snap) -> None:
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
             if client in state.places:
-                # A client with a login of its own does not know its account; the report leaves out A.
+                # A client with its own credentials does not know its account; connz omits "A".
                 state.accounts[client] = str(conn.get("account", "A"))
             if client in state.strangers:
                 if conn.get("type") == "mqtt" and client not in state.mqtt:
@@ -408,7 +434,7 @@ def _snap(state: State, event: Snap) -> None:
 
 
 def _reported(state: State, event: Snap) -> None:
-    """A report of an attached NATS: its counts hold, and whom only a trace had named is gone."""
+    """Adopt an attached NATS's subscription counts, and close placeholders known only from traces."""
     for sub in state.subs.values():
         client = state.traffic.clients.get(sub.client)
         if sub.sid < 0:
@@ -419,78 +445,90 @@ def _reported(state: State, event: Snap) -> None:
 
 
 def _rules(state: State, account: str, rules: Rules) -> None:
+    """Replace an account's subject mappings, and reset the counts of those that changed."""
     for source, before in state.rules.get(account, {}).items():
         if rules.get(source) != before:
-            state.branches.pop(source, None)  # what was seen belongs to the mapping before
+            state.branches.pop(source, None)  # those counts belong to the previous mapping
             state.mapped.pop(source, None)
     if rules or account in state.rules:
         state.rules[account] = rules
 
 
-def _streams(state: State, server: str, said: list[dict[str, Any]]) -> None:
-    """The streams of which that server has a replica; their leader's counts are the true ones."""
-    there = {str(s.get("name", "")): s for s in said}
-    for name in [name for name, known in state.streams.items() if server in known.servers]:
-        if name not in there:
+def _streams(state: State, server: str, reports: list[dict[str, Any]]) -> None:
+    """Update the streams hosted on `server` from its report, preferring the leader's counts.
+
+    New sequences on subjects of the current burst are attributed to that burst.
+    """
+    by_name = {str(s.get("name", "")): s for s in reports}
+    for name in [name for name, stream in state.streams.items() if server in stream.servers]:
+        if name not in by_name:
             state.streams[name].servers.remove(server)
             if not state.streams[name].servers:
                 del state.streams[name]
-    for name, s in there.items():
-        known = state.streams.get(name, Stream())
-        if server not in known.servers:
-            known.servers.append(server)
-        if s.get("leader", "") not in ("", server) and known.subjects:
+    for name, s in by_name.items():
+        stream = state.streams.get(name, Stream())
+        if server not in stream.servers:
+            stream.servers.append(server)
+        if s.get("leader", "") not in ("", server) and stream.subjects:
             continue
-        before, known.last = known.last, int(s.get("last_seq", 0))
-        known.subjects, known.messages = [str(x) for x in s.get("subjects") or []], int(s.get("messages", 0))
-        state.streams[name] = known
-        if known.last > before and any(
-            matches(p, subject) for p in known.subjects for subject in state.burst.subjects
+        before, stream.last = stream.last, int(s.get("last_seq", 0))
+        stream.subjects, stream.messages = (
+            [str(x) for x in s.get("subjects") or []],
+            int(s.get("messages", 0)),
+        )
+        state.streams[name] = stream
+        if stream.last > before and any(
+            matches(p, subject) for p in stream.subjects for subject in state.burst.subjects
         ):
-            _kept(state.burst, name, before, known.last)
+            _kept(state.burst, name, before, stream.last)
 
 
 def _store(state: State, event: Store) -> None:
-    # What is read from the stream itself may be of any client, of another time, or copied from elsewhere.
-    known = state.streams.get(event.stream, Stream())
-    here = event.subject in state.burst.subjects or (event.client and not event.subject)
-    if not here or not (event.client or any(matches(p, event.subject) for p in known.subjects)):
+    """Record on the current burst that a stream stored or rejected its messages; ignore unrelated events."""
+    # An event read from the stream itself may concern any client, another time or a copied message.
+    stream = state.streams.get(event.stream, Stream())
+    in_burst = event.subject in state.burst.subjects or (event.client and not event.subject)
+    if not in_burst or not (event.client or any(matches(p, event.subject) for p in stream.subjects)):
         return
     if event.error or event.duplicate:
         state.burst.refused[event.stream] = event.error or "it has one with that Nats-Msg-Id"
     elif state.burst.count:
         _kept(state.burst, event.stream, event.seq - event.count, event.seq)
-        known.last = max(known.last, event.seq)
+        stream.last = max(stream.last, event.seq)
 
 
 def _kept(burst: Burst, stream: str, before: int, last: int) -> None:
-    """Messages after `before` up to `last` came into a stream; more than one source tells of each."""
+    """Record that `stream` stored the burst's sequences after `before` up to `last`.
+
+    Ranges are merged, because several sources report the same messages.
+    """
     first, newest = burst.streams.get(stream, (before, last))
     burst.streams[stream] = min(first, before), max(newest, last)
 
 
 def _told(state: State, client: str, subs: list[dict[str, Any]]) -> None:
-    """What the server counted for a client that is not the lab's own and reports nothing itself."""
-    for said in subs:
-        sub = state.subs.get(f"sub/{client}/{said.get('sid')}")
+    """Set an external client's subscription counts from connz, since it reports nothing itself."""
+    for report in subs:
+        sub = state.subs.get(f"sub/{client}/{report.get('sid')}")
         if sub is not None and not state.hides(sub.subject):
-            _count(state, client, sub, got=int(said.get("msgs", 0)) - sub.got)
+            _count(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
 
 
 def _weights(mappings: dict[str, Any], cluster: str) -> Rules:
-    """Destinations with their share, for a server of `cluster`: those scoped to it, else the others.
+    """Return {source: [(destination, percent)]} from accountz mappings, heaviest destination first.
 
-    The server reports running totals, sorted, for each cluster anew (measured, 2.15.1).
+    Destinations scoped to `cluster` are used if there are any, else the unscoped ones. The server reports
+    weights as sorted running totals that restart for each cluster (measured, 2.15.1).
     """
-    out: Rules = {}
-    for source, given in mappings.items():
-        scope = cluster if any(d.get("cluster") == cluster for d in given) else ""
+    rules: Rules = {}
+    for source, destinations in mappings.items():
+        scope = cluster if any(d.get("cluster") == cluster for d in destinations) else ""
         shares, before = [], 0
-        for d in given:
+        for d in destinations:
             if d.get("cluster", "") == scope:
                 weight = int(d.get("weight", 100))
                 shares.append((str(d.get("subject", "")), weight - before))
                 before = weight
         if shares:
-            out[source] = sorted(shares, key=lambda s: (-s[1], s[0]))
-    return out
+            rules[source] = sorted(shares, key=lambda s: (-s[1], s[0]))
+    return rules

@@ -1,4 +1,4 @@
-"""The routing view as a graph in DOT."""
+"""The routing view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -10,31 +10,31 @@ from natslab.views.routing.verdicts import shown_of
 
 
 def dot(state: State) -> str:
-    """The same as a graph in DOT: publishers, the tree of patterns, subscriptions."""
+    """Return a DOT graph of publishers, subject tree and subscriptions, with the taken paths in bold."""
     shown = shown_of(state)
     plan = plan_of(state, shown)
     active = set(active_of(shown))
     graph = Graph("routing", "rankdir=LR; node [shape=box, style=rounded, fontsize=11]")
 
-    def edge(a: str, b: str, on: bool) -> None:
+    def add_edge(a: str, b: str, on: bool) -> None:
         graph.edge(a, b, **{"penwidth": 3} if on else {})
 
     graph.node("server", next(iter(sorted(state.servers)), "server"))
     for name in state.speakers:
         graph.node(f"pub/{name}", name, shape="plain")
-        edge(f"pub/{name}", "server", name in active)
+        add_edge(f"pub/{name}", "server", name in active)
     for node in walk(plan.root):
-        here = node.key if node.kind != "root" else "server"
+        parent = node.key if node.kind != "root" else "server"
         for child in node.sorted_nodes():
             graph.node(child.key, child.text, **{"style": '"rounded,dashed"'} if child.kind == "star" else {})
-            edge(here, child.key, child.taken)
+            add_edge(parent, child.key, child.taken)
         for leaf in node.leaves:
             for v in (*leaf.verdicts, *leaf.more):
                 graph.node(
                     v.sub.key, v.sub.client + (f" ({leaf.queue})" if leaf.queue else ""), shape="plain"
                 )
-                edge(here, v.sub.key, v.got)
+                add_edge(parent, v.sub.key, v.got)
     if plan.rest:
         graph.node("sub/more", f"{len(plan.rest)} more", shape="plain")
-        edge("server", "sub/more", any(v.got for v in plan.rest))
+        add_edge("server", "sub/more", any(v.got for v in plan.rest))
     return f"{graph}\n"

@@ -1,4 +1,4 @@
-"""The routing picture: publishers, the server with the tree of patterns, subscriptions, streams."""
+"""The scene of the routing view: publishers, the server with its subject tree, subscriptions, streams."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from natslab.views.routing.words import note_of, sentence_of
 
 TITLE = "Routing"
 UP = ("up", "starting", "lame duck")
-#: How a way from one server to another looks in the strip.
+#: The line style of each kind of server link in the trace strip.
 WAYS: dict[str, Literal["line", "twin", "dashed"]] = {
     "route": "line",
     "gateway": "twin",
@@ -38,7 +38,7 @@ SOURCES = "seen by the server's message trace"
 
 
 def draw(state: State) -> Scene:
-    """The picture of the shown message."""
+    """Return the scene for the selected or latest message; for an attached NATS, with its counter chart."""
     if state.foreign and not state.messages:
         return chart_of(state).scene(state, "routing", TITLE)
     shown = shown_of(state)
@@ -55,7 +55,7 @@ def draw(state: State) -> Scene:
             break
     for leaf in plan.leaves:
         leaf.lights.append(shown.key)
-        leaf.lights += [f"{way}/{name}" for name in active_of(shown) for way in ("pub", "way/in")]
+        leaf.lights += [f"{prefix}/{name}" for name in active_of(shown) for prefix in ("pub", "way/in")]
 
     cards = card(state, shown, plan.root.y) if plan.card else []
     for leaf in plan.leaves:
@@ -67,8 +67,11 @@ def draw(state: State) -> Scene:
     _streams(state, shown, plan, streams, band, layers)
     layers.things += cards
     up = state.servers.get(_server(state, shown), "up") in UP
-    wide, look = plan.at.box_r - plan.at.box, "edge hair base-floor" if up else "edge ink3 base-floor dash"
-    box = rect("srv/box", plan.at.box, TOP, wide, bottom - TOP, look, 12)
+    width, classes = (
+        plan.at.box_r - plan.at.box,
+        "edge hair base-floor" if up else "edge ink3 base-floor dash",
+    )
+    box = rect("srv/box", plan.at.box, TOP, width, bottom - TOP, classes, 12)
     heads = _heads(state, shown, plan, pubs)
     rules = rules_of(state, shown.message)
     switches, bottom = switches_of(state, rules, bottom)
@@ -94,7 +97,7 @@ def draw(state: State) -> Scene:
 
 
 def _server(state: State, shown: Shown) -> str:
-    """The server that the picture looks into: the only one, or where the shown message came in."""
+    """Return the only server, or else the one where the shown message entered; "" if unknown."""
     if len(state.servers) == 1:
         return next(iter(state.servers))
     hops = shown.message.hops if shown.message is not None else []
@@ -102,7 +105,7 @@ def _server(state: State, shown: Shown) -> str:
 
 
 def _box_words(state: State, shown: Shown) -> str:
-    """What the box in the middle is."""
+    """Return the title of the server box, e.g. "nats-server n1", "in at n2" or "3 servers"."""
     server = _server(state, shown)
     if not state.servers:
         return "no server"
@@ -114,24 +117,24 @@ def _box_words(state: State, shown: Shown) -> str:
 
 
 def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Mark]:
-    """The line of small headings, and the subject over the columns of its tokens."""
+    """Return the column headings, and the field that shows the message's subject above the tree."""
     y, at = 157.0 if not plan.low else 139.0, plan.at
-    room = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
+    max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_names(state, shown))
-    pubs_ = count_of(n, "publisher") if n else "no publisher yet"
-    subs = count_of(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
+    pubs_title = count_of(n, "publisher") if n else "no publisher yet"
+    subs_title = count_of(len(shown.verdicts), "subscription") if shown.verdicts else "no subscription yet"
     if state.foreign:
-        pubs_, subs = "traced", f"{len(shown.verdicts) or 'none'} matching"
+        pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()
-    marks.label("head/pubs", 24, y, pubs_, "t11 ink3", room=at.box - 24 if at is SLIM else 0)
-    marks.label("srv/name", at.box + 13.5, y, _box_words(state, shown), "t11 ink3", room=room)
-    marks.label("head/subs", at.text, y, subs, "t11 ink3", room=at.right - at.text)
+    marks.label("head/pubs", 24, y, pubs_title, "t11 ink3", room=at.box - 24 if at is SLIM else 0)
+    marks.label("srv/name", at.box + 13.5, y, _box_words(state, shown), "t11 ink3", room=max_width)
+    marks.label("head/subs", at.text, y, subs_title, "t11 ink3", room=at.right - at.text)
     if shown.hidden:
         verb = "is" if shown.hidden == 1 else "are"
         services = any(s.open and s.subject.startswith("$SRV.") for s in state.subs.values())
         kind = ("other", "others") if services else ("inbox", "inboxes")
-        words = f"{count_of(shown.hidden, *kind)} {verb} not drawn"
-        marks.label("head/hidden", at.text, plan.bottom + 12, words, "t11 ink3", room=at.right - at.text)
+        text = f"{count_of(shown.hidden, *kind)} {verb} not drawn"
+        marks.label("head/hidden", at.text, plan.bottom + 12, text, "t11 ink3", room=at.right - at.text)
     counted = state.published or any(v.sub.received for v in shown.verdicts)
     if counted and shown.verdicts and at is not SLIM:
         marks.label("head/received", at.right, y, "received", "t11 ink3 end")
@@ -144,44 +147,46 @@ def _heads(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]
     base = top + 21.5
     pen = Pen("field")
     pen.rect("box", left, top, right - left, 33, "edge line base-ground", 8)
-    given = tokens(shown.subject) if shown.subject else []
+    parts = tokens(shown.subject) if shown.subject else []
     lost = shown.message is not None and shown.message.outcome in ("refused", "lost")
     if lost and shown.message is not None:
-        given = tokens(shown.message.published_as)
+        parts = tokens(shown.message.published_as)
     if named:
         pen.label("label", left + 14, base - 1, "subject", "t11 ink3")
-    if given:
-        _subject_tokens(plan, given, base, pen)
+    if parts:
+        _subject_tokens(plan, parts, base, pen)
     else:
         pen.label("none", (first + right) / 2 - 5, base - 1, "none yet", "t12 ink3 middle")
-    what = f"The subject of the shown message: {plain('.'.join(given))}" if given else "No message yet."
-    facts = {"subject": shown.subject, "reached": shown.reached}
-    marks.add(Group(key=shown.key, marks=pen.marks, title=what, state=facts))
+    title = f"The subject of the shown message: {plain('.'.join(parts))}" if parts else "No message yet."
+    details = {"subject": shown.subject, "reached": shown.reached}
+    marks.add(Group(key=shown.key, marks=pen.marks, title=title, state=details))
     return marks.marks
 
 
-def _subject_tokens(plan: Plan, given: list[str], base: float, pen: Pen) -> None:
-    texts = [".".join(given[a:b]) for a, b in plan.groups if given[a:b]]
-    if len(plan.groups) and len(given) > plan.groups[-1][1]:
-        texts[-1] += "." + ".".join(given[plan.groups[-1][1] :])
+def _subject_tokens(plan: Plan, parts: list[str], base: float, pen: Pen) -> None:
+    """Draw the subject's tokens with `pen` above the tree's columns, in the largest font that fits."""
+    texts = [".".join(parts[a:b]) for a, b in plan.groups if parts[a:b]]
+    if len(plan.groups) and len(parts) > plan.groups[-1][1]:
+        texts[-1] += "." + ".".join(parts[plan.groups[-1][1] :])
     for size in ("t16", "t15", "t14", "t13", "t12"):
-        type_ = f"{size} mono w6"
+        font = f"{size} mono w6"
         if all(
-            text_width(t, type_) <= plan.widths[i] + min(plan.gap - 16, 20 if i else 12)
+            text_width(t, font) <= plan.widths[i] + min(plan.gap - 16, 20 if i else 12)
             for i, t in enumerate(texts)
         ):
             break
     for i, text in enumerate(texts):
         middle = plan.lefts[i] + plan.widths[i] / 2
-        room = plan.widths[i] + min(plan.gap - 16, 20 if i else 12)
-        pen.label(f"{i}", middle, base, text, f"{type_} middle", room=room)
+        max_width = plan.widths[i] + min(plan.gap - 16, 20 if i else 12)
+        pen.label(f"{i}", middle, base, text, f"{font} middle", room=max_width)
         if i + 1 < len(texts):
             dot = plan.lefts[i] + plan.widths[i] + plan.gap / 2
             pen.label(f"dot{i}", dot, base, ".", f"{size} mono w6 ink3 middle")
 
 
 def _tree(plan: Plan, shown: Shown, layers: Layers) -> None:
-    known = bool(shown.message or shown.burst)
+    """Add the subject tree's paths and token pills to `layers`."""
+    has_message = bool(shown.message or shown.burst)
     for node in walk(plan.root):
         x0 = plan.entry if node.kind == "root" else node.right
         trunk = plan.entry if node.kind == "root" else node.right + half_gap(plan, node)
@@ -197,30 +202,35 @@ def _tree(plan: Plan, shown: Shown, layers: Layers) -> None:
             end = plan.at.port if leaf.queue or leaf.lines == 1 else plan.at.fan
             layers.way(f"way/{leaf.key}", [*points, (end, leaf.y)], leaf.taken, light=_lit([leaf]))
         if node.kind != "root":
-            layers.things.append(_pill(node, known, sum(leaf.size for leaf in below), _lit(below)))
+            layers.things.append(_pill(node, has_message, sum(leaf.size for leaf in below), _lit(below)))
 
 
 def _lit(leaves: list[Leaf]) -> list[str]:
-    """Everything on the way to some patterns, and who asks for them."""
+    """Return the keys of all marks on the paths to these leaves, and of their subscriptions."""
     keys: dict[str, None] = {}
     for leaf in leaves:
-        subs = [f"{way}{v.sub.key}" for v in leaf.verdicts for way in ("way/", "")]
+        subs = [f"{prefix}{v.sub.key}" for v in leaf.verdicts for prefix in ("way/", "")]
         keys |= dict.fromkeys([*leaf.lights, leaf.key, f"{leaf.key}/head", f"{leaf.key}/gate", *subs])
     return list(keys)
 
 
-def _pill(node: Node, known: bool, below: int, rows: list[str]) -> Group:
+def _pill(node: Node, has_message: bool, sub_count: int, linked: list[str]) -> Group:
+    """Return the mark of a tree node, styled by whether the message took it, matched it or missed it."""
     w = round(node.right - node.left, 2)
     if node.taken:
-        look, ink, width = "edge flight base-ground", "t12 mono w6", 2.0
-    elif node.walked and known:
-        look, ink, width = "edge ink3 base-ground", "t12 mono ink2", 1.0
+        classes, ink, width = "edge flight base-ground", "t12 mono w6", 2.0
+    elif node.walked and has_message:
+        classes, ink, width = "edge ink3 base-ground", "t12 mono ink2", 1.0
     else:
-        look, ink, width = "edge line base-ground", "t12 mono ink3" if known else "t12 mono ink2", 1.0
+        classes, ink, width = (
+            "edge line base-ground",
+            "t12 mono ink3" if has_message else "t12 mono ink2",
+            1.0,
+        )
     pen = Pen(node.key)
     if node.kind == "rest":
         d = f"M13 -13H{w - 10:g}L{w:g} 0L{w - 10:g} 13H13A13 13 0 0 1 13 -13Z"
-        pen.path("box", d, look + " round", width)
+        pen.path("box", d, classes + " round", width)
         text = fit(node.text, w - 28, "t12 mono")
         pen.label("text", 16, 4.5, text, ink)
         x = 16 + text_width(text, "t12 mono") + 8
@@ -228,32 +238,34 @@ def _pill(node: Node, known: bool, below: int, rows: list[str]) -> Group:
             pen.label("words", x, 4, "all the rest", "t11 ink3")
     else:
         r, dash = (13.0, "4 3") if node.kind == "star" else (7.0, "")
-        pen.rect("box", 0, -13, w, 26, look, r, width=width, dash=dash)
+        pen.rect("box", 0, -13, w, 26, classes, r, width=width, dash=dash)
         base = 6.0 if node.text == "*" else 4.5
         pen.label("text", w / 2, base, fit(node.text, w - 10, "t12 mono"), ink + " middle")
-    what = plain(".".join(node.prefix))
-    title, facts = f"{what}: {count_of(below, 'subscription')} from here on.", {"pattern": what}
-    return pen.group(title, x=node.left, y=node.y, state={**facts, "subscriptions": below}, light=rows)
+    pattern = plain(".".join(node.prefix))
+    title, details = f"{pattern}: {count_of(sub_count, 'subscription')} from here on.", {"pattern": pattern}
+    return pen.group(
+        title, x=node.left, y=node.y, state={**details, "subscriptions": sub_count}, light=linked
+    )
 
 
-PUBS = 5  # publishers drawn singly
+PUBS = 5  # publishers drawn individually
 
 
 def active_of(shown: Shown) -> list[str]:
-    """Who published what is shown."""
+    """Return the publishers of the shown message or burst; [] if nothing is shown."""
     if shown.message is not None:
         return [shown.message.publisher]
     return list(shown.burst.publishers) if shown.burst is not None else []
 
 
 def _names(state: State, shown: Shown) -> list[str]:
-    """The publishers that this picture is about."""
+    """Return the publishers relevant to the view, including that of the shown message."""
     names = state.speakers
     return [*names, *(n for n in active_of(shown) if n not in names and shown.message is not None)]
 
 
 def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]:
-    """The publishers that are drawn, with their places; "" stands for all the others."""
+    """Return (name, y) for each publisher to draw; the name "" stands for all that do not fit."""
     names = _names(state, shown)
     if len(names) > PUBS:
         active = active_of(shown)
@@ -261,7 +273,7 @@ def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]
         kept = set(ranked[: PUBS - 1])
         names = [*[n for n in names if n in kept], ""]
     if plan.card and len(names) > 1:
-        # Who publishes through the mapping is level with its card, the others go by below.
+        # Put a mapped publisher level with the card; the others pass around it.
         mapped = [n for n in names if n in state.publishers and state.publishers[n].mapped]
         middle = (len(names) - 1) // 2
         for name in sorted(mapped, key=lambda n: n in active_of(shown))[-1:]:
@@ -272,13 +284,13 @@ def _pub_rows(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]
 
 
 def _on(shown: Shown, pubs: list[tuple[str, float]], name: str) -> bool:
-    """Whether this publisher, or one of those that are only counted (""), published what is shown."""
+    """Return whether publisher `name` sent what is shown; "" stands for any publisher not drawn."""
     active, drawn = active_of(shown), {n for n, _ in pubs}
     return name in active if name else any(a not in drawn for a in active)
 
 
 def _into(state: State, shown: Shown, plan: Plan, name: str, y: float) -> list[Point]:
-    """The way of a publisher to the entry of the tree: through the mapping, or past it."""
+    """Return the points from a publisher's port at `y` to the tree's entry, via the card if it is mapped."""
     root = plan.root.y
     message = shown.message
     if message is not None and message.publisher == name:
@@ -294,51 +306,54 @@ def _into(state: State, shown: Shown, plan: Plan, name: str, y: float) -> list[P
 def _publishers(
     state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]], layers: Layers
 ) -> None:
+    """Add each publisher's mark and its path into the tree to `layers`."""
     message = shown.message
     drawn = {name for name, _ in pubs}
-    known = bool(shown.message or shown.burst)
+    has_message = bool(shown.message or shown.burst)
     for name, y in pubs:
         pen = Pen(f"pub/{name}" if name else "pub/more")
-        who = state.publishers.get(name, Publisher())
-        on = _on(shown, pubs, name)
+        publisher = state.publishers.get(name, Publisher())
+        active = _on(shown, pubs, name)
         points = _into(state, shown, plan, name, y)
-        if message is not None and on and _stop(plan, shown, message) is not None:
+        if message is not None and active and _stop(plan, shown, message) is not None:
             if plan.leaves:
                 layers.way(f"way/in/{name}", [*points, (plan.entry + 10, plan.root.y)], False)
             layers.way(f"way/in/{name}/part", _cut(points, _stop(plan, shown, message) or 0), True)
-        elif on:
-            own = points[-2][1]
+        elif active:
+            entry_y = points[-2][1]
             before = [p for p in points if p[0] < plan.entry]
-            join = [(plan.entry, own), (plan.entry, plan.gate)] if own != plan.gate else []
-            layers.way(f"way/in/{name}", [*before, (plan.entry - 10, own), *join], True)
+            join = [(plan.entry, entry_y), (plan.entry, plan.gate)] if entry_y != plan.gate else []
+            layers.way(f"way/in/{name}", [*before, (plan.entry - 10, entry_y), *join], True)
         else:
-            more = [(plan.entry + 10, plan.root.y)] if plan.leaves else []
-            layers.way(f"way/in/{name}", [*points, *more], False)
+            tail = [(plan.entry + 10, plan.root.y)] if plan.leaves else []
+            layers.way(f"way/in/{name}", [*points, *tail], False)
         if name:
-            subject = message.published_as if message is not None and on else who.subject
+            subject = message.published_as if message is not None and active else publisher.subject
             title, second = plain(name), fit(subject, plan.at.pub - 33, "t11 mono")
-            told = f"{title} published {count_of(who.count, 'message')}, the last to {plain(subject)}."
+            tooltip = (
+                f"{title} published {count_of(publisher.count, 'message')}, the last to {plain(subject)}."
+            )
             if state.foreign:
-                told = f"{title}: its last traced message went to {plain(subject)}."
+                tooltip = f"{title}: its last traced message went to {plain(subject)}."
             elif name not in state.publishers and name in state.sent:
                 second = "only counted"
                 sent = count_of(state.sent[name], "message")
-                told = f"{title} is no client of this lab: its server counted {sent} from it."
+                tooltip = f"{title} is no client of this lab: its server counted {sent} from it."
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
             title, second = f"×{len(others)} more", ""
             sent = count_of(sum(p.count for p in others), "traced message" if state.foreign else "message")
-            told = f"{count_of(len(others), 'more publisher')}: {sent}."
-        pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, on))
+            tooltip = f"{count_of(len(others), 'more publisher')}: {sent}."
+        pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, active))
         title = fit(title, plan.at.pub - 33, "t14 w6", 3)
-        pen.label("name", 0, -4, title, "t14 w6" if on or not known else "t14 ink3")
-        pen.label("subject", 0, 13, second, "t11 mono ink2" if on else "t11 mono ink3")
-        facts, light = {"client": name, "published": who.count}, [f"way/in/{name}"]
-        layers.things.append(pen.group(told, x=24, y=y, state=facts, light=light))
+        pen.label("name", 0, -4, title, "t14 w6" if active or not has_message else "t14 ink3")
+        pen.label("subject", 0, 13, second, "t11 mono ink2" if active else "t11 mono ink3")
+        details, light = {"client": name, "published": publisher.count}, [f"way/in/{name}"]
+        layers.things.append(pen.group(tooltip, x=24, y=y, state=details, light=light))
 
 
 def _stop(plan: Plan, shown: Shown, message: Message) -> float | None:
-    """Where on its way into the tree a message ended that nobody got; None if somebody or a stream did."""
+    """Return the x at which an undelivered message's path ends; None if it may have reached anything."""
     if message.outcome == "refused":
         return plan.at.box
     if message.outcome == "lost" and plan.card:
@@ -349,69 +364,73 @@ def _stop(plan: Plan, shown: Shown, message: Message) -> float | None:
 
 
 def _cut(points: list[Point], x: float) -> list[Point]:
-    """The first part of a way, up to where it reaches `x`."""
-    out = [points[0]]
+    """Return the leading part of a path, ending where it first reaches `x`."""
+    kept = [points[0]]
     for p in points[1:]:
         if p[0] >= x:
-            return [*out, (x, out[-1][1])]
-        out.append(p)
-    return out
+            return [*kept, (x, kept[-1][1])]
+        kept.append(p)
+    return kept
 
 
 def _stream_rows(state: State, shown: Shown) -> list[str]:
-    """Streams that took a copy of the shown message, or of any that is still kept."""
+    """Return up to three sorted names of streams that captured a retained message or the shown burst.
+
+    Streams that captured the shown message take priority.
+    """
     names = {s for m in state.messages for s in m.captured}
     if shown.burst is not None:
         names |= set(shown.burst.streams) & set(state.streams)
-    here = set(shown.message.captured) if shown.message is not None else set()
-    kept = sorted(names, key=lambda n: (n not in here, n))[:3]
+    current = set(shown.message.captured) if shown.message is not None else set()
+    kept = sorted(names, key=lambda n: (n not in current, n))[:3]
     return sorted(kept)
 
 
-SLOT, SLOTS, FEW = 22, 12, 3  # from message to message; how many, also in a narrow picture
+SLOT, SLOTS, FEW = 22, 12, 3  # pitch of a stream's messages; how many are drawn, wide and narrow
 
 
-def _streams(state: State, shown: Shown, plan: Plan, names: list[str], band: float, layers: Layers) -> None:
-    here = shown.message.captured if shown.message is not None else []
+def _streams(state: State, shown: Shown, plan: Plan, names: list[str], top: float, layers: Layers) -> None:
+    """Add a row for each named stream to `layers`, from y = `top` down, with its path and latest messages."""
+    captured = shown.message.captured if shown.message is not None else []
     if shown.burst is not None:
-        here = list(shown.burst.streams)
+        captured = list(shown.burst.streams)
     newest, left = plan.at.tree - 9, plan.at.box + 13.5
-    room = 144.0
-    if len(names) > 1 and plan.entry < left + room:  # the ways to those below pass by
-        room -= plan.entry + 8 - left
+    max_width = 144.0
+    if len(names) > 1 and plan.entry < left + max_width:  # leave space for the paths to lower streams
+        max_width -= plan.entry + 8 - left
         left = plan.entry + 8
     narrow = plan.at is SLIM
-    most = FEW if narrow else SLOTS
+    max_slots = FEW if narrow else SLOTS
     for i, name in enumerate(names):
         stream = state.streams.get(name, Stream())
-        y = band + 32 + 50 * i
-        got = name in here
-        turn = newest - SLOT * most - 6 if i else newest
-        points = plan.into(band + 6, got)
+        y = top + 32 + 50 * i
+        got = name in captured
+        turn = newest - SLOT * max_slots - 6 if i else newest
+        points = plan.into(top + 6, got)
         if i:
             points = [*plan.into(y - 15, got), (newest, y - 15), (newest, y - 9)]
         else:
-            points += [(turn, band + 6), (turn, y - 9)]
+            points += [(turn, top + 6), (turn, y - 9)]
         layers.way(f"way/store/{name}", points, got)
         count = max(stream.messages, 1)
-        slots = min(most, count)
+        slots = min(max_slots, count)
         pen = Pen()
         for k in range(slots):
             x = newest - SLOT * k
             filled = got and k == 0 and not (shown.message and shown.message.dry)
-            key, look = f"msg/{name}/{max(stream.last, count) - k}", "edge stored base-ground"
-            look = "fill edge stored" if filled else look
-            pen.rect(key, x - 8.25, -8.25, 16.5, 16.5, look, 3, width=1.5)
-        what = ", ".join(stream.subjects)
+            key, classes = f"msg/{name}/{max(stream.last, count) - k}", "edge stored base-ground"
+            classes = "fill edge stored" if filled else classes
+            pen.rect(key, x - 8.25, -8.25, 16.5, 16.5, classes, 3, width=1.5)
+        patterns = ", ".join(stream.subjects)
         tally = count_of(stream.messages, "message")
-        title = fit(name, 100 if narrow else room - text_width(tally, "t11"), "t14 w6")
+        title = fit(name, 100 if narrow else max_width - text_width(tally, "t11"), "t14 w6")
         runs = [(title, "t14 w6" if got else "t14 ink3")]
         runs = runs if narrow else beside(runs, [(tally, "t11 ink3")])
         pen.label(f"stream/{name}/name", left, 1, runs)
         if narrow:
             pen.label(f"stream/{name}/what", left, 17, tally, "t11 ink3", room=110)
-        elif what:
-            subjects = fit(what, room - 56, "t11 mono")
+        elif patterns:
+            subjects = fit(patterns, max_width - 56, "t11 mono")
             runs = [("stream of ", "t11 ink3"), (subjects, "t11 mono ink3")]
             pen.label(f"stream/{name}/what", left, 17, runs)
         layers.things.append(
@@ -419,7 +438,7 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], band: flo
                 key=f"stream/{name}",
                 y=round(y, 2),
                 marks=pen.marks,
-                title=f"The stream {plain(name)} keeps a copy of {plain(what) or 'what it captures'}: "
+                title=f"The stream {plain(name)} keeps a copy of {plain(patterns) or 'what it captures'}: "
                 f"{count_of(stream.messages, 'message')}.",
                 state={"stream": name, "messages": stream.messages},
                 light=[f"way/store/{name}"],
@@ -428,28 +447,31 @@ def _streams(state: State, shown: Shown, plan: Plan, names: list[str], band: flo
 
 
 def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float]]) -> list[Flight]:
-    """The shown message on its way: to the fork, and from there a copy to each receiver."""
+    """Return the shown message's animations: one per receiver, or one that ends where it was dropped.
+
+    Recent messages with the same path are animated along with it.
+    """
     message = shown.message
     if message is None:
         return []
     places = dict(pubs)
     y = places.get(message.publisher, places.get("", plan.root.y))
     group = f"msg/{message.id}"
-    way = _into(state, shown, plan, message.publisher, y)
+    entry = _into(state, shown, plan, message.publisher, y)
     t0, t1 = message.t, message.t + message.took
-    also = _followed(state, message)
+    companions = _followed(state, message)
     end = _stop(plan, shown, message)
     if end is not None:
-        way = straight(_cut(way, end))
-        word = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
+        entry = straight(_cut(entry, end))
+        outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "gone")
         return [
             Flight(
-                key=f"fly/{message.id}", d=points_path(way), x=way[-1][0], y=way[-1][1], t0=t0, t1=t1,
-                group=group, end="refused" if word == "refused" else "lost", classes="dead fill", label=word,
-                title=f"{plain(message.published_as)} ended here.",
+                key=f"fly/{message.id}", d=points_path(entry), x=entry[-1][0], y=entry[-1][1], t0=t0, t1=t1,
+                group=group, end="refused" if outcome == "refused" else "lost", classes="dead fill",
+                label=outcome, title=f"{plain(message.published_as)} ended here.",
             )
         ]  # fmt: skip
-    out: list[Flight] = []
+    flights: list[Flight] = []
     for leaf in plan.leaves:
         for i, v in enumerate(leaf.verdicts):
             if not v.got or v.hop is None:
@@ -462,7 +484,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
             elif leaf.lines > 1:
                 points[-1:] = [(plan.at.fan, leaf.y), (plan.at.fan, y), (plan.at.port, y)]
                 rest = plan.at.port - 15
-            d = points_path(straight([*way, *points[:-1], (rest, y)]))
+            d = points_path(straight([*entry, *points[:-1], (rest, y)]))
             title = f"A copy for {plain(v.sub.client)}."
             copy = Flight(
                 key=f"fly/{message.id}/{v.sub.key}",
@@ -474,61 +496,66 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
                 group=group,
                 title=title,
             )
-            out.append(copy)
-            for k, other in enumerate(also):
-                out.append(
+            flights.append(copy)
+            for k, companion in enumerate(companions):
+                flights.append(
                     msgspec.structs.replace(
                         copy,
-                        key=f"fly/{other.id}/{v.sub.key}",
-                        group=f"msg/{other.id}",
-                        t0=other.t,
-                        t1=other.t + other.took,
+                        key=f"fly/{companion.id}/{v.sub.key}",
+                        group=f"msg/{companion.id}",
+                        t0=companion.t,
+                        t1=companion.t + companion.took,
                         delay=round(0.12 * k, 2),
                     )
                 )
-    return sorted(out, key=lambda f: (f.t0, f.key))
+    return sorted(flights, key=lambda f: (f.t0, f.key))
 
 
 def _followed(state: State, message: Message) -> list[Message]:
-    """Messages that went the same way at the same time; a still shows them under the shown one."""
-    ways = _ends(message)
+    """Return the messages sent just before `message` with the same publisher, mapping and receivers.
+
+    A static image shows them underneath it.
+    """
+    receivers = _ends(message)
     return [
         m
         for m in state.messages[-8:]
         if m is not message and 0 <= message.t - m.t < 0.5 and state.now - m.t < 1
-        if (m.publisher, m.mapped_to) == (message.publisher, message.mapped_to) and _ends(m) == ways
+        if (m.publisher, m.mapped_to) == (message.publisher, message.mapped_to) and _ends(m) == receivers
     ]
 
 
 def _ends(message: Message) -> set[tuple[str, str, str]]:
+    """Return the (client, pattern, queue) of each delivery of a message."""
     return {(h.client, h.sub, h.queue) for h in message.hops if is_delivery(h)}
 
 
 def _legend(shown: Shown) -> list[Legend]:
-    out: list[Legend] = []
+    """Return the legend entries, with counts, for what happened to the shown message or burst."""
+    entries: list[Legend] = []
     message = shown.message
     if message is None and shown.burst is None:
         waiting = len(shown.verdicts)
-        return [Legend("ink2 edge base-ground", "ring", "waiting", waiting)] if waiting else out
+        return [Legend("ink2 edge base-ground", "ring", "waiting", waiting)] if waiting else entries
     if message is not None and message.deliveries:
-        out.append(Legend("flight fill", "circle", "delivered", message.deliveries))
+        entries.append(Legend("flight fill", "circle", "delivered", message.deliveries))
     missed = sum(1 for v in shown.verdicts if not v.got and not v.unknown)
     if shown.burst is not None:
-        out.append(Legend("flight edge", "line", "a way with counted messages"))
+        entries.append(Legend("flight edge", "line", "a way with counted messages"))
     for via, glyph in WAYS.items():
-        ways = (
+        crossings = (
             sum(h.step == "egress" and h.via == via and not h.error for h in message.hops) if message else 0
         )
-        if ways:
-            out.append(Legend("edge flight", glyph, via if ways == 1 else f"{via}s", ways))
+        if crossings:
+            entries.append(Legend("edge flight", glyph, via if crossings == 1 else f"{via}s", crossings))
     if message is not None and message.stored_in:
-        out.append(Legend("stored fill", "square", "stored", len(message.stored_in)))
+        entries.append(Legend("stored fill", "square", "stored", len(message.stored_in)))
     if message is not None and not message.deliveries and not message.stored_in and not shown.unknown:
-        out.append(
+        entries.append(
             Legend("dead fill", "circle", message.outcome if message.outcome != "nobody" else "gone", 1)
         )
     if missed:
-        out.append(Legend("ink3 edge base-ground", "ring", "not reached", missed))
+        entries.append(Legend("ink3 edge base-ground", "ring", "not reached", missed))
     if shown.differs:
-        out.append(Legend("dead fill", "diamond", "trace and matcher differ", len(shown.differs)))
-    return out
+        entries.append(Legend("dead fill", "diamond", "trace and matcher differ", len(shown.differs)))
+    return entries

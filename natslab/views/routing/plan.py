@@ -1,6 +1,7 @@
-"""What stands where in the routing picture: the tree of subscribed patterns and its rows.
+"""The layout of the routing scene: the tree of subscribed patterns, and its rows.
 
-Places depend on who subscribes and not on the shown message, so that a row never moves."""
+Positions depend on the subscriptions and not on the shown message, so that rows never move.
+"""
 
 from __future__ import annotations
 
@@ -14,24 +15,24 @@ from natslab.views.routing.mapping import CARD_H, CARD_R
 from natslab.views.routing.state import State, by_name
 from natslab.views.routing.verdicts import Shown, Verdict
 
-ROWS = 14  # subscriptions drawn singly; of more, the busiest twelve
+ROWS = 14  # subscriptions drawn individually; beyond that, only the busiest twelve
 TOP = 116.5
-PITCH = 46  # of rows with two lines
-MEMBER = 24  # of rows with one line
+PITCH = 46  # height of a two-line row
+MEMBER = 24  # height of a one-line row
 
 
 @dataclass(frozen=True)
 class Places:
-    """What stands where, from left to right."""
+    """The x coordinates of the scene's elements, from left to right."""
 
     pub: float  # ports of the publishers
-    box: float  # the server, from here
-    box_r: float  # to there
-    pad: float  # from its side to the first way
+    box: float  # left edge of the server box
+    box_r: float  # its right edge
+    pad: float  # from its edge to the first path
     tree: float  # right edge of the last column
     fan: float  # trunk of several plain subscriptions to one pattern
-    port: float  # of the rows
-    text: float  # of the rows
+    port: float  # x of the rows' ports
+    text: float  # x of the rows' text
     hull: float  # trunk inside a queue group
     member: float  # ports of its members
     member_text: float
@@ -44,36 +45,36 @@ SLIM = Places(84.0, 94.5, 314.5, 30.0, 294.0, 318.0, 330.0, 342.0, 343.0, 355.0,
 
 @dataclass
 class Leaf:
-    """One pattern with one queue group (or none), and its subscriptions at the right."""
+    """A leaf of the subject tree: the subscriptions that share one pattern and queue group (or none)."""
 
     pattern: str
     queue: str
     verdicts: list[Verdict]
-    more: list[Verdict] = field(default_factory=list)  # counted in one line
+    more: list[Verdict] = field(default_factory=list)  # subscriptions summed up in one line
     top: float = 0.0
     height: float = 0.0
-    y: float = 0.0  # of its port
+    y: float = 0.0  # y of its port
     taken: bool = False
     lights: list[str] = field(default_factory=list)
     points: list[Point] = field(default_factory=list)  # from the entry to its port
 
     @property
     def key(self) -> str:
-        """The key of its hull, or the stem of its marks."""
+        """The mark key of its queue group's box, or the key prefix of its marks."""
         return f"queue/{self.pattern}/{self.queue}" if self.queue else f"leaf/{self.pattern}"
 
     @property
     def lines(self) -> int:
-        """Lines at the right, the one that counts included."""
+        """The number of lines that it occupies, including the "×n more" line."""
         return len(self.verdicts) + bool(self.more)
 
     @property
     def size(self) -> int:
-        """Subscriptions."""
+        """The number of its subscriptions, drawn or not."""
         return len(self.verdicts) + len(self.more)
 
     def line_y(self, i: int) -> float:
-        """Middle of its i-th line."""
+        """Return the y of the centre of the leaf's line `i`."""
         if self.queue:
             return self.top + 64 + MEMBER * i
         if self.lines == 1:
@@ -83,7 +84,7 @@ class Leaf:
 
 @dataclass
 class Node:
-    """One pill: a token, or several that nothing branches between."""
+    """A node of the subject tree, drawn as a pill: one token, or several merged to save space."""
 
     prefix: list[str]
     text: str
@@ -94,27 +95,31 @@ class Node:
     y: float = 0.0
     left: float = 0.0
     right: float = 0.0
-    walked: bool = False  # the subject fits so far
-    taken: bool = False  # the message went this way
+    walked: bool = False  # the subject matches up to this node
+    taken: bool = False  # the message took this path
 
     @property
     def key(self) -> str:
-        """The key of its pill."""
+        """The mark key of its pill, e.g. "node/orders.*"."""
         return f"node/{'.'.join(self.prefix)}"
 
     def sorted_nodes(self) -> list[Node]:
-        """What follows: literal tokens, then `*`, then `>`."""
+        """Return the child nodes in drawing order: literal tokens, then `*`, then `>`."""
         ranks = {"literal": 0, "star": 1, "rest": 2}
         return sorted(self.nodes.values(), key=lambda n: (ranks[n.kind], n.text))
 
     def all_leaves(self) -> list[Leaf]:
-        """Every leaf from here on, in the order of the rows."""
+        """Return the leaves of this node and all its descendants, in row order."""
         return self.leaves + [leaf for n in self.sorted_nodes() for leaf in n.all_leaves()]
 
 
 @dataclass
 class Plan:
-    """Where everything stands."""
+    """The positions of everything in one routing scene.
+
+    `lefts`, `widths` and `groups` give each tree column's x, width and token range; `bottom` is the y below
+    the rows.
+    """
 
     at: Places
     root: Node
@@ -125,22 +130,22 @@ class Plan:
     widths: list[float]
     groups: list[tuple[int, int]]
     gap: float
-    entry: float  # x of the trunk where all ways into the tree begin
+    entry: float  # x of the trunk where all paths into the tree begin
     card: bool
-    low: bool  # the subject stands on a line of its own
+    low: bool  # the subject needs a line of its own
     bottom: float  # of the rows
     keys: dict[str, str]  # subscription -> mark that shows or counts it
-    gate: float = 0.0  # where the shown message comes to that trunk
+    gate: float = 0.0  # y at which the shown message reaches that trunk
 
     def into(self, y: float, taken: bool) -> list[Point]:
-        """From the entry to the height `y`; a way that was taken begins where the message came in."""
+        """Return the points along the entry trunk to `y`; a `taken` path starts where the message came in."""
         if taken:
             return [(self.entry - 10, self.gate), (self.entry, self.gate), (self.entry, y)]
         return [(self.entry, self.root.y), (self.entry, y)]
 
 
 def plan_of(state: State, shown: Shown) -> Plan:
-    """Give everything its place."""
+    """Return the layout for `shown`: the subject tree, its columns, and a row for each subscription."""
     verdicts = sorted(shown.verdicts, key=lambda v: by_name(v.sub))
     if len(verdicts) > ROWS:
         ranked = sorted(verdicts, key=lambda v: (-v.sub.received, *by_name(v.sub)))
@@ -155,39 +160,39 @@ def plan_of(state: State, shown: Shown) -> Plan:
     rest: list[Verdict] = []
     for v in verdicts:
         if v.sub.key not in drawn:
-            home = by_leaf.get((v.sub.subject, v.sub.queue))
-            (home.more if home is not None else rest).append(v)
+            owner = by_leaf.get((v.sub.subject, v.sub.queue))
+            (owner.more if owner is not None else rest).append(v)
     keys = {v.sub.key: v.sub.key for v in verdicts}
     keys.update((v.sub.key, "sub/more") for v in rest)
     for leaf in by_leaf.values():
         if len(leaf.more) == 1:
-            # A line that says "×1 more" takes as much room as the subscription itself.
+            # A "×1 more" line takes as much space as the subscription itself.
             leaf.verdicts = sorted([*leaf.verdicts, *leaf.more], key=lambda v: by_name(v.sub))
             leaf.more = []
         keys.update((v.sub.key, f"{leaf.key}/more") for v in leaf.more)
 
     lost = shown.message is not None and shown.message.outcome in ("refused", "lost")
-    given = (
+    subject = (
         tokens(shown.message.published_as if lost and shown.message else shown.subject)
         if shown.subject
         else []
     )
-    deep = max([len(tokens(m.subject)) for m in state.messages] + [len(given), 1])
+    subject_depth = max([len(tokens(m.subject)) for m in state.messages] + [len(subject), 1])
     patterns = [tokens(p) for p, _ in by_leaf]
-    depth = max([len(p) for p in patterns] + [deep])
+    depth = max([len(p) for p in patterns] + [subject_depth])
     at = WIDE if state.width == WIDTH else SLIM
-    # A mapping's card has no room in a narrow picture; its rule is drawn below all the same.
+    # A narrow scene has no space for the mapping card; the rule is still drawn below.
     card = at is WIDE and (any(state.rules.values()) or any(m.mapping for m in state.messages))
     left = CARD_R + 23 if card else at.box + at.pad
-    room = at.tree - left
-    groups = _groups([*patterns, *([given] if given else [])], depth, max(1, int((room + 16) // 60)))
-    wants = []
+    available = at.tree - left
+    groups = _groups([*patterns, *([subject] if subject else [])], depth, max(1, int((available + 16) // 60)))
+    wanted = []
     for a, b in groups:
         texts = [".".join(p[a:b]) for p in patterns if len(p) > a and p[a] != ">"]
         pill = max([text_width(t, "t12 mono") + 22 for t in texts] or [0.0])
-        token = text_width(".".join(given[a:b]), "t14 mono") if len(given) > a else 0.0
-        wants.append(min(150.0, max(50.0, pill, min(token, 96.0))))
-    widths, gap = columns(wants, room, (16.0, 44.0))
+        token = text_width(".".join(subject[a:b]), "t14 mono") if len(subject) > a else 0.0
+        wanted.append(min(150.0, max(50.0, pill, min(token, 96.0))))
+    widths, gap = columns(wanted, available, (16.0, 44.0))
     lefts: list[float] = []
     x = at.tree + gap
     for w in reversed(widths):
@@ -215,11 +220,11 @@ def plan_of(state: State, shown: Shown) -> Plan:
     leaves = _stack(root, top)
     for node in walk(root):
         _place(node, at.tree, lefts, widths)
-        node.walked = bool(given) and not lost and _walks(node.prefix, given)
+        node.walked = bool(subject) and not lost and _walks(node.prefix, subject)
     _height(root)
     if card and root.y - CARD_H / 2 < top - 2:
-        down = top - 2 - (root.y - CARD_H / 2)
-        leaves = _stack(root, top + down)
+        shift = top - 2 - (root.y - CARD_H / 2)
+        leaves = _stack(root, top + shift)
         _height(root)
     bottom = max([leaf.top + leaf.height for leaf in leaves] + [top + PITCH])
     rest_y = 0.0
@@ -237,11 +242,14 @@ def plan_of(state: State, shown: Shown) -> Plan:
     return plan
 
 
-def _groups(patterns: list[list[str]], depth: int, most: int) -> list[tuple[int, int]]:
-    """Columns as ranges of tokens: single ones, or where there are too many, merged where least branches."""
+def _groups(patterns: list[list[str]], depth: int, max_columns: int) -> list[tuple[int, int]]:
+    """Return the tree's columns as (start, end) token ranges, at most `max_columns` of them.
+
+    Each token gets its own column if possible; otherwise neighbours are merged where the tree branches least.
+    """
     groups = [(i, i + 1) for i in range(depth)]
     sizes = [len({tuple(p[:d]) for p in patterns if len(p) >= d}) for d in range(depth + 1)]
-    while len(groups) > most:
+    while len(groups) > max_columns:
         i = min(
             range(len(groups) - 1),
             key=lambda i: (sizes[groups[i + 1][1]] - sizes[groups[i][1]], groups[i + 1][1] - groups[i][0], i),
@@ -250,18 +258,20 @@ def _groups(patterns: list[list[str]], depth: int, most: int) -> list[tuple[int,
     return groups
 
 
-def _walks(prefix: list[str], given: list[str]) -> bool:
+def _walks(prefix: list[str], subject: list[str]) -> bool:
+    """Return whether the pattern tokens `prefix`, with wildcards, match the start of the `subject` tokens."""
     if prefix and prefix[-1] == ">":
-        return len(given) >= len(prefix) and _walks(prefix[:-1], given)
-    return len(given) >= len(prefix) and all(p in ("*", g) for p, g in zip(prefix, given, strict=False))
+        return len(subject) >= len(prefix) and _walks(prefix[:-1], subject)
+    return len(subject) >= len(prefix) and all(p in ("*", g) for p, g in zip(prefix, subject, strict=False))
 
 
 def walk(node: Node) -> list[Node]:
-    """A node and all below it, in the order of the rows."""
+    """Return a node and all its descendants, depth first in row order."""
     return [node, *(n for child in node.sorted_nodes() for n in walk(child))]
 
 
 def _place(node: Node, right: float, lefts: list[float], widths: list[float]) -> None:
+    """Set a node's left and right x from its column; a `>` node extends to `right`."""
     if node.kind == "root":
         return
     node.left = lefts[node.col]
@@ -269,7 +279,7 @@ def _place(node: Node, right: float, lefts: list[float], widths: list[float]) ->
 
 
 def _stack(root: Node, top: float) -> list[Leaf]:
-    """Give every leaf its rows, one under the other in the order of the tree."""
+    """Set every leaf's top, height and y, stacking them from `top` in tree order; return the leaves."""
     for node in walk(root):
         node.leaves.sort(key=lambda leaf: leaf.queue)
     y = top
@@ -294,7 +304,10 @@ def _stack(root: Node, top: float) -> list[Leaf]:
 
 
 def _height(node: Node) -> None:
-    """A pill stands at the height of its heaviest branch, so that places depend only on who subscribes."""
+    """Set the y of a node and its descendants to that of the branch with the most subscriptions.
+
+    Positions therefore depend only on the subscriptions.
+    """
     branches: list[tuple[int, float]] = [(leaf.size, leaf.y) for leaf in node.leaves]
     for child in node.sorted_nodes():
         _height(child)
@@ -305,9 +318,10 @@ def _height(node: Node) -> None:
 
 
 def _routes(plan: Plan) -> None:
-    """The way of each leaf from the entry to its port, and which pills lie on a way that was taken."""
+    """Fill in each leaf's `points` and `lights`, and flag the leaves and nodes that the message took."""
 
-    def go(node: Node, points: list[Point], lights: list[str]) -> bool:
+    def visit(node: Node, points: list[Point], lights: list[str]) -> bool:
+        """Process `node` and its subtree; return whether the message reached any subscription in it."""
         x = plan.entry if node.kind == "root" else node.right + half_gap(plan, node)
         for leaf in node.leaves:
             leaf.points = [*points, (x, node.y), (x, leaf.y), (plan.at.port, leaf.y)]
@@ -315,14 +329,14 @@ def _routes(plan: Plan) -> None:
             leaf.taken = any(v.got for v in (*leaf.verdicts, *leaf.more))
         taken = any(leaf.taken for leaf in node.leaves)
         for child in node.sorted_nodes():
-            way = [*points, (x, node.y), (x, child.y), (child.right, child.y)]
-            taken = go(child, way, [*lights, f"way/{child.key}", child.key]) or taken
+            onward = [*points, (x, node.y), (x, child.y), (child.right, child.y)]
+            taken = visit(child, onward, [*lights, f"way/{child.key}", child.key]) or taken
         node.taken = taken
         return taken
 
-    go(plan.root, [(plan.entry, plan.root.y)], [])
+    visit(plan.root, [(plan.entry, plan.root.y)], [])
 
 
 def half_gap(plan: Plan, node: Node) -> float:
-    """How far right of a pill its trunk stands."""
+    """Return the distance from a node's right edge to the vertical trunk of its branches."""
     return 14.0 if node.right >= plan.at.tree - 0.01 else plan.gap / 2

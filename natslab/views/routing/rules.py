@@ -1,4 +1,4 @@
-"""Subject mappings: their weights as configured, and the shares that the traces show."""
+"""Subject mappings: their configured weights, and the shares seen in traces."""
 
 from __future__ import annotations
 
@@ -10,55 +10,55 @@ from natslab.drawing.text import short_name
 from natslab.tape.event import Hop
 from natslab.views.routing.state import Message, State, branch_of, with_rest
 
-RULES = 4  # that are shown
+RULES = 4  # mappings shown
 
 
 @dataclass
 class Branch:
     """One destination of a mapping."""
 
-    to: str  # "" for the rest that is lost
+    to: str  # "" for the unassigned weight, whose messages are dropped
     weight: int  # percent
     seen: int
 
 
 @dataclass
 class Rule:
-    """The mapping of one source."""
+    """The subject mapping of one source pattern, with counts per destination."""
 
     source: str
     branches: list[Branch]
-    last: Hop | None  # what it did to the shown message, or else to the newest
-    met: bool  # it met the shown message
+    last: Hop | None  # its trace step for the shown message, or else for the newest
+    met: bool  # it applied to the shown message
 
     @property
     def key(self) -> str:
-        """The key of its mark."""
+        """The key of its mark, e.g. "rule/orders.*"."""
         return f"rule/{self.source}"
 
     @property
     def total(self) -> int:
-        """Traced messages since it is as it is."""
+        """The number of traced messages that it mapped since its configuration last changed."""
         return sum(branch.seen for branch in self.branches)
 
     @property
     def weighted(self) -> bool:
-        """Whether the server draws lots."""
+        """Whether it has several branches, between which the server chooses at random."""
         return len(self.branches) > 1
 
     def expected(self, branch: Branch) -> tuple[float, float]:
-        """Mean and two sigma of the binomial distribution: 19 of 20 fair draws end within them."""
+        """Return (mean, two sigma) of a branch's binomial message count; 95 % of draws lie within it."""
         p = branch.weight / 100
         return self.total * p, 2 * math.sqrt(max(0.0, self.total * p * (1 - p)))
 
     def share(self, branch: Branch) -> str:
-        """A destination's weight beside what it got."""
+        """Return a branch's weight and observed share, e.g. "configured 80 %, seen 78 %"."""
         seen = f"seen {round(100 * branch.seen / self.total)} %" if self.total else "not seen yet"
         return f"configured {branch.weight} %, {seen}"
 
     @property
     def words(self) -> str:
-        """Where its messages went, as a sentence."""
+        """A sentence with each destination's count, e.g. "Of 10 traced: 8 to a and 2 lost." """
         parts = [
             f"{amount(b.seen)} {f'to {short_name(b.to, 24)}' if b.to else 'lost'}" for b in self.branches
         ]
@@ -66,7 +66,7 @@ class Rule:
 
 
 def configured(state: State) -> dict[str, list[tuple[str, int]]]:
-    """The mappings that take from the subjects of this view, or lead to them."""
+    """Return {source: [(destination, percent)]} for mappings from or to the view's subjects."""
     return {
         source: destinations
         for rules in state.rules.values()
@@ -75,14 +75,14 @@ def configured(state: State) -> dict[str, list[tuple[str, int]]]:
     }
 
 
-def rules_of(state: State, shown: Message | None) -> list[Rule]:
-    """The mappings that are shown, by source: that of the message, and those that are used most."""
-    step = shown.mapping if shown is not None else None
+def rules_of(state: State, message: Message | None) -> list[Rule]:
+    """Return up to MAX_RULES mappings, sorted by source: the one applied to `message`, and the busiest."""
+    step = message.mapping if message is not None else None
     taken = branch_of(state, step) if step is not None else None
     rules = []
     for source, destinations in sorted(configured(state).items()):
         seen = state.branches.get(source, {})
         branches = [Branch(to, weight, seen.get(to, 0)) for to, weight in with_rest(destinations)]
-        met = any((source, branch.to) == taken for branch in branches)
-        rules.append(Rule(source, branches, step if met and seen else state.mapped.get(source), met))
+        applied = any((source, branch.to) == taken for branch in branches)
+        rules.append(Rule(source, branches, step if applied and seen else state.mapped.get(source), applied))
     return sorted(sorted(rules, key=lambda r: (not r.met, -r.total))[:RULES], key=lambda r: r.source)

@@ -1,4 +1,4 @@
-"""What the routing view knows: subscriptions, messages and their ways, publishers, streams."""
+"""The state of the routing view: subscriptions, traced messages, publishers and streams."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
 RECENT = 50  # traced messages that are kept
-HOPS = 256  # hops kept of one message; all are counted
+HOPS = 256  # hops kept per message; all deliveries are still counted
 GAP = 1.0  # seconds of silence that end a burst of counted messages
 
-#: What joins two servers.
+#: The kinds of connection between two servers.
 LINKS = ("route", "gateway", "leafnode")
-#: Subjects that carry the machinery of NATS; shown only if the view is asked for them.
+#: Prefixes of internal subjects, shown only if the view's filters name them.
 PLUMBING = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
 
 #: Subject mappings: source -> its destinations, each with its weight in percent.
@@ -31,26 +31,26 @@ class Subscription(msgspec.Struct, omit_defaults=True):
 
     client: str  # the client's label
     sid: int
-    subject: str  # the pattern it asked for
+    subject: str  # the subscribed pattern
     queue: str = ""
-    limit: int = 0  # ends by itself after so many messages
-    told: int = 0  # deliveries that the server's traces name
-    got: int = 0  # messages that carried an identity, as the client reports
-    bulk: int = 0  # messages that were counted
-    foreign: bool = False  # of a client that is not the lab's own: only the server tells of it
-    run: int = 0  # of these, without a pause up to the last one
-    run_t: float = -10.0  # when that last one came
-    burst: int = 0  # of these, in the present burst
-    spans: list[tuple[int, int]] = []  # event numbers between which the server knew it; 0 = still
-    since: float = 0.0  # when it began, or came back
-    was: int = 0  # another one has taken its place (client, sid) since
+    limit: int = 0  # auto-unsubscribe after this many messages
+    told: int = 0  # deliveries seen in the server's traces
+    got: int = 0  # messages with a trace id, as reported by the client
+    bulk: int = 0  # untraced messages, which are only counted
+    foreign: bool = False  # belongs to an external client, known only through the server
+    run: int = 0  # untraced messages in the latest uninterrupted run
+    run_t: float = -10.0  # when the last of them arrived
+    burst: int = 0  # untraced messages in the current burst
+    spans: list[tuple[int, int]] = []  # (from, to) event numbers while it was active; to = 0 if open
+    since: float = 0.0  # when it was opened or restored
+    was: int = 0  # event number at which it closed, if its (client, sid) was reused since
     account: str = ""  # of its client, once that has closed
 
     @property
     def received(self) -> int:
-        """Messages it received; of a client that is not the lab's own, what the server counted."""
-        # Its report may be older than the newest trace.
-        # Traces are not added: a traced message may be one of many that its receiver only counted.
+        """The number of messages that it received; for an external client, as counted by the server."""
+        # The server's count may be older than the newest trace. Traces are not added for lab clients: a
+        # traced message may be one of many that its receiver only counted.
         return max(self.told, self.got) if self.foreign else self.got + self.bulk
 
     @property
@@ -60,16 +60,16 @@ class Subscription(msgspec.Struct, omit_defaults=True):
 
     @property
     def open(self) -> bool:
-        """Whether the server knows it now."""
+        """Whether the subscription is currently active on the server."""
         return bool(self.spans) and self.spans[-1][1] == 0
 
     def there(self, n: int) -> bool:
-        """Whether the server knew it at event `n` of the tape."""
+        """Return whether the subscription was active at tape event number `n`."""
         return any(a <= n and (b == 0 or n <= b) for a, b in self.spans)
 
 
 class Message(msgspec.Struct, omit_defaults=True):
-    """One traced message and what the server says it did with it."""
+    """One traced message, and the steps that the servers reported for it."""
 
     id: str
     n: int  # event number of its publishing
@@ -84,11 +84,11 @@ class Message(msgspec.Struct, omit_defaults=True):
     verdict: str = ""
     took: float = 0.0
     torn: bool = False  # a part of its trace is missing
-    passed_on: bool = False  # the rest of its trace is of another message
+    passed_on: bool = False  # the rest of its trace belongs to another message
 
     @property
     def subject(self) -> str:
-        """The subject it was routed by: the one it was mapped to, or as published."""
+        """The subject by which it was routed: after any mapping, import or export, else as published."""
         for hop in reversed(self.hops):
             if hop.step in ("map", "import", "export") and hop.to:
                 return hop.to
@@ -96,7 +96,7 @@ class Message(msgspec.Struct, omit_defaults=True):
 
     @property
     def mapping(self) -> Hop | None:
-        """The step in which a mapping first met it."""
+        """The first subject mapping step of its trace, or None if no mapping applied."""
         return next((h for h in self.hops if h.step == "map"), None)
 
     @property
@@ -107,17 +107,17 @@ class Message(msgspec.Struct, omit_defaults=True):
 
     @property
     def lost(self) -> bool:
-        """Whether a mapping sent it nowhere."""
+        """Whether a weighted mapping dropped it."""
         return any(h.step == "map" and not h.to for h in self.hops)
 
     @property
     def error(self) -> str:
-        """Why the server refused it, in the server's own words; "" if it did not."""
+        """The server's error text if it refused the message, else ""."""
         return next((h.error for h in self.hops if h.step == "in" and h.error), "")
 
     @property
     def outcome(self) -> str:
-        """delivered (to at least one), nobody, refused, or lost (in a mapping)."""
+        """ "delivered" (to at least one client), "nobody", "refused", or "lost" (dropped by a mapping)."""
         if self.error:
             return "refused"
         if self.lost:
@@ -133,17 +133,17 @@ class Message(msgspec.Struct, omit_defaults=True):
 
     @property
     def captured(self) -> list[str]:
-        """The streams that want a copy, by name."""
+        """The sorted names of the streams that stored it, or would have in a dry run."""
         return sorted((h.stream for h in self.hops if h.step == "store" and not h.error), key=natural)
 
     @property
     def stored_in(self) -> list[str]:
-        """The streams that took a copy; none of a dry run."""
+        """The sorted names of the streams that stored it; empty for a dry run."""
         return [] if self.dry else self.captured
 
 
 class Publisher(msgspec.Struct, omit_defaults=True):
-    """One client that published: how often, and the last subject it used."""
+    """One publishing client: its message count and the last subject that it used."""
 
     count: int = 0
     subject: str = ""
@@ -151,12 +151,12 @@ class Publisher(msgspec.Struct, omit_defaults=True):
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
-    """A stream that took copies."""
+    """A stream that captures published messages."""
 
     subjects: list[str] = []
     messages: int = 0
     last: int = 0  # sequence of the newest message
-    servers: list[str] = []  # that have it
+    servers: list[str] = []  # servers that host a replica
 
 
 class StreamRanges(dict[str, tuple[int, int]]):
@@ -190,34 +190,35 @@ class StreamRanges(dict[str, tuple[int, int]]):
 
 
 class Burst(msgspec.Struct, omit_defaults=True):
-    """Messages that were counted, not traced."""
+    """A run of untraced messages without a long pause, counted by subject and publisher."""
 
     n: int = 0  # event number of the newest of them
     t: float = 0.0
     count: int = 0
     subjects: dict[str, int] = {}
     publishers: dict[str, int] = {}
-    bulk: bool = False  # too many to trace each
+    bulk: bool = False  # too fast to trace individually
     streams: dict[str, tuple[int, int]] = {}  # always a StreamRanges, which msgspec cannot decode itself
-    refused: dict[str, str] = {}  # stream -> why it did not take one of them
+    refused: dict[str, str] = {}  # stream -> why it rejected one of them
 
     def __post_init__(self) -> None:
+        """Convert `streams`, a dict or a list of stream names, to a StreamRanges."""
         ranges = self.streams if isinstance(self.streams, dict) else dict.fromkeys(self.streams, (0, 0))
         self.streams = StreamRanges(ranges)
 
     @property
     def subject(self) -> str:
-        """The subject most of them had."""
+        """The most frequent subject in the burst; "" if it is empty."""
         return max(self.subjects, key=lambda s: self.subjects[s], default="")
 
     @property
     def stored(self) -> dict[str, int]:
-        """How many messages came into each stream."""
+        """The number of messages that each stream stored during the burst, by stream name."""
         return {name: now - before for name, (before, now) in sorted(self.streams.items())}
 
 
 class State(ViewState, kw_only=True):
-    """What the routing view knows.
+    """The state of the routing view.
 
     For assertions in a notebook:
 
@@ -225,58 +226,59 @@ class State(ViewState, kw_only=True):
                       .receivers .outcome .mapped_to .stored_in .hops .error`
     `messages`        the newest traced messages, oldest first, at most 50
     `subscriptions`   the open subscriptions sorted by client: `.client .subject .queue .received`
-    `received`        label of a client -> messages delivered to it, bulk included
-    `published`       messages published, bulk included
+    `received`        client label -> messages delivered to it, untraced ones included
+    `published`       messages published, untraced ones included
     `branches`        source of a mapping -> destination ("" = lost) -> traced messages that took it
-    `reached(subject)`  labels that the newest message to `subject` was delivered to
+    `reached(subject)`  labels of the clients that got the newest message to `subject`
 
-    `of` narrows `last` and `messages` to subjects that match one of its patterns. The machinery of NATS
-    (inboxes, `$JS.`, `$SYS.`, `$SRV.`) is left out everywhere unless `of` names it.
+    `of` limits `last` and `messages` to subjects that match one of its patterns. Internal subjects
+    (inboxes, `$JS.`, `$SYS.`, `$SRV.`) are left out everywhere unless `of` names them.
     """
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     subs: dict[str, Subscription] = {}
     asked: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
-    forgotten: list[str] = []  # the same, of the lab's own subscriptions that ended and left `subs`
+    forgotten: list[str] = []  # `asked` keys of closed lab subscriptions that were pruned from `subs`
     received: dict[str, int] = {}
     published: int = 0
-    rush: float = -10.0  # when messages that are counted in bulk came last
+    rush: float = -10.0  # when a batch of untraced messages was last received
     publishers: dict[str, Publisher] = {}
     pending: dict[str, Message] = {}
     messages: list[Message] = []
     burst: Burst = msgspec.field(default_factory=Burst)
-    rules: dict[str, Rules] = {}  # by account; where servers differ, of the one that mapped last
+    rules: dict[str, Rules] = {}  # by account; if servers differ, those of the last one to map
     rules_at: dict[str, Rules] = {}  # by server
     clusters: dict[str, str] = {}  # server -> its cluster
     branches: dict[str, dict[str, int]] = {}  # source -> destination -> messages seen to take it
-    mapped: dict[str, Hop] = {}  # source -> what it did to the newest of these
+    mapped: dict[str, Hop] = {}  # source -> the mapping step of its newest message
     streams: dict[str, Stream] = {}
     accounts: dict[str, str] = {}  # client -> account
     places: dict[str, str] = {}  # client -> the server that it is connected to
-    strangers: list[str] = []  # clients that are not the lab's own
-    mqtt: list[str] = []  # those of them that speak MQTT: a trace leaves them out
-    sent: dict[str, int] = {}  # of these -> messages that came from them, as their server counts
+    strangers: list[str] = []  # external clients
+    mqtt: list[str] = []  # external MQTT clients, which traces omit
+    sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
 
     @property
     def most_hops(self) -> int:
-        """How many are kept of a message. An attached NATS has more subscribers, and far fewer traces."""
+        """The most hops kept per message; higher for an attached NATS (more subscribers, fewer traces)."""
         return 8 * HOPS if self.foreign else HOPS
 
     @property
     def last(self) -> Message | None:
-        """The newest traced message."""
+        """The newest traced message, or None."""
         return self.messages[-1] if self.messages else None
 
     @property
     def subscriptions(self) -> list[Subscription]:
-        """The open subscriptions, sorted by client, subject, queue."""
+        """The open subscriptions that the view shows, sorted by client, subject and queue."""
         shown = (s for s in self.subs.values() if s.open and not self.hides(s.subject))
         return sorted((s for s in shown if self.concerns(s.subject)), key=by_name)
 
     def reached(self, subject: str) -> list[str]:
-        """Labels of the clients that the newest message to `subject` was delivered to, sorted.
+        """Return the sorted labels of the clients that got the newest traced message to `subject`.
 
-        `subject` is the one it was published or routed by. Empty if nobody got it or there is none.
+        `subject` may be the published or the mapped one. Return [] if nobody got it or there is no such
+        message.
         """
         for message in reversed(self.messages):
             if subject in (message.subject, message.published_as):
@@ -284,80 +286,83 @@ class State(ViewState, kw_only=True):
         return []
 
     def account_of(self, sub: Subscription) -> str:
-        """The account that a subscription is in; "" as long as that is not known."""
+        """Return the account that a subscription is in, or "" if it is not known yet."""
         return sub.account or self.accounts.get(sub.client, "")
 
     def hides(self, subject: str) -> bool:
-        """Whether `subject` is machinery that this view leaves out."""
+        """Return whether `subject` is internal (an inbox, `$JS.` and so on) and not named by the filters."""
         head = next((p for p in PLUMBING if subject.startswith(p)), "")
         return bool(head) and not any(o.startswith(head) for o in self.of)
 
     def concerns(self, pattern: str) -> bool:
-        """Whether a subscription to `pattern` could get a message that this view shows."""
+        """Return whether a subscription to `pattern` could get a message that this view shows."""
         return not self.of or any(overlaps(o, pattern) for o in (*self.of, *self.onward))
 
     @property
     def onward(self) -> list[str]:
-        """Where mappings send messages that this view shows, as patterns: as declared, and as seen."""
-        ways = [(source, to) for rules in self.rules.values() for source in rules for to, _ in rules[source]]
-        ways += [(source, to) for source, taken in self.branches.items() for to in taken]
-        met = [to for source, to in ways if to and any(overlaps(o, source) for o in self.of)]
-        return [re.sub(r"\{\{.*?\}\}|\$\d+", "*", to) for to in met]
+        """The configured and observed mapping destinations of the filtered subjects, as wildcard patterns."""
+        pairs = [(source, to) for rules in self.rules.values() for source in rules for to, _ in rules[source]]
+        pairs += [(source, to) for source, taken in self.branches.items() for to in taken]
+        targets = [to for source, to in pairs if to and any(overlaps(o, source) for o in self.of)]
+        return [re.sub(r"\{\{.*?\}\}|\$\d+", "*", to) for to in targets]
 
     @property
     def speakers(self) -> list[str]:
-        """Labels of the publishers that concern this view, by what they published last."""
-        own = [name for name, who in self.publishers.items() if self.wants(who.subject)]
-        return own if self.of else [*own, *(name for name in self.sent if name not in self.publishers)]
+        """The labels of publishers whose last subject is shown; without filters, external senders too."""
+        names = [name for name, publisher in self.publishers.items() if self.wants(publisher.subject)]
+        return names if self.of else [*names, *(name for name in self.sent if name not in self.publishers)]
 
     def wants(self, *subjects: str) -> bool:
-        """Whether a message with one of these subjects is shown."""
+        """Return whether none of a message's subjects is hidden, and one matches the filters (if any)."""
         if any(self.hides(s) for s in subjects):
             return False
         return not self.of or any(matches(o, s) for o in self.of for s in subjects)
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """The state before anything happened; `of` = subjects or patterns of the messages to show."""
+    """Return an empty state. `of` holds the subjects or patterns to show; empty means all."""
     return State(of=of)
 
 
 def by_name(s: Subscription) -> tuple[str, str, str, int]:
-    """The order of subscriptions in every list."""
+    """Return the key that sorts subscriptions by client, subject, queue and sid."""
     return (s.client, s.subject, s.queue, s.sid)
 
 
 def is_delivery(hop: Hop) -> bool:
-    """Whether a step of a trace put the message into a client's hands."""
+    """Return whether a trace step is a successful delivery to a client rather than to another server."""
     return hop.step == "egress" and hop.via not in LINKS and not hop.error
 
 
 def branch_of(state: State, step: Hop) -> tuple[str, str]:
-    """Source and destination, as configured, that a mapping step took; its own subjects if none fits."""
+    """Return the configured (source, destination) that a mapping step took; its own subjects if none fits."""
     rules = state.rules_at.get(step.place, {})
-    found = [
+    candidates = [
         (source, to)
         for source in rules
         if matches(source, step.subject)
         for to, _ in with_rest(rules[source])
         if fills(to, step.to)
     ]
-    # The trace does not name the rule: of several that fit, the most literal.
+    # The trace does not name the mapping, so choose the most literal match.
     return max(
-        found,
-        key=lambda one: (one[0] == step.subject, one[1] == step.to, -one[0].count("*"), len(one[0])),
+        candidates,
+        key=lambda pair: (pair[0] == step.subject, pair[1] == step.to, -pair[0].count("*"), len(pair[0])),
         default=(step.subject, step.to),
     )
 
 
 def with_rest(destinations: list[tuple[str, int]]) -> list[tuple[str, int]]:
-    """The destinations, and "" for what they lose; a rest that stays is one of them in a server's report."""
+    """Return the destinations, plus ("", percent) for the dropped remainder if weights sum to under 100.
+
+    A remainder that keeps its subject is already a destination in the server's report.
+    """
     left = 100 - sum(weight for _, weight in destinations)
     return [*destinations, ("", left)] if destinations and left > 0 else destinations
 
 
 def fills(template: str, subject: str) -> bool:
-    """Whether `subject` can come from the destination `template` of a mapping."""
+    """Return whether the mapping destination `template` can produce `subject`."""
     pattern = []
     for token in tokens(template):
         if token == ">" or re.match(r"\{\{\s*(split|slice)", token, re.IGNORECASE):

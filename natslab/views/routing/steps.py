@@ -1,4 +1,4 @@
-"""The steps of a trace: words, and a dot each."""
+"""The steps of a message trace, each drawn as a dot with a label."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ ARROWS = {"route": "⇒", "gateway": "⇝", "leafnode": "⤳"}
 
 @dataclass
 class Step:
-    """One step of the trace as it is drawn."""
+    """One trace step, prepared for drawing: its style, label and time."""
 
     key: str
     look: str  # flight stored dead none
@@ -30,7 +30,7 @@ class Step:
 
 
 def step_of(message: Message, i: int, hop: Hop) -> Step:
-    """The `i`-th step of a trace."""
+    """Return the drawable Step for `hop`, which is hop number `i` of the message's trace."""
     step = Step(f"hop/{message.id}/{i}", "flight", hop.step, "", hop.t)
     if hop.step == "in":
         step.detail = f"from {hop.client or message.publisher}"
@@ -60,11 +60,12 @@ def step_of(message: Message, i: int, hop: Hop) -> Step:
 
 
 def steps_of(message: Message) -> list[Step]:
-    """Every step of a trace, in the server's order."""
+    """Return a Step for every hop of the message's trace, in the server's order."""
     return [step_of(message, i, hop) for i, hop in enumerate(message.hops)]
 
 
 def _short_change(before: str, after: str) -> str:
+    """Return a subject change as "old ⇒ new" for a single changed token, else as "⇒ new.subject"."""
     a, b = tokens(before), tokens(after)
     if len(a) == len(b):
         changed = [(x, y) for x, y in zip(a, b, strict=True) if x != y]
@@ -74,6 +75,7 @@ def _short_change(before: str, after: str) -> str:
 
 
 def _micro(seconds: float, first: bool) -> str:
+    """Return a time offset such as "+120 µs" or "+15 ms", or "0 µs" for the `first` step."""
     us = max(0, round(seconds * 1e6))
     if first:
         return "0 µs"
@@ -81,7 +83,10 @@ def _micro(seconds: float, first: bool) -> str:
 
 
 def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: float) -> Group:
-    """One step at its place; its words may go on to `end`, if there is one."""
+    """Return the mark of a step at (x, y): dot, label, and time since tape time `first`.
+
+    The label must fit into `pitch` pixels, or may run up to x = `end` if that is not 0.
+    """
     pen = Pen(step.key)
     if step.look == "stored":
         pen.rect("dot", -7, -7, 14, 14, "fill stored halo", 3)
@@ -91,10 +96,10 @@ def draw_step(step: Step, x: float, y: float, pitch: float, first: float, end: f
         pen.circle("dot", 0, 0, 5, "edge ink3 base-ground", 1.5)
     else:
         pen.circle("dot", 0, 0, 5.5, "fill flight halo")
-    room = end - x - 10 if end else pitch - (12 if pitch > 100 else 4)
-    word = fit(step.word, room if not step.detail else room * 0.75, "t12 w6", 3)
-    runs: list[Run] = [(word, "t12 w6")]
-    left = room - text_width(word, "t12 w6") - 8
+    max_width = end - x - 10 if end else pitch - (12 if pitch > 100 else 4)
+    text = fit(step.word, max_width if not step.detail else max_width * 0.75, "t12 w6", 3)
+    runs: list[Run] = [(text, "t12 w6")]
+    left = max_width - text_width(text, "t12 w6") - 8
     if step.detail and left > 24:
         runs.append((" " + fit(step.detail, left, "t12", 3), "t12 ink2"))
     pen.label("word", -5, 22, runs)

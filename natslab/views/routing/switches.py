@@ -1,4 +1,4 @@
-"""The mappings under the routing tree: a switch with a branch for each weight, or tokens that move."""
+"""Draw the subject mappings under the routing tree: as a weighted switch, or as moving tokens."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from natslab.views.routing.rules import Branch, Rule, configured
 from natslab.views.routing.state import State
 
 PITCH = 40.0  # from branch to branch
-BRANCHES = 6  # that are drawn of one mapping
-TOKEN = 56.0  # the least room for one
+BRANCHES = 6  # drawn per mapping
+TOKEN = 56.0  # pixels
 
 
 class Columns(NamedTuple):
-    """Where things begin, from left to right."""
+    """The x coordinates of a mapping row's elements, from left to right."""
 
     box: float
     weight: float
@@ -40,7 +40,7 @@ SLIM = Columns(24, 68, 130, 300, 314, 400, 456)
 
 
 def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark], float]:
-    """The marks of these mappings below `top`, and where they end."""
+    """Return the marks of these mappings drawn below y = `top`, and the y at which they end."""
     if not rules:
         return [], top
     at = FULL if state.width == WIDTH else SLIM
@@ -62,35 +62,35 @@ def switches_of(state: State, rules: list[Rule], top: float) -> tuple[list[Mark]
         if at is FULL:
             pen.label("source", 24, entry - 2, rule.source, "t12 mono w6", room=at.box - 34)
             pen.label("total", 24, entry + 14, f"{amount(rule.total)} traced", "t11 ink3")
-        ways = "; ".join(f"{plain(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES])
-        heads.add(pen.group(f"The mapping of {plain(rule.source)}. {ways}.", y=y))
+        shares = "; ".join(f"{plain(b.to) or 'lost'}: {rule.share(b)}" for b in rule.branches[:BRANCHES])
+        heads.add(pen.group(f"The mapping of {plain(rule.source)}. {shares}.", y=y))
         y += height + 12
-    if more := len(configured(state)) - len(rules):
-        heads.label("more", at.box + 12, y + 6, f"and {count_of(more, 'more mapping')}", "t11 ink3")
+    if hidden := len(configured(state)) - len(rules):
+        heads.label("more", at.box + 12, y + 6, f"and {count_of(hidden, 'more mapping')}", "t11 ink3")
         y += 20
     floor = rect("rules/box", at.box, top, at.out - at.box, y - top, "edge hair base-floor", 12)
     return [floor, *heads.marks], y
 
 
 def _look(branch: Branch) -> tuple[str, float]:
-    """Colour and width of a branch's way."""
+    """Return the colour class and stroke width of a branch's path; thin and grey if unused."""
     return ("flight" if branch.to else "dead", 3) if branch.seen else ("line", 1)
 
 
 def _short(destination: str) -> str:
-    """With `$1`, the server's other spelling of `{{wildcard(1)}}`."""
+    """Return a destination with each `{{wildcard(n)}}` replaced by the server's short form `$n`."""
     return re.sub(r"\{\{\s*wildcard\s*\((\d+)\)\s*\}\}", r"$\1", destination)
 
 
 def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
-    """A branch for each destination; gives back where messages come in, and the height."""
+    """Draw a mapping with `pen` as one branch per destination; return (y of its entry, its height)."""
     branches = rule.branches
     if len(branches) > BRANCHES:
         branches = [*branches[: BRANCHES - 1], branches[-1]]  # the last may be what is lost
     height = PITCH * len(branches)
-    entry, fork, wide = height / 2, (at.box + at.weight) / 2, at.out - at.pill - 16
-    # Their ways begin as one: what was taken lies on top.
-    for i, branch in sorted(enumerate(branches), key=lambda one: (one[1].seen > 0, bool(one[1].to))):
+    entry, fork, pill_width = height / 2, (at.box + at.weight) / 2, at.out - at.pill - 16
+    # The paths overlap at first, so draw the used ones last.
+    for i, branch in sorted(enumerate(branches), key=lambda pair: (pair[1].seen > 0, bool(pair[1].to))):
         y, (colour, width) = PITCH * (i + 0.5), _look(branch)
         points = [(at.box, entry), (fork, entry), (fork, y), (at.out if branch.to else at.pill, y)]
         pen.path(f"{i}/way", points_path(straight(points)), f"way edge {colour}", width)
@@ -99,25 +99,27 @@ def _switch(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float]:
         weight = (f"{branch.weight} %", "t12 w6 middle") if branch.to else ("the rest", "t11 ink2 middle")
         pen.label(f"{i}/weight", at.weight + 25, y + 4, [weight])
         if branch.to:
-            pen.rect(f"{i}/pill", at.pill, y - 13, wide, 26, f"edge {colour} base-ground", 7, width=1.5)
+            pen.rect(f"{i}/pill", at.pill, y - 13, pill_width, 26, f"edge {colour} base-ground", 7, width=1.5)
             to = _short(branch.to)
-            pen.label(f"{i}/to", at.pill + 10, y + 4, changed(to, rule.source, wide - 20, "t12 mono", "w6"))
+            pen.label(
+                f"{i}/to", at.pill + 10, y + 4, changed(to, rule.source, pill_width - 20, "t12 mono", "w6")
+            )
         else:
             pen.add(*glyphs.message(f"{pen.key}/{i}/lost", "terminated", at.pill + 12, y, 8))
-            words = [("lost", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
-            pen.label(f"{i}/to", at.pill + 28, y + 4, words)
+            runs = [("lost", "t12 w6"), (f" {branch.weight} %", "t12 ink2")]
+            pen.label(f"{i}/to", at.pill + 28, y + 4, runs)
         _bar(pen, str(i), rule, branch, at, y)
     if rule.weighted:
         pen.circle("switch", fork, entry, 7, "edge ink2 base-ground", 1.5)
         pen.path("switch/sign", placed("M2.5 -3L-3 0L2.5 3", fork, entry), "edge ink round none", 1.5)
-    if more := len(rule.branches) - len(branches):
-        pen.label("more", at.pill + 10, height + 10, f"and {more} more", "t11 ink3")
+    if hidden := len(rule.branches) - len(branches):
+        pen.label("more", at.pill + 10, height + 10, f"and {hidden} more", "t11 ink3")
         height += 14
     return entry, height
 
 
 def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) -> None:
-    """What a destination got, on the band of what chance allows."""
+    """Draw a branch's message count with `pen` as a bar, over its expected range if the rule is weighted."""
     if branch.to:
         pen.add(glyphs.port(f"{pen.key}/{key}/out", at.out, y, branch.seen > 0))
     scale = (at.bar_end - at.bar) / max(1, rule.total)
@@ -127,8 +129,8 @@ def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) 
         pen.rect(f"{key}/band", at.bar + scale * low, y - 15.5, scale * (high - low), 31, "panel2 fill", 4)
         pen.path(f"{key}/mean", placed("M0 -15.5V15.5", at.bar + scale * mean, y), "edge ink3")
         if at is FULL:
-            words = f"{mean:.0f} ± {spread:.0f}"
-            pen.label(f"{key}/expected", at.right - 56, y + 4, words, "t11 ink3 num end")
+            text = f"{mean:.0f} ± {spread:.0f}"
+            pen.label(f"{key}/expected", at.right - 56, y + 4, text, "t11 ink3 num end")
     if branch.seen:
         pen.rect(f"{key}/bar", at.bar, y - 8, max(2, scale * branch.seen), 16, f"fill {_look(branch)[0]}", 3)
     size = "t16" if rule.total < 10_000 else "t11"
@@ -136,8 +138,8 @@ def _bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: float) 
 
 
 def _origins(source: list[str], token: str) -> list[int]:
-    """The tokens of the source from which one of the destination is made."""
-    stars = [i for i, one in enumerate(source) if one == "*"]
+    """Return the indices of the `source` tokens from which a destination token is computed; [] if none."""
+    stars = [i for i, part in enumerate(source) if part == "*"]
     numbers = [int(n) for n in re.findall(r"\d+", token)]
     if token == ">":
         return [len(source) - 1]
@@ -149,7 +151,10 @@ def _origins(source: list[str], token: str) -> list[int]:
 
 
 def _filled(pattern: list[str], subject: str) -> list[str]:
-    """What a subject has for each token of a pattern; the pattern's own where that cannot be told."""
+    """Return the part of `subject` for each pattern token, or the pattern itself if they do not align.
+
+    In the latter case, mapping functions are shown as "…".
+    """
     parts = subject.split(".", len(pattern) - 1 if pattern[-1] == ">" else -1)
     if subject and len(parts) == len(pattern) and not re.search("(?i){ *(split|slice)", ".".join(pattern)):
         return parts
@@ -157,34 +162,37 @@ def _filled(pattern: list[str], subject: str) -> list[str]:
 
 
 def _tokens(pen: Pen, rule: Rule, at: Columns) -> tuple[float, float] | None:
-    """As `_switch`, of one destination that is made of the source's wildcards; None of any other."""
+    """Draw with `pen` how a mapping rearranges wildcard tokens; return (y of its entry, its height).
+
+    Draw nothing and return None if the mapping is weighted, moves no token, or does not fit.
+    """
     branch = rule.branches[0]
     source, to = tokens(rule.source), tokens(branch.to)
     moves = [(a, b) for b, token in enumerate(to) for a in _origins(source, token)]
     pitch = min(112, (at.out - at.box - 20) / max(len(source), len(to)))
     if rule.weighted or not moves or pitch < TOKEN:
         return None
-    first, high, low = at.box + 10 + pitch / 2, 20, 98
+    first, top_y, bottom_y = at.box + 10 + pitch / 2, 20, 98
     colour, width = _look(branch)
-    ends = f"M{px(at.box)} {high}H{px(first)}M{px(first + pitch * (len(to) - 1))} {low}H{px(at.out)}"
+    ends = f"M{px(at.box)} {top_y}H{px(first)}M{px(first + pitch * (len(to) - 1))} {bottom_y}H{px(at.out)}"
     pen.path("way", ends, f"way edge {colour}", width)
     for a, b in moves:
         x0, x1 = px(first + pitch * a), px(first + pitch * b)
-        d = f"M{x0} {high + 13}C{x0} {high + 36} {x1} {low - 36} {x1} {low - 13}"
+        d = f"M{x0} {top_y + 13}C{x0} {top_y + 36} {x1} {bottom_y - 36} {x1} {bottom_y - 13}"
         pen.path(f"move/{a}/{b}/halo", d, "edge floor none", 6)
         pen.path(f"move/{a}/{b}", d, f"way edge {colour}", min(width, 2))
     before, after = (rule.last.subject, rule.last.to) if rule.last else ("", "")
-    for y, words in (high, _filled(source, before)), (low, _filled(to, after)):
-        for i, word in enumerate(words):
-            x, wide = first + pitch * i, pitch - 14
-            look = f"edge {colour} base-ground"
-            pen.rect(f"{y}/{i}/pill", x - wide / 2, y - 13, wide, 26, look, 7, width=1.5)
-            pen.label(f"{y}/{i}/word", x, y + 4, word, "t12 mono middle", room=wide - 6)
+    for y, parts in (top_y, _filled(source, before)), (bottom_y, _filled(to, after)):
+        for i, part in enumerate(parts):
+            x, pill_width = first + pitch * i, pitch - 14
+            classes = f"edge {colour} base-ground"
+            pen.rect(f"{y}/{i}/pill", x - pill_width / 2, y - 13, pill_width, 26, classes, 7, width=1.5)
+            pen.label(f"{y}/{i}/word", x, y + 4, part, "t12 mono middle", room=pill_width - 6)
             if i:
                 pen.circle(f"{y}/{i}/dot", x - pitch / 2, y + 3, 1.3, "fill ink3")
     for i, token in enumerate(to):
         if token.startswith(("{{", "$", ">")):
             x, name = first + pitch * i, (token if pitch > 76 else _short(token)).strip("{ }")
-            pen.label(f"by/{i}", x, low + 28, name, "t11 ink3 middle", room=pitch - 4)
-    _bar(pen, "0", rule, branch, at, low)
-    return high, low + 32
+            pen.label(f"by/{i}", x, bottom_y + 28, name, "t11 ink3 middle", room=pitch - 4)
+    _bar(pen, "0", rule, branch, at, bottom_y)
+    return top_y, bottom_y + 32

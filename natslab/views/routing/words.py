@@ -1,4 +1,4 @@
-"""The routing view in words: the sentence, the note under it, and the table."""
+"""The routing view as text: the headline, the note under it, and the table."""
 
 from __future__ import annotations
 
@@ -14,64 +14,66 @@ from natslab.views.routing.rules import rules_of
 from natslab.views.routing.state import GAP, LINKS, RECENT, Burst, Message, State, by_name
 from natslab.views.routing.verdicts import Run, Shown, shown_of
 
-TABLE = 50  # subscriptions in a row of their own in the table
+TABLE = 50  # subscriptions that get their own table row
 
 
 def _names(shown: Shown) -> list[str]:
-    """Who got it, in words: plain subscribers, then the chosen members of queue groups."""
+    """Return a phrase for each receiver: plain subscribers first, then the chosen queue members."""
     got = [v for v in shown.verdicts if v.got]
-    out = []
+    phrases = []
     for name, n in sorted(Counter(v.sub.client for v in got if not v.sub.queue).items()):
-        out.append(name if n == 1 else f"{name} twice" if n == 2 else f"{name} several times")
+        phrases.append(name if n == 1 else f"{name} twice" if n == 2 else f"{name} several times")
     for v in sorted((v for v in got if v.sub.queue), key=lambda v: (v.sub.queue, v.sub.client)):
         queue, name = v.sub.queue, v.sub.client
         if queue.isalpha() and queue.endswith("s") and not queue.endswith("ss"):
-            out.append(f"one {queue[:-1]}, {name}")
+            phrases.append(f"one {queue[:-1]}, {name}")
         else:
-            out.append(f"{name} of {queue}")
-    return [plain(n) if len(n) <= 40 else fit(n, 300, "t16") for n in out]
+            phrases.append(f"{name} of {queue}")
+    return [plain(n) if len(n) <= 40 else fit(n, 300, "t16") for n in phrases]
 
 
 def sentence_of(state: State, shown: Shown) -> list[Run]:
-    """What happened, in one line that fits."""
+    """Return the headline as text runs that fit one line: what happened to the shown message or burst."""
     if not state.servers and not state.subs and not state.published:
         return [("There is no server yet.", "")]
     if shown.message is None and shown.burst is None:
         n = len(shown.verdicts)
         about = f" to {fit(listed(list(state.of)), 240, 't16')}" if state.of else ""
-        others = [short_name(name, 24) for name in state.sent]
-        who = listed([*others[:2], "others"] if len(others) > 3 else others)
-        if not n and others:
+        external = [short_name(name, 24) for name in state.sent]
+        senders = listed([*external[:2], "others"] if len(external) > 3 else external)
+        if not n and external:
             if about:
                 return [(f"Nobody subscribes yet, and no client of this lab published{about}.", "")]
-            return [(f"{who} sent messages, and nobody subscribes yet.", "")]
+            return [(f"{senders} sent messages, and nobody subscribes yet.", "")]
         if not n:
             return [(f"Nobody subscribes yet, and nothing was published{about}.", "")]
-        came = sum(v.sub.received for v in shown.verdicts)
-        if came and not state.published:
+        received = sum(v.sub.received for v in shown.verdicts)
+        if received and not state.published:
             # Of two subscriptions, both may have got the same message.
             several = sum(v.sub.received > 0 for v in shown.verdicts) > 1
-            what = f"{count_of(came, 'copy', 'copies')} of messages" if several else count_of(came, "message")
+            quantity = (
+                f"{count_of(received, 'copy', 'copies')} of messages"
+                if several
+                else count_of(received, "message")
+            )
             if state.now - state.rush <= GAP:
-                # Receivers tell at once, a publisher of the lab when it has sent all.
-                return [(f"{what} came, and no client of this lab said yet that it sent them.", "")]
-            return [(f"{what} came from clients this lab does not see.", "")]
+                # Receivers report at once, but a lab publisher only when it is done.
+                return [(f"{quantity} came, and no client of this lab said yet that it sent them.", "")]
+            return [(f"{quantity} came from clients this lab does not see.", "")]
         waits = "subscription waits" if n == 1 else "subscriptions wait"
-        if others:
+        if external:
             return [(f"No client of this lab published{about} yet: {amount(n)} {waits}.", "")]
         return [(f"Nothing was published{about} yet: {amount(n)} {waits}.", "")]
     if shown.burst is not None:
         burst = shown.burst
         if burst.count == 1:
             return _reached(shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
-        words = [(f"{count_of(burst.count, 'message')} to ", "")]
+        runs = [(f"{count_of(burst.count, 'message')} to ", "")]
         if len(burst.subjects) == 1:
-            words.append((fit(shown.subject, 330, "t15 mono"), "mono"))
+            runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
         else:
-            words.append(
-                (f"{len(burst.subjects)}{'+' if len(burst.subjects) >= RECENT else ''} subjects", "")
-            )
-        return [*words, (", counted, not drawn singly.", "")]
+            runs.append((f"{len(burst.subjects)}{'+' if len(burst.subjects) >= RECENT else ''} subjects", ""))
+        return [*runs, (", counted, not drawn singly.", "")]
     message = shown.message
     assert message is not None
     routed = message.outcome not in ("refused", "lost")
@@ -87,6 +89,7 @@ def sentence_of(state: State, shown: Shown) -> list[Run]:
 
 
 def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
+    """Return headline runs that say how many subscriptions the subject reached, and which."""
     if not shown.there:
         return [subject, (f" {verb} nobody: there is no subscription.", "")]
     unknown = shown.unknown
@@ -101,27 +104,27 @@ def _reached(shown: Shown, subject: Run, verb: str) -> list[Run]:
                 (f" {'would' if verb.startswith('would') else 'did'} not reach the only subscription.", ""),
             ]
         return [subject, (f" {verb} none of {count_of(shown.there, 'subscription')}.", "")]
-    least = "at least " if unknown else ""
-    head = f" {verb} {least}{amount(shown.reached)} of {count_of(shown.there, 'subscription')}: "
-    room = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
+    qualifier = "at least " if unknown else ""
+    head = f" {verb} {qualifier}{amount(shown.reached)} of {count_of(shown.there, 'subscription')}: "
+    available = 846 - text_width(*subject[:1], "t15 mono") - text_width(head, "t16")
     names = _names(shown)
     kept = len(names)
-    while kept > 1 and text_width(_some(names, kept), "t16") > room:
+    while kept > 1 and text_width(_some(names, kept), "t16") > available:
         kept -= 1
     tail = _some(names, kept)
-    return [subject, (f"{head}{fit(tail, room, 't16')}.", "")]
+    return [subject, (f"{head}{fit(tail, available, 't16')}.", "")]
 
 
 def _some(names: list[str], kept: int) -> str:
-    """The first of some names, and how many more there are."""
-    more = len(names) - kept
-    if not more:
+    """Return the first `kept` names as a list in prose, ending in e.g. "three more" if there are others."""
+    omitted = len(names) - kept
+    if not omitted:
         return listed(names)
-    return listed([*names[:kept], f"{in_words(more)} more" if more <= 12 else "others"])
+    return listed([*names[:kept], f"{in_words(omitted)} more" if omitted <= 12 else "others"])
 
 
 def note_of(state: State, shown: Shown) -> list[Run]:
-    """The second line: what happened on the way, in pieces as long as they fit."""
+    """Return the note under the headline as text runs: as many explanatory sentences as fit one line."""
     pieces: list[list[Run]] = []
     message = shown.message
     down = [
@@ -132,7 +135,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
     if not state.servers and not state.subs and not state.published:
         pieces.append([("Start one: ", ""), ("%natslab up", "mono")])
     elif message is None and shown.burst is None:
-        what = "one" if not shown.verdicts else "a message"
+        noun = "one" if not shown.verdicts else "a message"
         if state.sent:
             pieces.append([("What others than this lab's clients send, their server only counts.", "")])
         else:
@@ -140,7 +143,7 @@ def note_of(state: State, shown: Shown) -> list[Run]:
                 [("This picture follows each message from its publisher to whoever subscribed.", "")]
             )
         subject = plain(example(state.of[0])) if state.of else "orders.new"
-        pieces.append([(f"Publish {what}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
+        pieces.append([(f"Publish {noun}: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.burst is not None:
         stored = _stored(shown.burst)
         if shown.burst.bulk:
@@ -155,46 +158,47 @@ def note_of(state: State, shown: Shown) -> list[Run]:
             it = "it" if shown.burst.count == 1 else "all"
             pieces.append([(f"{plain(stream)} did not store {it}: {plain(error)}.", "")])
         if not shown.reached and not shown.burst.streams and not shown.unknown:
-            takes = sorted(
+            capturing = sorted(
                 name
-                for name, one in state.streams.items()
-                if any(matches(p, subject) for p in one.subjects for subject in shown.burst.subjects)
+                for name, info in state.streams.items()
+                if any(matches(p, subject) for p in info.subjects for subject in shown.burst.subjects)
             )
-            some = f"{listed([short_name(name, 24) for name in takes[:3]])} stored none of it yet."
+            text = f"{listed([short_name(name, 24) for name in capturing[:3]])} stored none of it yet."
             pieces.append([("No client received any of it.", "")])
-            if takes and not shown.burst.refused:
-                pieces.insert(0, [(f"A stream takes it: {some}", "")])
+            if capturing and not shown.burst.refused:
+                pieces.insert(0, [(f"A stream takes it: {text}", "")])
         if shown.unknown:
-            who = [plain(name) for name in shown.unknown]
-            some = listed(who) if len(who) < 4 else "clients that are not the lab's"
+            clients = [plain(name) for name in shown.unknown]
+            text = listed(clients) if len(clients) < 4 else "clients that are not the lab's"
             it = "it" if shown.burst.count == 1 else "any"
-            pieces.insert(0, [(f"It is not known whether {some} got {it}.", "")])
+            pieces.insert(0, [(f"It is not known whether {text} got {it}.", "")])
     elif message is not None:
         pieces += _story(state, shown, message)
-    out: list[Run] = []
-    room = 852.0
+    runs: list[Run] = []
+    available = 852.0
     for piece in pieces:
-        run = ([(" ", "")] if out else []) + piece
+        run = ([(" ", "")] if runs else []) + piece
         need = sum(text_width(t, "t12 mono" if "mono" in c else "t13") for t, c in run)
-        if need <= room:
-            out += run
-            room -= need
-        elif not out:
-            out = [(fit("".join(t for t, _ in piece), room, "t13"), "")]
-            room = 0
-    return out
+        if need <= available:
+            runs += run
+            available -= need
+        elif not runs:
+            runs = [(fit("".join(t for t, _ in piece), available, "t13"), "")]
+            available = 0
+    return runs
 
 
 def _stored(burst: Burst) -> str:
-    """Which streams took the messages, and how many where it was not all."""
+    """Return which streams stored the burst, with counts if not all of it was stored; "" if none did."""
     stored = burst.stored
     if sum(stored.values()) >= burst.count:
         return f"Stored in {plain(listed(list(stored)))}"
-    some = listed([f"{name} stored {amount(n)}" for name, n in stored.items()])
-    return f"{plain(some)} of {amount(burst.count)}" if stored else ""
+    counts = listed([f"{name} stored {amount(n)}" for name, n in stored.items()])
+    return f"{plain(counts)} of {amount(burst.count)}" if stored else ""
 
 
 def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
+    """Return the note's candidate sentences on a traced message as lists of runs, most important first."""
     pieces: list[list[Run]] = []
     stored = [plain(s) for s in message.captured]
     copy = f"a copy is stored in {listed(stored)}" if stored else ""
@@ -210,17 +214,17 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
             [("Nothing told the publisher.", "")],
         ]
     if shown.differs:
-        who = sorted({plain(v.sub.client) for v in shown.differs})
-        pieces.append([(f"Δ The server's trace and the matcher differ: {listed(who[:4])}.", "")])
+        clients = sorted({plain(v.sub.client) for v in shown.differs})
+        pieces.append([(f"Δ The server's trace and the matcher differ: {listed(clients[:4])}.", "")])
     if message.dry:
         pieces.append([("A dry run: nothing was delivered or stored.", "")])
-    apart = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
-    if apart is not None:
-        client, account = short_name(apart.sub.client, 24), short_name(apart.account, 24)
+    isolated = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
+    if isolated is not None:
+        client, account = short_name(isolated.sub.client, 24), short_name(isolated.account, 24)
         pieces.append([(f"{client} listens in account {account}, and the message stayed in its own.", "")])
-    way = way_of(state, shown, message)
-    if way:
-        pieces.append([(way, "")])
+    route = way_of(state, shown, message)
+    if route:
+        pieces.append([(route, "")])
     if message.mapped_to:
         piece = [("It was published as ", ""), (fit(message.published_as, 240, "t12 mono"), "mono")]
         pieces.append([*piece, (f", mapped on the way in{', and ' + copy if copy else ''}.", "")])
@@ -229,7 +233,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
         if copy:
             if not message.mapped_to:
                 pieces.append([(f"Nobody was listening, but {copy}.", "")])
-        elif message.dry or apart is not None:
+        elif message.dry or isolated is not None:
             pass
         elif state.foreign:  # a trace does not say whether it was a request
             pieces.append([("Its trace names no receiver.", "")])
@@ -250,7 +254,7 @@ def _story(state: State, shown: Shown, message: Message) -> list[list[Run]]:
 
 
 def way_of(state: State, shown: Shown, message: Message) -> str:
-    """Which servers the message went through, and by what; "" where there is only one."""
+    """Return a sentence on which servers and links the message passed through; "" with only one server."""
     if len(state.servers) < 2 or not message.hops:
         return ""
     first = message.hops[0].place
@@ -262,22 +266,22 @@ def way_of(state: State, shown: Shown, message: Message) -> str:
         return f"{start} and stayed there{end if missed else ': no other server asks for it.'}"
     parts: list[str] = []
     for place in dict.fromkeys(h.place for h in onward):
-        by = []
+        legs = []
         for via in dict.fromkeys(h.via for h in onward if h.place == place):
-            found = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural)
-            names = [short_name(name, 24) for name in found]
-            more = [f"{len(names) - 4} more"] if len(names) > 4 else []
-            by.append(f"by {via} to {listed([*names[:4], *more])}")
+            targets = sorted((h.client for h in onward if h.place == place and h.via == via), key=natural)
+            names = [short_name(name, 24) for name in targets]
+            extra = [f"{len(names) - 4} more"] if len(names) > 4 else []
+            legs.append(f"by {via} to {listed([*names[:4], *extra])}")
         begin = " and went " if place == first else f"; from {short_name(place, 24)} "
-        parts.append(f"{begin}{listed(by)}")
-    whole = f"{start}{''.join(parts)}{end}"
-    if text_width(whole, "t13") > 852:
+        parts.append(f"{begin}{listed(legs)}")
+    sentence = f"{start}{''.join(parts)}{end}"
+    if text_width(sentence, "t13") > 852:
         return f"{start} and went on to {count_of(len(onward), 'server')}{end}"
-    return whole
+    return sentence
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Who got the message, and what happened to it on the way."""
+    """Return the headline (who got the shown message) and the note (what happened on its path)."""
     if state.foreign and not state.messages:
         return chart_of(state).words
     shown = shown_of(state)
@@ -285,12 +289,15 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def table(state: State) -> Table:
-    """One row for each subscription, one for the message, and one for each destination of a mapping."""
+    """Return the table: a row per subscription, one for the message, and one per mapping destination.
+
+    For an attached NATS the servers' counters are appended, or are the whole table if nothing was traced.
+    """
     if state.foreign and not state.messages:
         return chart_of(state).table()
     shown = shown_of(state)
     plan = plan_of(state, shown)
-    known = bool(shown.message or shown.burst)
+    has_message = bool(shown.message or shown.burst)
     rows, keys = [], []
     ordered = sorted(shown.verdicts, key=lambda v: by_name(v.sub))
     for v in ordered[:TABLE]:
@@ -299,7 +306,7 @@ def table(state: State) -> Table:
                 v.sub.client,
                 v.sub.subject,
                 v.sub.queue,
-                v.word if known else "",
+                v.word if has_message else "",
                 amount(v.sub.received),
                 v.reason,
             ]
@@ -307,33 +314,35 @@ def table(state: State) -> Table:
         keys.append(plan.keys[v.sub.key])
     rest = ordered[TABLE:]
     if rest:
-        some = f"{amount(sum(v.got for v in rest))} of {amount(len(rest))}" if known else ""
+        share = f"{amount(sum(v.got for v in rest))} of {amount(len(rest))}" if has_message else ""
         rows.append(
-            [f"{amount(len(rest))} more", "", "", some, amount(sum(v.sub.received for v in rest)), ""]
+            [f"{amount(len(rest))} more", "", "", share, amount(sum(v.sub.received for v in rest)), ""]
         )
         keys.append(plan.keys[rest[0].sub.key])
     note = "".join(t for t, _ in note_of(state, shown))
-    least = "at least " if shown.unknown else ""
-    reached = f"{least}{amount(shown.reached)} of {amount(shown.there)}" if rows else ""
+    qualifier = "at least " if shown.unknown else ""
+    reached = f"{qualifier}{amount(shown.reached)} of {amount(shown.there)}" if rows else ""
     if shown.unknown and not shown.reached:
         reached = "not known"
-    if not known and not state.published and any(v.sub.received for v in shown.verdicts):
-        reached = ""  # there is no message that could be looked at
+    if not has_message and not state.published and any(v.sub.received for v in shown.verdicts):
+        reached = ""  # there is no message to inspect
     if shown.burst is not None:
         subjects = count_of(len(shown.burst.subjects), "subject")
         note = f"{count_of(shown.burst.count, 'message')} to {subjects}. {note}"
-    if rows or known:
+    if rows or has_message:
         total = amount(sum(v.sub.received for v in shown.verdicts))
         subject = shown.subject or (shown.message.published_as if shown.message else "")
-        rows.append(["all", subject, "", reached, total, note if known else ""])
+        rows.append(["all", subject, "", reached, total, note if has_message else ""])
         keys.append(shown.key)
     for rule in rules_of(state, shown.message):
         for branch in rule.branches:
-            way = f"{rule.source} ⇒ {branch.to or 'lost'}"
-            rows.append(["(mapping)", way, "", "", amount(branch.seen), rule.share(branch)])
+            mapping = f"{rule.source} ⇒ {branch.to or 'lost'}"
+            rows.append(["(mapping)", mapping, "", "", amount(branch.seen), rule.share(branch)])
             keys.append(rule.key)
     if state.foreign:
         counted = chart_of(state).table()
-        rows += [[who, what, "", "", total, f"{rate} a second"] for what, who, rate, total in counted.rows]
+        rows += [
+            [detail, name, "", "", total, f"{rate} a second"] for name, detail, rate, total in counted.rows
+        ]
         keys += counted.keys
     return Table(["subscription", "subject", "queue", "matched", "received", "why"], rows, keys)
