@@ -1,23 +1,23 @@
-"""Requests: who asked whom, what came back, and what did not.
+"""The requests view: a sequence diagram of who sent each request, and what did or did not come back.
 
-A sequence diagram. A request is a publish with an inbox as reply subject and a time to wait; an
-answer is a publish to that inbox. Three ways it can end: answered; refused at once, because the
-server itself says that nobody subscribes (status 503); timed out, which says nothing about the work.
+A request is a publish with an inbox as its reply subject and a timeout; a reply is a publish to that
+inbox. It ends in one of three ways: answered; refused at once, because the server reports that there is
+no subscriber (status 503); or timed out, which says nothing about whether the work was done.
 
 For lessons:
 
-    state.requests          the newest 50, oldest first; of each:
+    state.requests          the newest 50, oldest first; each has:
         .id .subject .requester
         .outcome            "answered" | "error" | "no responders" | "timeout" | "waiting" | "abandoned"
         .responders         labels of the clients that the server sent it to
-        .by                 who gave the first answer, "" if nobody did
-        .answers            replies that the requester took
-        .late, .discarded   replies that came after the deadline; after it had what it wanted
+        .by                 the client whose reply came first, "" if none did
+        .answers            replies that the requester accepted
+        .late, .discarded   replies that came after the deadline; after it had enough
         .took               seconds until the outcome
-        .deadline           seconds it would have waited
-    state.outcomes          {"answered": 1, "no responders": 1, "timeout": 1}, of all there ever were
+        .deadline           its timeout in seconds
+    state.outcomes          {"answered": 1, "no responders": 1, "timeout": 1}, over all requests ever
 
-The sentence and the table have no times in them, so that two runs of a lesson compare; the picture has.
+Only the scene shows times. The headline and the table omit them, so that two runs of a lesson are comparable.
 """
 
 from natslab.views.requests.picture import SOURCES, TITLE, draw

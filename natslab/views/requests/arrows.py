@@ -1,4 +1,4 @@
-"""One request in the picture: bars, arrows, signs, and the words beside them."""
+"""Draw one request of the sequence diagram: activity bars, arrows, outcome icons and labels."""
 
 from __future__ import annotations
 
@@ -14,17 +14,19 @@ from natslab.views.requests.words import lasted, time_of
 
 
 class Arrows:
-    """Draws requests between lifelines."""
+    """Draws requests between the lifelines, keeping track of labels so that they do not overlap."""
 
     def __init__(self, lines: Lifelines) -> None:
         self.lines = lines
         self.x = lines.x
-        self.taken: list[Box] = []  # room taken by words beside lifelines
-        self.labels: list[Box] = []  # of the labels on arrows and deadlines
-        self.ways: list[tuple[Point, Point]] = []  # the arrows of the request that is drawn
+        self.taken: list[Box] = []  # boxes of the labels beside lifelines
+        self.labels: list[Box] = []  # boxes of the labels on arrows and deadlines
+        self.ways: list[tuple[Point, Point]] = []  # arrows of the request being drawn
 
     def hop_key(self, band: Band, a: str, b: str) -> str:
-        """On its way out of the server a message is a copy at the one it came to."""
+        """Return the mark key of the arrow from node `a` to `b`: "hop/…" into the server, "msg/…@client" out
+        of it.
+        """
         r = band.request
         kind, _, i = a.partition(" ") if a.startswith(("rep ", "back ")) else ("", "", "")
         name = (r.replies[int(i)].id or f"{r.id}/reply{i}") if kind else r.id
@@ -36,7 +38,7 @@ class Arrows:
         return f"msg/{name}@{r.requester if line == 'requester' else line}"
 
     def band(self, band: Band) -> list[Mark]:
-        """Bars, arrows and labels of one request."""
+        """Return all marks of one request: its bars, deadline, arrows, icons and labels."""
         r, nodes = band.request, band.nodes
         key = f"req/{r.id}"
         x0, xs = self.x(r, "requester"), self.x(r, "server")
@@ -49,15 +51,15 @@ class Arrows:
         ]
         end = last.y if last else max(done, default=0.0)
         end = end or max(node.y for node in nodes.values())
-        waits = f"{short_name(r.requester)} waits" + (f" {time_of(lasted(r))}." if r.ended else ".")
-        under.add(bar(f"{key}/wait", x0, nodes["ask"].y, end, title=waits))
+        wait_title = f"{short_name(r.requester)} waits" + (f" {time_of(lasted(r))}." if r.ended else ".")
+        under.add(bar(f"{key}/wait", x0, nodes["ask"].y, end, title=wait_title))
         if r.outcome == "timeout":
             y = nodes["end"].y + 0.5
             title, right = f"The deadline, {time_of(r.deadline)} after the request.", self.lines.at.end - 24
             over.add(stroke(f"{key}/deadline", (x0 + 10, y), (right, y), "edge ink3 dash", title=title))
-            words = f"deadline: {fit(r.requester, 100, 't12')} gives up"
-            texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, words, "t12 ink2 halo")
-            self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(words, "t12"), y - 4))
+            text = f"deadline: {fit(r.requester, 100, 't12')} gives up"
+            texts.label(f"{key}/deadline/words", x0 + 18, y - 6.5, text, "t12 ink2 halo")
+            self.labels.append((x0 + 18, y - 16, x0 + 18 + text_width(text, "t12"), y - 4))
         ends = [(nodes[a], nodes[b]) for a, b in band.hops]
         self.ways = [((self.x(r, p.line), p.y), (self.x(r, q.line), q.y)) for p, q in ends]
         under.add(*self.work(band, texts))
@@ -65,36 +67,36 @@ class Arrows:
             over.add(*self.hop(band, a, b, texts))
         for name, node in nodes.items():
             if node.line == "server":
-                known = r.server if name == "in" else r.replies[int(name.split()[1])].server
-                guess = "" if known else " inferred"
-                title = "" if known else "≈ The server did not tell when: some time between."
+                traced = r.server if name == "in" else r.replies[int(name.split()[1])].server
+                guess = "" if traced else " inferred"
+                title = "" if traced else "≈ The server did not tell when: some time between."
                 over.circle(f"{key}/{name}", xs, node.y, 3.5, f"fill ink2{guess}", title=title)
         over.add(*self.ends(band, texts))
         return [*under.marks, *over.marks, *texts.marks]
 
     def work(self, band: Band, texts: Pen) -> list[Mark]:
-        """A bar for each responder, from the request to its reply."""
+        """Return a bar per responder, from receiving the request to replying; add their labels to `texts`."""
         r, nodes = band.request, band.nodes
         marks: list[Mark] = []
-        roomy = sum(role == "responder" for role, _ in self.lines.places) <= 3
-        for who, leg in r.legs.items():
-            if who in self.lines.hidden or not leg.got:
+        with_labels = sum(role == "responder" for role, _ in self.lines.places) <= 3
+        for responder, leg in r.legs.items():
+            if responder in self.lines.hidden or not leg.got:
                 continue
-            sent = [(i, x) for i, x in enumerate(r.replies) if x.by == who and f"rep {i}" in nodes]
-            a = nodes[f"got {who}"]
-            x = self.x(r, who)
+            sent = [(i, x) for i, x in enumerate(r.replies) if x.by == responder and f"rep {i}" in nodes]
+            a = nodes[f"got {responder}"]
+            x = self.x(r, responder)
             if not sent and r.outcome == "waiting":
-                b, words = nodes["end"], f"{short_name(who)} works on it."
+                b, title = nodes["end"], f"{short_name(responder)} works on it."
             elif sent:
                 b = nodes[f"rep {sent[0][0]}"]
-                words = f"{short_name(who)} works {time_of(max(0.0, b.t - a.t))}."
+                title = f"{short_name(responder)} works {time_of(max(0.0, b.t - a.t))}."
             else:
-                if roomy:
-                    texts.add(*self.beside(f"req/{r.id}/busy/{who}/words", x, a.y + 4, "no reply"))
+                if with_labels:
+                    texts.add(*self.beside(f"req/{r.id}/busy/{responder}/words", x, a.y + 4, "no reply"))
                 continue
-            key = f"req/{r.id}/busy/{who}"
-            marks.append(bar(key, x, a.y, max(a.y + 5, b.y), title=words))
-            if sent and roomy:
+            key = f"req/{r.id}/busy/{responder}"
+            marks.append(bar(key, x, a.y, max(a.y + 5, b.y), title=title))
+            if sent and with_labels:
                 text = f"works {time_of(max(0.0, b.t - a.t))}"
                 broken = any(a.y < y < b.y for y, _ in band.breaks)
                 y = b.y - 6 if broken else (a.y + b.y) / 2 + 4
@@ -102,20 +104,25 @@ class Arrows:
         return marks
 
     def beside(self, key: str, x: float, y: float, text: str) -> list[Mark]:
-        """Words beside a lifeline, at its right if it can be; none where there is no room."""
+        """Return a label beside the lifeline at `x`, preferably right of it, and reserve its box; [] if none
+        fits.
+        """
         size = text_width(text, "t11")
-        for down in (0, 14, -14, 21):
-            for left, end in ((x + 12, ""), (x - 12 - size, " end")):
-                box = (left, y + down - 9, left + size, y + down + 3)
+        for dy in (0, 14, -14, 21):
+            for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
+                box = (left, y + dy - 9, left + size, y + dy + 3)
                 struck = any(crosses(a, b, box) for a, b in self.ways)
                 if not struck and not hits(box, self.taken) and box[2] <= self.lines.at.end - 20:
                     self.taken.append(box)
-                    at = left + size if end else left
-                    return [label(key, at, y + down, text, f"t11 ink2{end} halo")]
+                    at = left + size if anchor else left
+                    return [label(key, at, y + dy, text, f"t11 ink2{anchor} halo")]
         return []
 
     def hop(self, band: Band, a: str, b: str, texts: Pen) -> list[Mark]:
-        """One arrow, and the word on it."""
+        """Return the arrow from node `a` to node `b`, and add its label to `texts`.
+
+        Of the arrows to responders without a lifeline, only the first is drawn; the others return [].
+        """
         r, (p, q) = band.request, (band.nodes[a], band.nodes[b])
         if q.line in self.lines.hidden and b != next(
             h[1] for h in band.hops if band.nodes[h[1]].line in self.lines.hidden
@@ -130,30 +137,32 @@ class Arrows:
         tip = (to - (to - x) * short / length, q.y - (q.y - y) * short / length)
         key = self.hop_key(band, a, b)
         names = {"requester": r.requester, "server": self.lines.server}
-        who, whom = (short_name(names.get(line, line)) for line in (p.line, q.line))
-        title = f"{who} to {whom}, {time_of(max(0.0, q.t - p.t))}."
-        nearest = max(there for (role, _), there in self.lines.places.items() if role == "requester")
+        sender, receiver = (short_name(names.get(line, line)) for line in (p.line, q.line))
+        title = f"{sender} to {receiver}, {time_of(max(0.0, q.t - p.t))}."
+        nearest = max(line_x for (role, _), line_x in self.lines.places.items() if role == "requester")
         middle = (nearest + self.x(r, "server")) / 2
         if a == "ask":
-            words = fit(r.subject, self.x(r, "server") - nearest - 22, "mono t11")
-            there = self.above((x, y), (to, q.y), middle - text_width(words, "mono t11") / 2)
-            texts.add(*self.arrow_label(key, middle, (there, there + 24), words, "mono t11"))
+            text = fit(r.subject, self.x(r, "server") - nearest - 22, "mono t11")
+            baseline = self.above((x, y), (to, q.y), middle - text_width(text, "mono t11") / 2)
+            texts.add(*self.arrow_label(key, middle, (baseline, baseline + 24), text, "mono t11"))
         elif b == "refused":
             texts.label(f"{key}/words", middle, q.y + 15, "503 No Responders", "t11 ink2 middle")
-            who, right = fit(self.lines.server, 70, "t12"), x + 16
+            sender, right = fit(self.lines.server, 70, "t12"), x + 16
             texts.label(f"{key}/why", right, y - 4, "nobody subscribes,", "t12 ink2 halo")
-            texts.label(f"{key}/so", right, y + 13, f"so {who} itself answers", "t12 ink2 halo")
+            texts.label(f"{key}/so", right, y + 13, f"so {sender} itself answers", "t12 ink2 halo")
         elif a.startswith("back "):
-            words = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
-            there = self.above((x, y), (to, q.y), middle + text_width(words, "t11") / 2)
+            text = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
+            baseline = self.above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
             # Where replies overtake each other, the sign at the arrow's head still shows the outcome.
-            texts.add(*self.arrow_label(key, middle, (there,), words, "t11"))
+            texts.add(*self.arrow_label(key, middle, (baseline,), text, "t11"))
         return [stroke(key, (x, y), tip, f"edge {colour} round", width=2.5, arrow=True, title=title)]
 
     def arrow_label(
         self, key: str, middle: float, baselines: tuple[float, ...], text: str, font: str
     ) -> list[Mark]:
-        """Return a label on the first baseline where it covers no other, or nothing if there is none."""
+        """Return a label on the first baseline where it covers no other, and reserve its box; [] if none is
+        free.
+        """
         half = text_width(text, font) / 2
         for y in baselines:
             box = (middle - half, y - 8, middle + half, y + 2)
@@ -164,11 +173,11 @@ class Arrows:
 
     @staticmethod
     def above(a: Point, b: Point, x: float) -> float:
-        """The baseline of words that stand on the line from `a` to `b` and touch it at `x` at most."""
+        """Return the baseline y that puts a label just above the line from `a` to `b`, measured at `x`."""
         return round(a[1] + (b[1] - a[1]) * (x - a[0]) / (b[0] - a[0]) - 5, 2)
 
     def ends(self, band: Band, texts: Pen) -> list[Mark]:
-        """Signs and times on the requester's lifeline."""
+        """Return the start dot and outcome icons on the requester's lifeline; add their times to `texts`."""
         r, nodes = band.request, band.nodes
         x = self.x(r, "requester")
         pen = Pen(f"req/{r.id}")
@@ -187,36 +196,39 @@ class Arrows:
             elif strong and r.outcome != "waiting":
                 pen.add(*sign_of(f"{pen.key}/{name}", r.outcome, x, node.y))
             if node.label:
-                words = "0" if name == "ask" else took if name == "end" else time_of(node.t - r.t)
+                text = "0" if name == "ask" else took if name == "end" else time_of(node.t - r.t)
                 ink = "w6" if strong else "ink3"
-                texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, words, f"t11 {ink} end halo")
+                texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, text, f"t11 {ink} end halo")
         return pen.marks
 
     def gap(self, key: str, y: float, seconds: float, request: Request) -> list[Mark]:
-        """Time that is not drawn to scale: a button on the requester's line, torn lines elsewhere."""
+        """Return the marks of a time gap at `y`: a badge on the requester's lifeline, zigzags on the others.
+
+        Negative `seconds` means that requests overlap, which draws only a "meanwhile" badge.
+        """
         torn, x0 = Pen(key), self.x(request, "requester")
         if seconds < 0:
-            words, title = "meanwhile", "This request was asked before the one above was over."
+            text, title = "meanwhile", "This request was asked before the one above was over."
         else:
-            words = time_of(seconds)
-            title = f"{words} in which nothing was sent, not drawn to scale."
+            text = time_of(seconds)
+            title = f"{text} in which nothing was sent, not drawn to scale."
             for (role, name), x in self.lines.places.items():
                 if x == x0:
                     continue
                 top, low = y - 6, y + 2
                 zig = [(x - 13, 0), (x - 6.5, 6), (x, 0), (x + 6.5, 6), (x + 13, 0)]
-                there = "L".join(f"{a:g} {top + b:g}" for a, b in zig)
-                back = "L".join(f"{a:g} {low + b:g}" for a, b in zig)
-                rear = "L".join(f"{a:g} {low + b:g}" for a, b in reversed(zig))
-                torn.path(f"{role}/{name}/ground", f"M{there}L{rear}Z", "ground fill")
-                torn.path(f"{role}/{name}", f"M{there}M{back}", "edge line round none")
-        sign = 0 if seconds < 0 else 11
-        size = text_width(words, "t11") + 20 + sign
+                upper = "L".join(f"{a:g} {top + b:g}" for a, b in zig)
+                lower = "L".join(f"{a:g} {low + b:g}" for a, b in zig)
+                lower_reversed = "L".join(f"{a:g} {low + b:g}" for a, b in reversed(zig))
+                torn.path(f"{role}/{name}/ground", f"M{upper}L{lower_reversed}Z", "ground fill")
+                torn.path(f"{role}/{name}", f"M{upper}M{lower}", "edge line round none")
+        icon_width = 0 if seconds < 0 else 11
+        size = text_width(text, "t11") + 20 + icon_width
         left = x0 - size / 2
         pen = Pen(key)
         pen.rect("box", left, y - 10.5, size, 21, "edge line base-ground", 10.5)
-        pen.label("words", left + 10 + sign, y + 4, words, "t11 ink2")
-        if sign:
+        pen.label("words", left + 10 + icon_width, y + 4, text, "t11 ink2")
+        if icon_width:
             zig_zag = "L".join(f"{left + 9 + 5 * (i % 2):.1f} {y - 5 + 2.5 * i:g}" for i in range(5))
             pen.path("zigzag", f"M{zig_zag}", "edge ink3 round none")
         return [*torn.marks, pen.group(title, state={"seconds": round(seconds, 6)})]

@@ -1,4 +1,4 @@
-"""The lifelines of the requests picture: requesters, the server, responders, and their names."""
+"""The lifelines of the sequence diagram: requesters, the server and responders, with their names."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ REST = "\n"  # stands for the responders without a lifeline of their own
 
 
 class Places(NamedTuple):
-    """Where the lifelines may stand."""
+    """The positions and spacing available to lifelines, in pixels."""
 
-    first: float  # of the requester
+    first: float  # x of the first requester
     step: float  # from one requester to the next
     server: tuple[float, float]  # from the last requester to the server, for one and for several
-    asker: float  # room for the name of a requester
-    away: dict[int, tuple[float, float]]  # responders -> from the server to the first, x of the last
-    last: float  # of the last responder
-    end: int  # of all
+    asker: float  # maximum width of a requester's name
+    away: dict[int, tuple[float, float]]  # responder count -> (server to first, x of the last)
+    last: float  # largest x of a responder
+    end: int  # width of the scene
 
 
 WIDE = Places(
@@ -41,7 +41,7 @@ SLIM = Places(
 
 
 class Lifelines:
-    """Who has a lifeline, and where; `heads` places them."""
+    """The participants of the shown requests and the x of their lifelines, which `draw_heads` computes."""
 
     def __init__(self, state: State, shown: list[Request]) -> None:
         self.shown = shown
@@ -54,6 +54,7 @@ class Lifelines:
         self.queues: dict[str, str] = {}
 
     def _server_name(self, state: State) -> str:
+        """Return the name of the server lifeline: the one server involved, else "servers" or "server"."""
         places = {r.place for r in self.shown if r.place}
         if len(places) == 1:
             return places.pop()
@@ -62,7 +63,7 @@ class Lifelines:
         return "servers" if places else "server"
 
     def x(self, request: Request, line: str) -> float:
-        """Where a lifeline of a request is."""
+        """Return the x of a request's lifeline: "requester", "server" or a responder's label."""
         if line == "requester":
             return self.places["requester", request.requester]
         if line == "server":
@@ -70,106 +71,110 @@ class Lifelines:
         return self.places["responder", REST if line in self.hidden else line]
 
     def heads(self, y: float) -> tuple[list[Mark], float]:
-        """Names over the lifelines; returns the height of their ports."""
-        askers = list(dict.fromkeys(r.requester for r in self.shown))
+        """Position all lifelines in `places`; return their heading marks and the y of their ports."""
+        requesters = list(dict.fromkeys(r.requester for r in self.shown))
         at = self.at
-        step = at.step if len(askers) < 3 else at.step - 12
-        for i, who in enumerate(askers):
-            self.places["requester", who] = at.first + i * step
-        server = at.first + (len(askers) - 1) * step + at.server[len(askers) > 1]
+        step = at.step if len(requesters) < 3 else at.step - 12
+        for i, client in enumerate(requesters):
+            self.places["requester", client] = at.first + i * step
+        server = at.first + (len(requesters) - 1) * step + at.server[len(requesters) > 1]
         self.places["server", self.server] = server
-        people = self.responders(
+        responders = self.responders(
             min(LINES, max(1, int((at.last - server - (110 if at is WIDE else 70)) / 48) + 1))
         )
-        n = len(people)
-        away, right = at.away.get(n, (110.0 if at is WIDE else 70.0, at.last))
-        left = min(server + away, right)
+        n = len(responders)
+        offset, right = at.away.get(n, (110.0 if at is WIDE else 70.0, at.last))
+        left = min(server + offset, right)
         gap = (right - left) / (n - 1) if n > 1 else 2 * (right - server) - 80
-        for i, who in enumerate(people):
-            self.places["responder", who] = round(left + i * gap if n > 1 else right, 2)
-        longest = max((text_width(short_name(who, 40), "t14 w6") for who in people), default=0.0)
+        for i, client in enumerate(responders):
+            self.places["responder", client] = round(left + i * gap if n > 1 else right, 2)
+        longest = max((text_width(short_name(client, 40), "t14 w6") for client in responders), default=0.0)
         stagger = n > 1 and longest > gap - 8
-        brackets = self.brackets(people)
+        brackets = self.brackets(responders)
         base = y + 18 + (16 if stagger and brackets else 0)
         total = f"{self.total} request{'s' if self.total > 1 else ''}"
-        low = 16 if at is WIDE else -18  # in a narrow picture the names need the room
+        low = 16 if at is WIDE else -18  # in a narrow scene the names need this space
         marks: list[Mark] = [label("requests", 24, base + low, total, "t11 ink3")]
-        for who in askers:
-            room = at.asker if len(askers) == 1 else step - 8
-            marks += self.name("requester", who, fit(who, room, "t14 w6"), "requester", base)
+        for client in requesters:
+            max_width = at.asker if len(requesters) == 1 else step - 8
+            marks += self.name("requester", client, fit(client, max_width, "t14 w6"), "requester", base)
         marks += self.name(
             "server", self.server, fit(self.server, 120 if at is WIDE else 90, "t14 w6"), "server", base
         )
-        for i, who in enumerate(people):
-            words = f"+{len(self.hidden)} more" if who == REST else who
-            x = self.places["responder", who]
-            room = min((2 if stagger else 1) * gap - 8, 2 * (at.end - 8 - x), 2 * (x - server - 46))
-            room -= 0 if isolate(who) == who else 20
+        for i, client in enumerate(responders):
+            text = f"+{len(self.hidden)} more" if client == REST else client
+            x = self.places["responder", client]
+            max_width = min((2 if stagger else 1) * gap - 8, 2 * (at.end - 8 - x), 2 * (x - server - 46))
+            max_width -= 0 if isolate(client) == client else 20
             up = 16 if stagger and i % 2 == 0 else 0
-            marks += self.name("responder", who, fit(words, room, "t14 w6"), "", base + 16 - up)
+            marks += self.name("responder", client, fit(text, max_width, "t14 w6"), "", base + 16 - up)
         for i, (queue, group) in enumerate(brackets):
-            a, b = (self.places["responder", who] for who in (group[0], group[-1]))
+            a, b = (self.places["responder", client] for client in (group[0], group[-1]))
             over = base - (18 if stagger else 5)
             marks += self.bracket(f"queue/{queue}/{i}", queue, a, b, min(gap / 2 - 4, 60), over)
         return marks, base + 30
 
-    def name(self, role: str, who: str, words: str, below: str, y: float) -> list[Mark]:
-        """A name over its lifeline, and its role below."""
-        x = self.places[role, who]
+    def name(self, role: str, client: str, text: str, caption: str, y: float) -> list[Mark]:
+        """Return the label `text` above a client's lifeline, with `caption` under it if not empty."""
+        x = self.places[role, client]
         pen = Pen()
-        pen.label(f"name/{role}/{who}", x, y, words, "t14 w6 middle")
-        if below:
-            pen.label(f"role/{role}/{who}", x, y + 16, below, "t11 ink3 middle")
+        pen.label(f"name/{role}/{client}", x, y, text, "t14 w6 middle")
+        if caption:
+            pen.label(f"role/{role}/{client}", x, y + 16, caption, "t11 ink3 middle")
         return pen.marks
 
-    def responders(self, most: int) -> list[str]:
-        """Who has a lifeline: all that got a request or answered, and their queue groups' members."""
-        people: dict[str, None] = {}
+    def responders(self, limit: int) -> list[str]:
+        """Return up to `limit` responders to give lifelines, left to right; fill in `queues` and `hidden`.
+
+        They are the clients that got a request or replied, and their fellow queue members. If there are too
+        many, the last entry is REST.
+        """
+        clients: dict[str, None] = {}
         for r in self.shown:
             used = [leg.queue for leg in r.legs.values() if leg.queue]
-            for who, queue in r.among.items():
+            for client, queue in r.among.items():
                 if queue in used and queue:
-                    people[who] = None
-                    self.queues[who] = f"{queue}\n{r.subject}"
-            for who in [*r.legs, *(reply.by for reply in r.replies if reply.by)]:
-                people[who] = None
-                if who in r.legs and r.legs[who].queue:
-                    self.queues[who] = f"{r.legs[who].queue}\n{r.subject}"
-        # Members of a queue group stand side by side.
-        order = sorted(people, key=lambda who: (list(people).index(who), who))
-        seen = list(dict.fromkeys(self.queues.get(who, f"\n{who}") for who in order))
-        order.sort(key=lambda who: (seen.index(self.queues.get(who, f"\n{who}")), natural(who)))
-        if len(order) > most:
-            busy = [who for who in order if any(who in r.legs for r in self.shown)]
-            keep = set((busy + [who for who in order if who not in busy])[: most - 1])
+                    clients[client] = None
+                    self.queues[client] = f"{queue}\n{r.subject}"
+            for client in [*r.legs, *(reply.by for reply in r.replies if reply.by)]:
+                clients[client] = None
+                if client in r.legs and r.legs[client].queue:
+                    self.queues[client] = f"{r.legs[client].queue}\n{r.subject}"
+        # Members of a queue group are placed side by side.
+        order = sorted(clients, key=lambda client: (list(clients).index(client), client))
+        seen = list(dict.fromkeys(self.queues.get(client, f"\n{client}") for client in order))
+        order.sort(key=lambda client: (seen.index(self.queues.get(client, f"\n{client}")), natural(client)))
+        if len(order) > limit:
+            busy = [client for client in order if any(client in r.legs for r in self.shown)]
+            keep = set((busy + [client for client in order if client not in busy])[: limit - 1])
             self.hidden = set(order) - keep
-            order = [who for who in order if who in keep] + [REST]
+            order = [client for client in order if client in keep] + [REST]
         return order
 
-    def brackets(self, people: list[str]) -> list[tuple[str, list[str]]]:
-        """Runs of neighbours that are of one queue group: of one name, for one subject."""
+    def brackets(self, responders: list[str]) -> list[tuple[str, list[str]]]:
+        """Return (queue name, members) per run of adjacent responders with the same queue and subject."""
         runs: list[tuple[str, list[str]]] = []
-        for who in people:
-            queue = self.queues.get(who, "")
-            if who == REST:
+        for client in responders:
+            queue = self.queues.get(client, "")
+            if client == REST:
                 common = {self.queues.get(w, "") for w in self.hidden}
                 queue = common.pop() if len(common) == 1 else ""
             if runs and runs[-1][0] == queue:
-                runs[-1][1].append(who)
+                runs[-1][1].append(client)
             else:
-                runs.append((queue, [who]))
+                runs.append((queue, [client]))
         return [(queue.partition("\n")[0], group) for queue, group in runs if queue]
 
     def bracket(self, key: str, queue: str, a: float, b: float, reach: float, y: float) -> list[Mark]:
-        """Over the members of a queue group, from lifeline `a` to lifeline `b`."""
+        """Return a named bracket over a queue group's lifelines from x = `a` to `b`; [] if no name fits."""
         size = text_width(f"queue group {plain(queue)}", "t11")
-        over = min(max(30.0, (size + 34 - (b - a)) / 2), reach)
-        a, b = a - over, min(b + over, self.at.end - 20)
-        named = f"queue group {queue}" if size + 34 <= b - a else queue
-        words = fit(named, b - a - 30, "t11")
-        if len(words) < min(5, len(queue)):
-            return []  # over one lifeline between others there is no room for a name
-        middle, half = (a + b) / 2, text_width(words, "t11") / 2 + 6
+        overhang = min(max(30.0, (size + 34 - (b - a)) / 2), reach)
+        a, b = a - overhang, min(b + overhang, self.at.end - 20)
+        caption = f"queue group {queue}" if size + 34 <= b - a else queue
+        text = fit(caption, b - a - 30, "t11")
+        if len(text) < min(5, len(queue)):
+            return []  # no space for a name above a single lifeline between others
+        middle, half = (a + b) / 2, text_width(text, "t11") / 2 + 6
         d = (
             f"M{a:.1f} {y + 5:.1f}V{y + 1:.1f}A5 5 0 0 1 {a + 5:.1f} {y - 4:.1f}H{middle - half:.1f}"
             f"M{middle + half:.1f} {y - 4:.1f}H{b - 5:.1f}A5 5 0 0 1 {b:.1f} {y + 1:.1f}V{y + 5:.1f}"
@@ -177,5 +182,5 @@ class Lifelines:
         title = f"{short_name(queue)} is a queue group: each request goes to one of its members."
         return [
             path(key, d, "edge line none", title=title),
-            label(f"{key}/name", middle, y, words, "t11 ink3 middle"),
+            label(f"{key}/name", middle, y, text, "t11 ink3 middle"),
         ]

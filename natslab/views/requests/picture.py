@@ -1,4 +1,4 @@
-"""The requests picture: verdicts at the left, lifelines at the right, time downwards."""
+"""The scene of the requests view: outcomes on the left, lifelines on the right, time running down."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from natslab.views.requests.words import describe, headline_of, verdict_of
 
 TITLE = "Requests"
 SOURCES = "seen by this lab's clients and the server's trace"
-REASON = 188.0  # pixels for the words at the left
+REASON = 188.0  # pixels for the text on the left
 
 
 def draw(state: State) -> Scene:
-    """Verdicts at the left, lifelines at the right, time downwards."""
+    """Return the sequence diagram of recent requests; for an attached NATS, a chart of inbox counters."""
     if state.foreign:
         return chart_of(state).scene(state, "requests", TITLE)
     scene = blank(state, "requests", TITLE, SOURCES, headline_of(state), describe(state)[1])
@@ -39,27 +39,27 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """The newest requests again."""
+    """Return buttons that send a new request to each of the three most recent subjects."""
     subjects = dict.fromkeys(r.subject for r in reversed(state.asked.values()))
     return [Action(command("nats request", s, ""), f"Ask {short_name(s, 24)}") for s in [*subjects][:3]]
 
 
-def _wrap(text: str, room: float, classes: str) -> list[str]:
-    """Two lines at most; what follows a colon begins the second."""
+def _wrap(text: str, max_width: float, classes: str) -> list[str]:
+    """Wrap text into at most two lines of `max_width` pixels; a colon also ends the first line."""
     lines = [""]
     for word in text.split(" "):
         longer = f"{lines[-1]} {word}".strip()
-        if (text_width(longer, classes) <= room and not lines[-1].endswith(":")) or not lines[-1]:
+        if (text_width(longer, classes) <= max_width and not lines[-1].endswith(":")) or not lines[-1]:
             lines[-1] = longer
         else:
             lines.append(word)
     if len(lines) > 2:
         lines = [lines[0], " ".join(lines[1:])]
-    return [fit(line, room, classes) for line in lines]
+    return [fit(line, max_width, classes) for line in lines]
 
 
 class _Canvas:
-    """The marks of one picture."""
+    """Builds the marks, animations and legend of one requests scene."""
 
     def __init__(self, state: State) -> None:
         self.state = state
@@ -71,17 +71,17 @@ class _Canvas:
         self.bottom = 0.0
 
     def everything(self) -> list[Mark]:
-        """All marks, in drawing order."""
+        """Lay out the shown requests and return all marks in drawing order; set `bottom`."""
         marks, y = self.earlier(132.0)
         heads, floor = self.lines.heads(y)
         y = floor + 22
         inside: list[Mark] = []
-        before: Band | None = None
+        previous: Band | None = None
         gaps: list[tuple[str, float, float, Request]] = []
         for band in self.bands:
             r = band.request
-            if before is not None:
-                end = max(node.t for node in before.nodes.values())
+            if previous is not None:
+                end = max(node.t for node in previous.nodes.values())
                 silence = r.t - end
                 if silence > SILENCE or silence < 0:
                     gaps.append((f"gap/{r.id}", y + 10, silence, r))
@@ -91,7 +91,7 @@ class _Canvas:
             verdict, under = self.verdict(band, y)
             place(band, y + under)
             drawn = self.arrows.band(band)
-            # A part lights up what its request lights up.
+            # Hovering over any part highlights the whole request.
             verdict.light = [mark.key for mark in drawn]
             for mark in drawn:
                 if mark.title:
@@ -103,7 +103,7 @@ class _Canvas:
             for i, (height, seconds) in enumerate(band.breaks):
                 gaps.append((f"gap/{r.id}/{i}", height, seconds, r))
             y = band.bottom
-            before = band
+            previous = band
         self.bottom = y + 12
         marks += heads
         for (role, name), x in self.lines.places.items():
@@ -112,79 +112,88 @@ class _Canvas:
         return [*marks, *inside, *(m for gap in gaps for m in self.arrows.gap(*gap))]
 
     def earlier(self, y: float) -> tuple[list[Mark], float]:
-        """Older requests, counted by outcome and subject, in as few lines as they need."""
+        """Return marks that count the older requests by outcome and subject, and the y below them."""
         if not self.older:
             return [], y
         marks, x = Pen(), 82.0
         marks.label("old", 24, y, "before", "t11 ink3")
         for outcome, subject, n in self.older:
-            words = {"no responders": "refused"}.get(outcome, OUTCOMES[outcome])
+            text = {"no responders": "refused"}.get(outcome, OUTCOMES[outcome])
             name = fit(subject, 190, "mono t11") if subject else "others"
-            size = 22 + text_width(f"{n} {words} ", "t12") + text_width(name, "mono t11") + 20
+            size = 22 + text_width(f"{n} {text} ", "t12") + text_width(name, "mono t11") + 20
             if x > 82 and x + size > self.lines.at.end - 24:
                 x, y = 82.0, y + 22
             pen, to = Pen(f"old/{outcome}/{subject}"), f" to {short_name(subject, 80)}" if subject else ""
             pen.add(*sign_of(pen.key, outcome, x + 7.5, y - 4.5))
-            pen.label("words", x + 20, y, [(f"{n} {words}  ", "t12 ink2"), (name, "mono t11 ink3")])
+            pen.label("words", x + 20, y, [(f"{n} {text}  ", "t12 ink2"), (name, "mono t11 ink3")])
             marks.add(pen.group(f"{n} older requests{to}: {OUTCOMES[outcome]}.", state={"count": n}))
             x += size
         return marks.marks, y + 26
 
     def verdict(self, band: Band, y: float) -> tuple[Group, float]:
-        """What became of it, in words beside it; in a narrow picture over it, and how high they are."""
-        r, narrow, under = band.request, self.lines.at is SLIM, 0.0
+        """Return the mark that states a request's outcome, and the height that it takes above the arrows.
+
+        That height is 0 in a wide scene, where the text is beside the arrows.
+        """
+        r, narrow, height = band.request, self.lines.at is SLIM, 0.0
         pen = Pen(f"req/{r.id}")
-        word, reason = verdict_of(r)
+        headline, reason = verdict_of(r)
         right = self.lines.at.end - 24
         lines = _wrap(reason, right - 50 if narrow else REASON, "t12") if reason else []
         if narrow:
             pen.rect("floor", 24, y - 13, right - 24, 26 + 17 * len(lines), "fill ground")
         pen.add(*sign_of(pen.key, r.outcome, 32, y - 0.5))
-        shown = fit(word, 240 if narrow else 224, "t14 w6")
+        shown = fit(headline, 240 if narrow else 224, "t14 w6")
         pen.label("word", 50, y + 4.5, shown, "t14 w6")
         if narrow:
-            room = right - 66 - text_width(shown, "t14 w6")
-            pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", room=room)
-            under = 30 + 17.0 * len(lines)
+            max_width = right - 66 - text_width(shown, "t14 w6")
+            pen.label("subject", right, y + 4.5, r.subject, "mono t12 ink2 end", room=max_width)
+            height = 30 + 17.0 * len(lines)
         else:
             pen.label("subject", 50, y + 23, r.subject, "mono t12 ink2", room=REASON)
         for i, line in enumerate(lines):
             pen.label(f"why{i}", 50, y + (22 if narrow else 41) + 17 * i, line, "t12 ink3")
-        title = f"{short_name(r.requester)} asked {short_name(r.subject, 80)}: {word}"
+        title = f"{short_name(r.requester)} asked {short_name(r.subject, 80)}: {headline}"
         title += f"; {reason}." if reason else "."
-        facts = {"request": r.n, "inbox": short_name(r.inbox, 80), "outcome": r.outcome, "answers": r.answers}
+        details = {
+            "request": r.n,
+            "inbox": short_name(r.inbox, 80),
+            "outcome": r.outcome,
+            "answers": r.answers,
+        }
         times = {"took": round(r.took, 6), "deadline": r.deadline}
-        return pen.group(title, state={**facts, "late": r.late, "discarded": r.discarded, **times}), under
+        return pen.group(title, state={**details, "late": r.late, "discarded": r.discarded, **times}), height
 
     def flights(self) -> list[Flight]:
-        """The newest messages travel once, while they are new: a request first, then its replies."""
-        out: list[Flight] = []
+        """Return up to eight animations for recent messages: each request first, then its replies or 503."""
+        flights: list[Flight] = []
         for band in self.bands:
             r, nodes = band.request, band.nodes
             x0, y0 = self.x(r, "requester"), nodes["ask"].y
 
-            def at(name: str, band: Band = band) -> str:
+            def coords(name: str, band: Band = band) -> str:
+                """Return the named node's position as "x y" for an SVG path."""
                 node = band.nodes[name]
                 return f"{self.x(band.request, node.line):.2f} {node.y:.2f}"
 
             common: dict[str, Any] = {"x": x0, "y": y0, "r": 6, "group": f"req/{r.id}"}
-            ways = [(leg.who, f"M{at('ask')}L{at('in')}L{at(f'got {leg.who}')}", leg.got or None)
+            legs = [(leg.who, f"M{coords('ask')}L{coords('in')}L{coords(f'got {leg.who}')}", leg.got or None)
                     for leg in r.legs.values() if leg.who not in self.lines.hidden]  # fmt: skip
-            if not ways:
-                ways = [(self.lines.server, f"M{at('ask')}L{at('in')}", nodes["in"].t)]
-            for who, d, t1 in ways:
-                out.append(
-                    Flight(key=f"fly/{r.id}@{who}", d=d, t0=r.t, t1=t1, end="delivered" if t1 else "open",
-                           title=f"The request on its way to {short_name(who)}.", **common)
+            if not legs:
+                legs = [(self.lines.server, f"M{coords('ask')}L{coords('in')}", nodes["in"].t)]
+            for client, d, t1 in legs:
+                flights.append(
+                    Flight(key=f"fly/{r.id}@{client}", d=d, t0=r.t, t1=t1, end="delivered" if t1 else "open",
+                           title=f"The request on its way to {short_name(client)}.", **common)
                 )  # fmt: skip
             for i, (reply, fate) in enumerate(zip(r.replies, band.fates, strict=True)):
                 if f"came {i}" not in nodes or reply.by in self.lines.hidden:
                     continue
-                begin = f"M{at(f'rep {i}')}L" if f"rep {i}" in nodes else "M"
-                out.append(
+                begin = f"M{coords(f'rep {i}')}L" if f"rep {i}" in nodes else "M"
+                flights.append(
                     Flight(
                         key=f"fly/{reply.id or f'{r.id}/{i}'}@{r.requester}",
-                        d=f"{begin}{at(f'back {i}')}L{at(f'came {i}')}",
+                        d=f"{begin}{coords(f'back {i}')}L{coords(f'came {i}')}",
                         t0=reply.sent or reply.came,
                         t1=reply.came,
                         delay=0.5,
@@ -195,10 +204,10 @@ class _Canvas:
                     )
                 )
             if "refused" in nodes:
-                out.append(
+                flights.append(
                     Flight(
                         key=f"fly/{r.id}/503",
-                        d=f"M{at('in')}L{at('refused')}",
+                        d=f"M{coords('in')}L{coords('refused')}",
                         t0=nodes["in"].t,
                         t1=nodes["refused"].t,
                         delay=0.5,
@@ -209,15 +218,15 @@ class _Canvas:
                     )
                 )
         since = self.state.now - RECENTLY
-        recent = [f for f in out if (f.t1 or f.t0) >= since][-8:]
-        # At rest they lie where the question began; the question itself on top.
+        recent = [f for f in flights if (f.t1 or f.t0) >= since][-8:]
+        # At rest they sit where the request began, with the request itself on top.
         return sorted(recent, key=lambda f: f.delay, reverse=True)
 
     def legend(self) -> list[Legend]:
-        """The signs that are there now, with how often."""
+        """Return a legend entry, with its count, for each outcome among the shown requests."""
         count = Counter(r.outcome for r in self.shown)
         ignored = sum(fate in ("late", "discarded") for band in self.bands for fate in band.fates)
-        out = [
+        entries = [
             Legend("done fill", "circle", "answered", count["answered"]),
             Legend("dead fill", "square", "refused", count["no responders"]),
             Legend("dead fill", "square", "failed", count["error"]),
@@ -225,4 +234,4 @@ class _Canvas:
             Legend("flight edge none", "ring", "waiting", count["waiting"]),
             Legend("flight edge", "line", "reply ignored", ignored),
         ]
-        return [item for item in out if item.count]
+        return [item for item in entries if item.count]

@@ -1,4 +1,4 @@
-"""Small marks of the requests picture."""
+"""Small marks of the requests scene: lines, bars and outcome icons."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from natslab.drawing.scene import Mark, Path, Rect
 from natslab.drawing.shapes import placed
 
 
-def stroke(key: str, a: Point, b: Point, classes: str, **more: Any) -> Path:
-    """A straight line."""
-    return path(key, f"M{a[0]:.2f} {a[1]:.2f}L{b[0]:.2f} {b[1]:.2f}", classes, **more)
+def stroke(key: str, a: Point, b: Point, classes: str, **attrs: Any) -> Path:
+    """Return a straight path mark from `a` to `b`."""
+    return path(key, f"M{a[0]:.2f} {a[1]:.2f}L{b[0]:.2f} {b[1]:.2f}", classes, **attrs)
 
 
-def bar(key: str, x: float, y: float, end: float, **more: Any) -> Rect:
-    """A thin bar down a lifeline."""
-    return rect(key, x - 2.5, y, 5, end - y, "flight fill", 2.5, **more)
+def bar(key: str, x: float, y: float, end: float, **attrs: Any) -> Rect:
+    """Return a thin activity bar along the lifeline at `x`, from `y` down to `end`."""
+    return rect(key, x - 2.5, y, 5, end - y, "flight fill", 2.5, **attrs)
 
 
 def sign_of(key: str, outcome: str, x: float, y: float) -> list[Mark]:
-    """The glyph of an outcome around (x, y)."""
-    pen, on = Pen(key), "edge ground round none"
+    """Return the marks of an outcome's icon centred on (x, y): a tick, cross, ring or question mark."""
+    pen, symbol_classes = Pen(key), "edge ground round none"
     if outcome == "answered":
         pen.circle("sign", x, y, 7.5, "done fill")
-        pen.path("check", placed("M-3.25 0.25L-0.87 2.75L3.38 -2.37", x, y), on, 1.5)
+        pen.path("check", placed("M-3.25 0.25L-0.87 2.75L3.38 -2.37", x, y), symbol_classes, 1.5)
     elif outcome in ("no responders", "ignored", "error"):
         pen.rect("sign", x - 6.75, y - 6.75, 13.5, 13.5, "dead fill", 1.5)
-        pen.path("cross", placed("M-3 -3L3 3M3 -3L-3 3", x, y), on, 1.5)
+        pen.path("cross", placed("M-3 -3L3 3M3 -3L-3 3", x, y), symbol_classes, 1.5)
     elif outcome == "waiting":
         pen.circle("sign", x, y, 6.5, "flight edge base-ground", 2)
     else:

@@ -1,4 +1,4 @@
-"""What the requests view knows, and how each event changes it."""
+"""The state of the requests view, and how events update it."""
 
 from __future__ import annotations
 
@@ -11,36 +11,36 @@ from natslab.tape.subject import matches
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
 
-KEPT = 50  # requests that are remembered singly
-REPLIES = 50  # replies of one request that are remembered singly
-SUBS = 1_000  # open subscriptions
-KINDS = 60  # kinds of older requests that are counted apart
+KEPT = 50  # requests stored individually
+REPLIES = 50  # replies stored individually per request
+SUBS = 1_000  # open subscriptions tracked
+KINDS = 60  # (outcome, subject) pairs of older requests counted separately
 
-#: Subjects that carry the machinery of NATS; shown only if the view is asked for them.
+#: Prefixes of internal subjects, shown only if the view's filters name them.
 PLUMBING = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$NRG.")
 
 
 class Leg(msgspec.Struct, omit_defaults=True):
-    """A request's way from the server to one client."""
+    """The delivery of a request from the server to one client, `who`."""
 
     who: str
     queue: str = ""
-    out: float = 0.0  # the server sent it
-    got: float = 0.0  # the client received it
+    out: float = 0.0  # when the server sent it
+    got: float = 0.0  # when the client received it
 
 
 class Reply(msgspec.Struct, omit_defaults=True):
-    """A message to the inbox of a request."""
+    """A reply to a request's inbox, sent by the client `by`."""
 
     id: str
     by: str = ""
     sent: float = 0.0
-    server: float = 0.0  # it came to the server
-    came: float = 0.0  # the requester received it
+    server: float = 0.0  # when it reached the server
+    came: float = 0.0  # when the requester received it
 
 
 class Request(msgspec.Struct, omit_defaults=True):
-    """One request; all times in tape seconds, 0 where nothing was seen."""
+    """One request. Timestamps are in tape seconds, and 0 where nothing was observed."""
 
     id: str
     n: int
@@ -48,20 +48,20 @@ class Request(msgspec.Struct, omit_defaults=True):
     requester: str
     inbox: str
     t: float
-    deadline: float  # seconds it waits
-    server: float = 0.0  # it came to the server
+    deadline: float  # its timeout in seconds
+    server: float = 0.0  # when it reached the server
     place: str = ""  # that server's name
-    among: dict[str, str] = {}  # who subscribed at that time -> queue group or ""
+    among: dict[str, str] = {}  # subscribers at that time: client -> queue group or ""
     legs: dict[str, Leg] = {}
     replies: list[Reply] = []
     more: int = 0  # replies that are only counted
-    refused: float = 0.0  # the server's 503 came
+    refused: float = 0.0  # when the server's 503 arrived
     ended: float = 0.0
     outcome: str = "waiting"
-    error: str = ""  # the responder's words
+    error: str = ""  # the responder's error text
     took: float = 0.0
-    count: int = 0  # replies that the requester took, in its own words
-    others: list[str] = []  # subjects of what its receivers sent with its trace header
+    count: int = 0  # replies that the requester reported as accepted
+    others: list[str] = []  # subjects of other messages that its receivers sent with its trace header
 
     @property
     def responders(self) -> list[str]:
@@ -70,7 +70,7 @@ class Request(msgspec.Struct, omit_defaults=True):
 
     @property
     def fates(self) -> list[str]:
-        """What became of each reply: answer, late, discarded, or "" while it is on its way."""
+        """What became of each reply, in order: "answer", "late", "discarded", or "" while in transit."""
         came = sorted((r.came, i) for i, r in enumerate(self.replies) if r.came)
         taken = {i for _, i in came[: self.count if self.ended else len(came)]}
         rest = {"timeout": "late", "waiting": ""}.get(self.outcome, "discarded")
@@ -78,36 +78,36 @@ class Request(msgspec.Struct, omit_defaults=True):
 
     @property
     def answers(self) -> int:
-        """Replies that the requester took."""
+        """The number of replies that the requester accepted."""
         return self.count if self.ended else self.fates.count("answer")
 
     @property
     def late(self) -> int:
-        """Replies that came after the requester had given up."""
+        """The number of replies that came after the request had timed out."""
         return self.fates.count("late") + (self.more if self.outcome == "timeout" else 0)
 
     @property
     def discarded(self) -> int:
-        """Replies that came after the requester had what it wanted."""
+        """The number of replies that came after the requester already had enough."""
         return self.fates.count("discarded")
 
     @property
     def by(self) -> str:
-        """Who gave the first answer."""
+        """The label of the client whose reply was accepted first; "" if there is none or it is unknown."""
         taken = [(r.came, r.by) for r, fate in zip(self.replies, self.fates, strict=True) if fate == "answer"]
         return min(taken)[1] if taken else ""
 
 
 class State(ViewState, kw_only=True):
-    """The requests of the lab, or those whose subject or requester `of` names."""
+    """The state of the requests view: the lab's requests, or those whose subject or sender `of` names."""
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     asked: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
     subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
     total: int = 0
-    past: dict[str, int] = {}  # "outcome subject" -> older ones that are only counted
-    strangers: bool = False  # there were clients that are not the lab's: what they ask is not seen
+    past: dict[str, int] = {}  # outcome and subject, joined by a newline -> number of evicted requests
+    strangers: bool = False  # external clients have connected; their requests are not seen
 
     @property
     def requests(self) -> list[Request]:
@@ -116,7 +116,7 @@ class State(ViewState, kw_only=True):
 
     @property
     def outcomes(self) -> dict[str, int]:
-        """How many requests ended in which way, older ones included."""
+        """The number of requests per outcome, including those that are no longer stored."""
         counts: Counter[str] = Counter()
         for kind, n in self.past.items():
             counts[kind.partition("\n")[0]] += n
@@ -124,7 +124,7 @@ class State(ViewState, kw_only=True):
         return {outcome: counts[outcome] for outcome in OUTCOMES if counts[outcome]}
 
 
-#: In the order in which they are told, with the words for them.
+#: The outcomes in reporting order, with their labels.
 OUTCOMES = {
     "answered": "answered",
     "error": "answered with an error",
@@ -136,12 +136,12 @@ OUTCOMES = {
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: subjects, patterns or requesters; without any, every request of the lab."""
+    """Return an empty state. `of` names the subjects, patterns or requesters to show; empty means all."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Apply one event to the requests, replies and subscriptions in `state`."""
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
@@ -166,6 +166,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _sub(state: State, event: Sub) -> None:
+    """Add an opened non-inbox subscription to `state.subs`, or remove a closed one."""
     key = f"{event.client}/{event.sid}"
     if event.state == "closed":
         state.subs.pop(key, None)
@@ -174,12 +175,14 @@ def _sub(state: State, event: Sub) -> None:
 
 
 def _wanted(state: State, event: Pub) -> bool:
+    """Return whether a publish matches the filters; without filters, whether its subject is not internal."""
     if state.of:
         return any(o == event.client or matches(o, event.subject) for o in state.of)
     return not event.subject.startswith(PLUMBING)
 
 
 def _pub(state: State, event: Pub) -> None:
+    """Record a publish as a reply to a known request, or as a new request if it has an inbox and timeout."""
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
         if len(request.replies) < REPLIES:
@@ -190,7 +193,9 @@ def _pub(state: State, event: Pub) -> None:
         return
     if event.timeout <= 0 or not event.reply or event.dry or not _wanted(state, event):
         return
-    among = {who: queue for who, pattern, queue in state.subs.values() if matches(pattern, event.subject)}
+    among = {
+        client: queue for client, pattern, queue in state.subs.values() if matches(pattern, event.subject)
+    }
     state.total += 1
     state.asked[event.id] = Request(
         id=event.id,
@@ -208,6 +213,7 @@ def _pub(state: State, event: Pub) -> None:
 
 
 def _forget(state: State, request: Request) -> None:
+    """Remove a request from the state, keeping only a count of its outcome and subject in `past`."""
     del state.asked[request.id]
     for name in [request.inbox, *(reply.id for reply in request.replies)]:
         state.of_inbox.pop(name, None)
@@ -218,6 +224,7 @@ def _forget(state: State, request: Request) -> None:
 
 
 def _recv(state: State, event: Recv) -> None:
+    """Record when a responder received a request, or when the requester received a reply or a 503."""
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is None:
         request = state.asked.get(event.id)
@@ -231,11 +238,11 @@ def _recv(state: State, event: Recv) -> None:
     if event.status == "503":
         request.refused = event.t
         return
-    # A responder that is not the lab's may give the request's own headers back.
+    # An external responder may echo the request's own headers.
     id = event.id if event.id != request.id else ""
     reply = next((r for r in request.replies if r.id == id), None) if id else None
     if reply is None and len(request.replies) < REPLIES:
-        # From a client that is not of this lab; if one got the request and said nothing, it was that one.
+        # An external reply: if exactly one receiver has not replied yet, attribute it to that one.
         silent = [leg.who for leg in request.legs.values() if leg.who not in {r.by for r in request.replies}]
         reply = Reply(id=id, by=silent[0] if len(silent) == 1 else "")
         request.replies.append(reply)
@@ -244,6 +251,7 @@ def _recv(state: State, event: Recv) -> None:
 
 
 def _hop(state: State, event: Hop) -> None:
+    """Record from a trace step when a request or reply passed the server, and who got the request."""
     request = state.asked.get(event.id)
     if request is None:
         request = state.asked.get(state.of_inbox.get(event.id, ""))
@@ -258,13 +266,16 @@ def _hop(state: State, event: Hop) -> None:
     elif event.step == "egress" and event.via == "client" and not event.error:
         if event.subject in request.others:
             return
-        who = event.client or f"cid {event.cid}"
-        leg = request.legs.setdefault(who, Leg(who=who))
+        client = event.client or f"cid {event.cid}"
+        leg = request.legs.setdefault(client, Leg(who=client))
         leg.out, leg.queue = leg.out or event.t, event.queue or leg.queue
 
 
 def _passed_on(request: Request, event: Hop) -> None:
-    """A receiver that is not the lab's left the trace header in what it answers or passes on."""
+    """Record a message in which an external receiver reused the request's trace header.
+
+    Its subject is added to `request.others`; if it is a reply, that reply's sender and server time are set.
+    """
     if event.subject not in request.others and len(request.others) < REPLIES:
         request.others.append(event.subject)
     if event.subject == request.inbox:
@@ -276,6 +287,7 @@ def _passed_on(request: Request, event: Hop) -> None:
 
 
 def _end(state: State, event: End) -> None:
+    """Set a request's outcome, error, reply count and duration from its End event."""
     request = state.asked.get(event.id)
     if request is not None and event.of == "request":
         request.outcome, request.ended = event.outcome, event.t

@@ -1,4 +1,4 @@
-"""The requests view in words: the sentence, the note under it, and the table."""
+"""The requests view as text: the headline, the note under it, and the table."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from natslab.views.requests.state import OUTCOMES, Request, State
 
 
 def time_of(seconds: float) -> str:
-    """A duration in milliseconds or seconds, as exactly as it is worth."""
+    """Return a duration as text with suitable precision: "0.05 ms", "1.2 ms", "34 ms" or "2.0 s"."""
     ms = 1000 * seconds
     if ms < 0.095:
         return f"{ms:.2f} ms"
@@ -21,6 +21,7 @@ def time_of(seconds: float) -> str:
 
 
 def _empty(state: State) -> tuple[str, str]:
+    """Return the headline and the note for when no request has been seen."""
     if unheard(state):
         return unheard(state), "Requests appear here when one is up."
     start = "No client of this lab sent a request yet" if state.strangers else "No request yet"
@@ -33,7 +34,7 @@ def _empty(state: State) -> tuple[str, str]:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """How the requests ended, without times; what is worth knowing about it in the note."""
+    """Return the headline (request counts by outcome, without times) and an explanatory note."""
     if state.foreign:
         return chart_of(state).words
     if not state.total:
@@ -45,102 +46,108 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def lasted(r: Request) -> float:
-    """Seconds until the message came that decided it; `took` adds the requester's own time."""
+    """Return the seconds from a request to its 503 or last accepted reply; otherwise its whole duration.
+
+    Unlike `took`, the former excludes the requester's own processing time.
+    """
     if r.outcome == "no responders" and r.refused:
         return r.refused - r.t
-    came = sorted(x.came for x, fate in zip(r.replies, r.fates, strict=True) if fate == "answer" and x.came)
-    if r.outcome in ("answered", "error") and came:
-        return came[-1] - r.t
+    arrivals = sorted(
+        x.came for x, fate in zip(r.replies, r.fates, strict=True) if fate == "answer" and x.came
+    )
+    if r.outcome in ("answered", "error") and arrivals:
+        return arrivals[-1] - r.t
     return r.took or max(0.0, r.ended - r.t)
 
 
 def headline_of(state: State) -> str:
-    """The same with times."""
+    """Return the scene's headline: request counts by outcome, with the answers' latency if that fits."""
     if not state.total:
         return describe(state)[0]
     parts = []
     for outcome, n in state.outcomes.items():
-        words = {"no responders": "refused at once"}.get(outcome, OUTCOMES[outcome])
-        known = [lasted(r) for r in state.asked.values() if r.outcome == outcome]
-        if outcome == "answered" and len(known) == n:
-            low, high = time_of(min(known)), time_of(max(known))
+        text = {"no responders": "refused at once"}.get(outcome, OUTCOMES[outcome])
+        latencies = [lasted(r) for r in state.asked.values() if r.outcome == outcome]
+        if outcome == "answered" and len(latencies) == n:
+            low, high = time_of(min(latencies)), time_of(max(latencies))
             if low == high:
-                words += f" in {low}"
+                text += f" in {low}"
             elif low[-3:] == high[-3:]:
-                words += f" in {low[:-3].strip()} to {high}"
+                text += f" in {low[:-3].strip()} to {high}"
             else:
-                words += f" in {low} to {high}"
-        parts.append((in_words(n) if state.total > 1 else "", words))
-    told = ", ".join(f"{n} {words}".strip() for n, words in parts)
-    sentence = f"{state.total} request{'s' if state.total > 1 else ''}: {told}."
+                text += f" in {low} to {high}"
+        parts.append((in_words(n) if state.total > 1 else "", text))
+    counts = ", ".join(f"{n} {text}".strip() for n, text in parts)
+    sentence = f"{state.total} request{'s' if state.total > 1 else ''}: {counts}."
     return sentence if len(sentence) <= SENTENCE else describe(state)[0]
 
 
 def _note(state: State) -> str:
-    """One thing to learn from what is there; the rarest first."""
-    asked = state.requests
-    refused = [r for r in asked if r.outcome == "no responders"]
-    failed = [r for r in asked if r.outcome == "error"]
-    silent = [r for r in asked if r.outcome == "timeout"]
-    gathered = [r for r in asked if r.answers > 1]
-    discarded = sum(r.discarded for r in asked)
+    """Return one teaching sentence about the stored requests, preferring their rarest outcome."""
+    requests = state.requests
+    refused = [r for r in requests if r.outcome == "no responders"]
+    failed = [r for r in requests if r.outcome == "error"]
+    timed_out = [r for r in requests if r.outcome == "timeout"]
+    gathered = [r for r in requests if r.answers > 1]
+    discarded = sum(r.discarded for r in requests)
     if refused:
         subject = short_name(refused[-1].subject, 24)
         return f"No responders is not a timeout. The server knows at once that nobody listens to {subject}."
     if failed:
         return "An error is an answer too: the header Nats-Service-Error says so, the body need not."
-    if silent and any(r.late for r in silent):
+    if timed_out and any(r.late for r in timed_out):
         return "A late reply is ignored. A timeout says nothing about the work: it may have been done."
-    if silent:
+    if timed_out:
         return "A timeout says nothing about the work: it may still be done."
     if gathered:
         n = gathered[-1].answers
         return f"Request {gathered[-1].n} gathered {n} answers: everybody who subscribes may answer."
     if discarded:
-        one = "one reply was" if discarded == 1 else f"{discarded} replies were"
-        return f"The first reply wins: {one} discarded."
-    queues = {queue for r in asked for queue in [leg.queue for leg in r.legs.values()] if queue}
+        replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
+        return f"The first reply wins: {replies} discarded."
+    queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
     if len(queues) == 1:
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
     return "The answer goes to an inbox: a subject that only the requester listens to."
 
 
 def table(state: State) -> Table:
-    """All of them in one row, then kinds of older ones, then a row for each that is drawn."""
+    """Return the table: a totals row, rows that count older requests, then one per drawn request."""
     if state.foreign:
         return chart_of(state).table()
-    found = Table(
+    result = Table(
         columns=["request", "subject", "from", "outcome", "responders", "answers", "ignored"],
         rows=[],
         keys=[],
     )
     if not state.total:
-        return found
+        return result
     shown, older = shown_of(state)
 
-    def row(key: str, *cells: str) -> None:
-        found.rows.append(list(cells))
-        found.keys.append(key)
+    def add_row(key: str, *cells: str) -> None:
+        result.rows.append(list(cells))
+        result.keys.append(key)
 
-    told = ", ".join(f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items())
-    asked = state.requests
-    late, discarded = sum(r.late for r in asked), sum(r.discarded for r in asked)
-    row("requests", f"{state.total} in all", "", "", told, "", str(sum(r.answers for r in asked)),
+    outcomes = ", ".join(f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items())
+    requests = state.requests
+    late, discarded = sum(r.late for r in requests), sum(r.discarded for r in requests)
+    add_row("requests", f"{state.total} in all", "", "", outcomes, "", str(sum(r.answers for r in requests)),
         _ignored(late, discarded))  # fmt: skip
     for outcome, subject, n in older:
-        row(f"old/{outcome}/{subject}", f"{n} older", subject, "", OUTCOMES[outcome], "", "", "")
+        add_row(f"old/{outcome}/{subject}", f"{n} older", subject, "", OUTCOMES[outcome], "", "", "")
     for r in shown:
         counts = str(len(r.legs)), str(r.answers), _ignored(r.late, r.discarded)
-        row(f"req/{r.id}", str(r.n), r.subject, r.requester, OUTCOMES[r.outcome], *counts)
-    return found
+        add_row(f"req/{r.id}", str(r.n), r.subject, r.requester, OUTCOMES[r.outcome], *counts)
+    return result
 
 
 def _ignored(late: int, discarded: int) -> str:
+    """Return counts of ignored replies, e.g. "1 late, 2 discarded"; "" if there are none."""
     return ", ".join(f"{n} {word}" for n, word in ((late, "late"), (discarded, "discarded")) if n)
 
 
 def verdict_of(r: Request) -> tuple[str, str]:
-    """The verdict, and the reason under it."""
+    """Return a request's outcome and its explanation, e.g. ("answered in 1.2 ms", "by w1")."""
     took = time_of(lasted(r))
     by = short_name(r.by, 14)
     if r.outcome == "answered" and r.answers > 1:
@@ -156,20 +163,20 @@ def verdict_of(r: Request) -> tuple[str, str]:
         return f"failed in {took}", short_name(f"{by}: {r.error}" if by else r.error, 44)
     if r.outcome == "no responders":
         return f"refused in {took}", "no responders"
-    got = [leg.who for leg in r.legs.values()]
-    who = short_name(got[0], 14) if len(got) == 1 else f"{len(got)} responders"
+    receivers = [leg.who for leg in r.legs.values()]
+    receiver = short_name(receivers[0], 14) if len(receivers) == 1 else f"{len(receivers)} responders"
     if r.outcome == "timeout":
-        word = f"timed out after {took}"
+        headline = f"timed out after {took}"
         if r.answers:
-            return word, f"with {in_words(r.answers)} of the answers"
+            return headline, f"with {in_words(r.answers)} of the answers"
         if r.late:
             late = next(
                 (short_name(x.by, 14) for x, f in zip(r.replies, r.fates, strict=True) if f == "late"), ""
             )
-            return word, f"it may still be done: {late} was only slow" if late else "it may still be done"
-        if not got:
-            return word, "nobody is known to have it"
-        return word, f"it may still be done: {who} got it"
+            return headline, f"it may still be done: {late} was only slow" if late else "it may still be done"
+        if not receivers:
+            return headline, "nobody is known to have it"
+        return headline, f"it may still be done: {receiver} got it"
     if r.outcome == "abandoned":
         return "abandoned", f"{short_name(r.requester, 14)} closed its connection"
-    return "waiting", f"{who} {'works' if len(got) == 1 else 'work'} on it" if got else ""
+    return "waiting", f"{receiver} {'works' if len(receivers) == 1 else 'work'} on it" if receivers else ""
