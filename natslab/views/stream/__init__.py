@@ -1,20 +1,21 @@
-"""Stream: what is kept, what was cut, and why.
+"""The stream view: which messages a stream keeps, which were removed, and why.
 
-A stream keeps messages under ever higher sequences until a limit, an ack, or a person removes them.
-Columns are sequences, rows are subjects; a blade cuts the oldest, a gate refuses the newest.
+A stream stores messages under increasing sequences until a limit, an ack or a user removes them.
+Columns are sequences, and rows ("shelves") are subjects. A "blade" marks a limit that removes the oldest
+messages, and a "gate" one that refuses new messages. A "ghost" is the outline of a removed message.
 
 For lessons:
 
     s = state.streams["ORDERS"]
-    s.messages, s.bytes        what the server counts
-    s.first, s.last, s.came    sequences, and how many messages ever came
+    s.messages, s.bytes        as counted by the server
+    s.first, s.last, s.came    sequences, and how many messages were ever stored
     s.kept, s.slots            [5, 6, 8]; sequence -> Slot(seq, subject, t, size, id, ttl, twice, client)
-    s.removed                  {1: "max_msgs", 7: "deleted"}   the newest; "" where it is not known why
+    s.removed                  {1: "max_msgs", 7: "deleted"}   the newest; "" if the reason is unknown
     s.reasons                  {"max_msgs": 4, "deleted": 1}   exact counts
     s.per_subject              {"orders.eu": 6, "orders.us": 5}
     s.full                     "max_msgs", "max_bytes" or ""
     s.answers["orders.eu"]     .what "stored", "duplicate" or "refused"; .seq, .code, .error, .client
-    s.refused, s.duplicates    how many
+    s.refused, s.duplicates    counts
     s.readers["billing"]       .delivered, .floor, .out, .due; .hands[seq].state, .client
 """
 

@@ -1,4 +1,4 @@
-"""Several streams: a card each, so that what they keep of the same messages can be compared."""
+"""Draw several streams as one card each, so that their retention of the same messages can be compared."""
 
 from __future__ import annotations
 
@@ -24,26 +24,26 @@ from natslab.views.stream.words import (
 
 TOP = 122.5
 GAP = 24.0
-ROWS, SLOT, FOOT = 83.5, 92.5, 57.0  # first row of consumers; slots below them; the rest of a card
+ROWS, SLOT, FOOT = 83.5, 92.5, 57.0  # offsets of the first consumer row and of the slots; footer height
 LEAD = 2
 
 
 class Cards:
-    """The marks of several streams."""
+    """Draws the shown streams as cards; `draw` also fills in `height` and each stream's `columns`."""
 
     def __init__(self, state: State) -> None:
         self.state = state
         self.shown = state.shown[:CARDS]
-        # What is worth comparing over many messages gets the whole width, one below the other.
-        found = [columns_of(s, 13, LEAD) for s in self.shown]
-        few = all(len(cs) <= 10 and all(c.kind != "rest" for c in cs) for cs in found)
+        # Up to four streams with many messages each get the full width, one below the other.
+        layouts = [columns_of(s, 13, LEAD) for s in self.shown]
+        few = all(len(cs) <= 10 and all(c.kind != "rest" for c in cs) for cs in layouts)
         self.wide = len(self.shown) <= 4 and not few
         self.narrow = state.width != WIDTH  # one below the other
         self.width = END - LABEL if self.wide else CARD
         if self.narrow:
             self.width = state.width - 2 * LABEL
         self.columns: dict[str, list[Column]] = {}
-        # One width for all names, so that columns of several cards stand below each other.
+        # One width for all names, so that the columns of different cards line up.
         names = [r.name for s in self.shown if s.limits.retention != "workqueue" for r in s.readers.values()]
         self.room = max(
             58.0, min(110.0, max([text_width(fit(n, 110, "t12"), "t12") for n in names] or [0]) + 10)
@@ -51,51 +51,51 @@ class Cards:
         self.height = TOP
 
     def rows(self, stream: Stream) -> int:
-        """Lines above the slots of a card."""
+        """Return the number of consumer rows above the messages in a stream's card."""
         if stream.limits.retention == "workqueue":
             return 2
         return min(len(stream.readers), READERS) + (len(stream.readers) > READERS)
 
     def everything(self) -> list[Mark]:
-        """All marks, in drawing order."""
-        # All of them together, for the row of the table.
+        """Return the marks of all cards in drawing order, and set `height` and `columns`."""
+        # An empty mark for the table's totals row.
         marks: list[Mark] = [Group(key="streams", marks=[])] if len(self.state.shown) > 1 else []
-        y, per = TOP, 1 if self.wide or self.narrow else 2
-        for i in range(0, len(self.shown), per):
-            pair = self.shown[i : i + per]
+        y, per_row = TOP, 1 if self.wide or self.narrow else 2
+        for i in range(0, len(self.shown), per_row):
+            pair = self.shown[i : i + per_row]
             rows = max(self.rows(s) for s in pair)
-            said = any(any(self.captions(s, columns_of(s, 13, LEAD))) for s in pair)
-            high = SLOT + 22 * rows + (FOOT if said or not self.wide else FOOT - 18)
+            has_caption = any(any(self.captions(s, columns_of(s, 13, LEAD))) for s in pair)
+            height = SLOT + 22 * rows + (FOOT if has_caption or not self.wide else FOOT - 18)
             for j, stream in enumerate(pair):
-                marks += self.card(stream, LABEL + 0.5 + j * (CARD + GAP), y, high, rows)
-            y += high + GAP
+                marks += self.card(stream, LABEL + 0.5 + j * (CARD + GAP), y, height, rows)
+            y += height + GAP
         self.height = y - 6
         hidden = len(self.state.shown) - len(self.shown)
         if hidden > 0:
             names = listed([short_name(s.name, 20) for s in self.state.shown[CARDS : CARDS + 6]])
-            words = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
-            room = self.state.width - 2 * LABEL
-            marks.append(label("more/streams", LABEL, y + 6, words, "t12 ink3", room=room))
+            text = f"{hidden} more: {names}" + (" …" if hidden > 6 else "")
+            max_width = self.state.width - 2 * LABEL
+            marks.append(label("more/streams", LABEL, y + 6, text, "t12 ink3", room=max_width))
             self.height += 24
         return marks
 
-    def card(self, stream: Stream, x: float, y: float, high: float, rows: int) -> list[Mark]:
-        """One stream."""
+    def card(self, stream: Stream, x: float, y: float, height: float, rows: int) -> list[Mark]:
+        """Return the marks of one stream's card at (x, y), and record its columns in `columns`."""
         pen, w = Pen(f"stream/{stream.name}"), self.width - 1
         kind = KINDS.get(stream.limits.retention, stream.limits.retention)
         name = fit(stream.name, w - 240, "t14 w6")
-        pen.rect("card", x, y, w, high, "edge line none", 10)
+        pen.rect("card", x, y, w, height, "edge line none", 10)
         pen.label("name", x + 19.5, y + 29.5, [(name, "t14 w6"), (f"   {kind}", "t14 ink3")])
         pen.label("how", x + 19.5, y + 50.5, self.how(stream), "t12 ink2", room=w - 40)
         if stream.exists:
             total = f"{amount(stream.messages)} of {amount(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
         title = f"{short_name(stream.name, 40)}: {limits_in_words(stream)}; {size_of(stream)}."
-        facts = {"messages": stream.messages, "bytes": stream.bytes}
+        details = {"messages": stream.messages, "bytes": stream.bytes}
         if not stream.exists:
-            return [pen.group(title, state=facts)]
+            return [pen.group(title, state=details)]
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Remove all messages")]
-        marks: list[Mark] = [pen.group(title, state=facts, actions=actions)]
+        marks: list[Mark] = [pen.group(title, state=details, actions=actions)]
         belt = belt_of(stream, x + 19.5 + self.room + 10, x + w - 18, 0, LEAD)
         self.columns[stream.name] = belt.columns
         row = Row(self.state, stream, belt)
@@ -114,14 +114,14 @@ class Cards:
                 marks.append(row.gap(c, centre, centre))
             else:
                 pen = Pen(f"rest/{stream.name}/{c.first}")
-                words = f"{amount(c.first)} to {amount(c.last)}"
+                span = f"{amount(c.first)} to {amount(c.last)}"
                 bars = row.histogram(c, centre + 13, {*stream.subjects, ""}, f"{pen.key}/bars")
-                pen.label("words", c.x, centre + (30 if bars else 4), words, "t11 ink3 middle", room=c.w + 10)
-                marks += [pen.group(f"{words} are not drawn singly."), *bars]
+                pen.label("words", c.x, centre + (30 if bars else 4), span, "t11 ink3 middle", room=c.w + 10)
+                marks += [pen.group(f"{span} are not drawn singly."), *bars]
         left, right = self.captions(stream, belt.columns)
         start, foot = belt.columns[0].x - belt.box / 2 if belt.columns else x + 100, centre + 37
-        room = x + w - 20 - start
-        left = fit(left, room, "t11") if left else ""
+        max_width = x + w - 20 - start
+        left = fit(left, max_width, "t11") if left else ""
         end = max(belt.right, start + text_width(left, "t11") + text_width(right, "t11") + 14)
         if any(c.kind == "rest" for c in belt.columns):
             foot += 6
@@ -132,7 +132,7 @@ class Cards:
         return marks
 
     def how(self, stream: Stream) -> str:
-        """What empties a slot here."""
+        """Return a sentence on what removes messages from this stream, or on how the stream ended."""
         if not stream.exists:
             return f"It {ended(stream)}, and its messages with it."
         if stream.limits.retention == "workqueue":
@@ -143,39 +143,39 @@ class Cards:
                 if stream.readers
                 else "Nobody is interested: nothing is kept."
             )
-        words = limits_in_words(stream).removeprefix("limits").removeprefix(", ")
-        return f"A slot falls to a limit: {words}." if words else "Without a limit nothing falls."
+        limits = limits_in_words(stream).removeprefix("limits").removeprefix(", ")
+        return f"A slot falls to a limit: {limits}." if limits else "Without a limit nothing falls."
 
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
-        """What went and why, and what waits for what; of what is drawn."""
+        """Return a card's two captions: why its drawn messages were removed, and what the rest await."""
         by_reason: dict[str, list[int]] = {}
-        known = gone_at(stream)
+        removed = gone_at(stream)
         for c in columns:
-            if c.kind == "gone" and c.first in known:
-                by_reason.setdefault(known[c.first].why, []).append(c.first)
+            if c.kind == "gone" and c.first in removed:
+                by_reason.setdefault(removed[c.first].why, []).append(c.first)
         parts = []
         for why, seqs in by_reason.items():
-            words = LONG.get(why, short_name(why, 20))
+            reason = LONG.get(why, short_name(why, 20))
             if why == "acked" and stream.limits.retention == "interest" and len(stream.readers) > 1:
-                words = "acked by both" if len(stream.readers) == 2 else "acked by all"
-            parts.append(f"{spans(seqs)} {words if len(seqs) > 1 else words.replace('their', 'its')}")
+                reason = "acked by both" if len(stream.readers) == 2 else "acked by all"
+            parts.append(f"{spans(seqs)} {reason if len(seqs) > 1 else reason.replace('their', 'its')}")
         left = "; ".join(parts)
         right = ""
         if stream.limits.retention == "workqueue":
             idle = [s for s in stream.slots.values() if not waits(stream, s)]
-            lost = [s.seq for s in idle if given_up(stream, s)]
-            nobody = [s.seq for s in idle if unwanted(stream, s)]
-            due = [s.seq for s in idle if s.seq not in {*lost, *nobody}]
-            said = [
-                f"{spans(seqs)} {one if len(seqs) == 1 else many}"
-                for seqs, one, many in (
+            exhausted = [s.seq for s in idle if given_up(stream, s)]
+            unmatched = [s.seq for s in idle if unwanted(stream, s)]
+            due = [s.seq for s in idle if s.seq not in {*exhausted, *unmatched}]
+            clauses = [
+                f"{spans(seqs)} {singular if len(seqs) == 1 else plural}"
+                for seqs, singular, plural in (
                     (due, "waits for a pull", "wait for a pull"),
-                    (nobody, "waits for a consumer", "wait for a consumer"),
-                    (lost, "was given up", "were given up"),
+                    (unmatched, "waits for a consumer", "wait for a consumer"),
+                    (exhausted, "was given up", "were given up"),
                 )
                 if seqs
             ]
-            right = "; ".join(said)
+            right = "; ".join(clauses)
         elif stream.limits.retention == "interest" and stream.slots and stream.readers:
             right = f"{count_of(stream.messages, 'message')} with a tab left"
         elif stream.missing > 0 and stream.by_events:
@@ -184,7 +184,7 @@ class Cards:
 
 
 def spans(seqs: list[int]) -> str:
-    """Sequences as people say them: "21, 22, 24", "26 to 28"."""
+    """Return sequences as text with runs collapsed, e.g. "21, 22, 26 to 28"; at most four runs."""
     runs: list[list[int]] = []
     for s in seqs:
         if runs and s == runs[-1][1] + 1:

@@ -1,4 +1,4 @@
-"""How each event changes what the stream view knows."""
+"""Apply events to the state of the stream view."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ from natslab.views.stream.state import (
     Stream,
 )
 
-_SINGLY = 40  # of a range that came at once, its newest are told singly all the same
+_SINGLY = 40  # the newest messages of a batch still get their own slots
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Apply one event to the streams, their messages and their consumers in `state`."""
     fold_common(state, event)
     if isinstance(event, Store):
         if _wanted(state, event.stream):
@@ -59,22 +59,25 @@ def fold(state: State, event: Event) -> None:
 
 
 def _wanted(state: State, name: str) -> bool:
+    """Return whether `name` is non-empty and the view's filters, if any, include that stream."""
     return bool(name) and (not state.of or name in state.of)
 
 
 def _stream(state: State, name: str) -> Stream:
+    """Return the stream `name`, adding it to the state if it is new."""
     if name not in state.streams:
         state.streams[name] = Stream(name=name)
     return state.streams[name]
 
 
-# --- what comes -------------------------------------------------------------------------------
+# --- stored messages --------------------------------------------------------------------------
 
 
 def _store(state: State, stream: Stream, event: Store) -> None:
+    """Apply a JetStream publish result to `stream`: record the ack, and store or count the messages."""
     if stream.ended:
         if event.t < stream.ended:
-            return  # it went with the one that was deleted
+            return  # it belonged to the deleted stream
         stream.renewed = True
     if event.client or event.code:
         _answer(stream, event)
@@ -98,36 +101,42 @@ def _store(state: State, stream: Stream, event: Store) -> None:
 
 
 def _answer(stream: Stream, event: Store) -> None:
-    what = "refused" if event.code or event.error else "duplicate" if event.duplicate else "stored"
-    before = stream.answers.pop(event.subject, None)
-    again = before is not None and (before.what, before.code) == (what, event.code) and what != "stored"
+    """Save a publish result as the latest for its subject, counting repeated refusals and duplicates."""
+    outcome = "refused" if event.code or event.error else "duplicate" if event.duplicate else "stored"
+    previous = stream.answers.pop(event.subject, None)
+    repeated = (
+        previous is not None
+        and (previous.what, previous.code) == (outcome, event.code)
+        and outcome != "stored"
+    )
     stream.answers[event.subject] = Answer(
         subject=event.subject,
-        what=what,
+        what=outcome,
         seq=event.seq,
         client=event.client,
         code=event.code,
         error=event.error[:200],
         t=event.t,
-        count=before.count + 1 if again and before is not None else 1,
+        count=previous.count + 1 if repeated and previous is not None else 1,
     )
     while len(stream.answers) > ANSWERS:
         del stream.answers[next(iter(stream.answers))]
 
 
 def _one(state: State, stream: Stream, event: Store) -> None:
-    seq, known = event.seq, stream.slots.get(event.seq)
+    """Add a Slot for a newly stored message or refine its existing one, and update the related counts."""
+    seq, slot = event.seq, stream.slots.get(event.seq)
     headers = {k.lower(): v for k, v in event.headers}
-    if known is None:
+    if slot is None:
         if _went(stream, event):
             return
-        known = Slot(seq, event.subject, event.t, event.size)
+        slot = Slot(seq, event.subject, event.t, event.size)
         answer = stream.answers.get(event.subject)
         if answer is not None and answer.what == "duplicate" and answer.seq == seq:
-            known.twice = answer.count  # the answer came before the message was read from the stream
+            slot.twice = answer.count  # the publish ack arrived before the message was read
         _arrive(stream, seq, event.t)
         ordered = not stream.slots or seq > next(reversed(stream.slots))
-        stream.slots[seq] = known
+        stream.slots[seq] = slot
         if not ordered:
             stream.slots = dict(sorted(stream.slots.items()))
         _count(stream, event.subject, 1)
@@ -135,30 +144,33 @@ def _one(state: State, stream: Stream, event: Store) -> None:
             if reader.exact < event.n and seq > reader.delivered and reader.wants(event.subject):
                 reader.due += 1
     elif not event.client:
-        # Read from the stream itself: that is more exact than what a client heard.
-        known.t, known.size = event.t, event.size
-        if event.subject != known.subject:  # a mapping changed it on the way in
-            _count(stream, known.subject, -1)
+        # Read from the stream itself, which is more exact than a client's publish ack.
+        slot.t, slot.size = event.t, event.size
+        if event.subject != slot.subject:  # a mapping changed it on the way in
+            _count(stream, slot.subject, -1)
             _count(stream, event.subject, 1)
-            answer = stream.answers.get(known.subject)
+            answer = stream.answers.get(slot.subject)
             if answer is not None and answer.seq == seq:
                 answer.subject = event.subject
-                stream.answers[event.subject] = stream.answers.pop(known.subject)
-            known.subject = event.subject
-    known.client = event.client or known.client
-    known.id = headers.get("nats-msg-id", known.id)[:100]
-    known.marker = headers.get("nats-marker-reason", known.marker)[:40]
+                stream.answers[event.subject] = stream.answers.pop(slot.subject)
+            slot.subject = event.subject
+    slot.client = event.client or slot.client
+    slot.id = headers.get("nats-msg-id", slot.id)[:100]
+    slot.marker = headers.get("nats-marker-reason", slot.marker)[:40]
     if event.payload:
-        known.text = text_of(event.payload, event.size)
+        slot.text = text_of(event.payload, event.size)
         if (old := stream.slots.get(seq - TEXTS)) is not None:
             old.text = ""
     if "nats-ttl" in headers:
-        known.ttl = parse_ttl(headers["nats-ttl"])
-    stream.ids = stream.ids or bool(known.id)
+        slot.ttl = parse_ttl(headers["nats-ttl"])
+    stream.ids = stream.ids or bool(slot.id)
 
 
 def _went(stream: Stream, event: Store) -> bool:
-    """Whether the message is known to be gone already; then its subject is filled in."""
+    """Return whether a stored message needs no Slot, because it is already removed or counted in a range.
+
+    A removed one gets its subject filled in, or is recorded as removed if it precedes the first sequence.
+    """
     if event.seq > stream.last_seq:
         return False
     for gone in reversed(stream.gone):
@@ -180,7 +192,7 @@ def _went(stream: Stream, event: Store) -> bool:
 
 
 def _arrive(stream: Stream, seq: int, t: float, count: int = 1) -> None:
-    """Messages up to `seq` came: either the newest report counts them already, or not."""
+    """Advance `last_seq` and `changed` for new messages; reduce `missing` if a report counted them."""
     if seq <= stream.last_seq and stream.missing > 0:
         stream.missing -= min(stream.missing, count)
     stream.last_seq = max(stream.last_seq, seq)
@@ -188,9 +200,10 @@ def _arrive(stream: Stream, seq: int, t: float, count: int = 1) -> None:
 
 
 def _many(state: State, stream: Stream, event: Store) -> None:
+    """Add a batch of stored messages to the stream: the newest as Slots, the rest as a counted Range."""
     first, last = event.seq - event.count + 1, event.seq
-    known = [s for s in stream.slots if first <= s <= last]
-    fresh = event.count - len(known)
+    tracked = [s for s in stream.slots if first <= s <= last]
+    fresh = event.count - len(tracked)
     if fresh <= 0:
         return
     _arrive(stream, last, event.t, fresh)
@@ -198,27 +211,28 @@ def _many(state: State, stream: Stream, event: Store) -> None:
     tail = max(first, last - _SINGLY + 1) if event.subject else last + 1
     for seq in range(tail, last + 1):
         stream.slots.setdefault(seq, Slot(seq, event.subject, event.t, event.size // event.count))
-    counted = sum(first <= s < tail for s in known)
+    counted = sum(first <= s < tail for s in tracked)
     if tail > first and tail - first > counted:
         stream.ranges.append(Range(first, tail - 1, {event.subject: tail - first - counted}, event.t))
     stream.slots = dict(sorted(stream.slots.items()))
 
 
-def _count(stream: Stream, subject: str, by: int) -> None:
+def _count(stream: Stream, subject: str, delta: int) -> None:
+    """Add `delta` to a subject's message count, never below zero; skip a new subject if at the limit."""
     if subject not in stream.subjects and len(stream.subjects) >= SUBJECTS:
         spare = next((s for s, n in stream.subjects.items() if n <= 0), None)
         if spare is None:
             return
         del stream.subjects[spare]
-    stream.subjects[subject] = max(0, stream.subjects.get(subject, 0) + by)
+    stream.subjects[subject] = max(0, stream.subjects.get(subject, 0) + delta)
 
 
 def _bound(state: State, stream: Stream) -> None:
-    """The oldest of too many messages are only counted from now on."""
-    most = max(LEAST, SLOTS // max(1, len(state.streams)))
-    if len(stream.slots) <= most:
+    """If the stream has too many Slots, merge the oldest fifth of the limit into counted Ranges."""
+    limit = max(LEAST, SLOTS // max(1, len(state.streams)))
+    if len(stream.slots) <= limit:
         return
-    oldest = [stream.slots.pop(seq) for seq in list(stream.slots)[: max(1, most // 5)]]
+    oldest = [stream.slots.pop(seq) for seq in list(stream.slots)[: max(1, limit // 5)]]
     for slot in oldest:
         block = stream.ranges[-1] if stream.ranges else None
         if block is None or slot.seq - block.first >= BLOCK or block.last >= slot.seq:
@@ -238,42 +252,46 @@ def _bound(state: State, stream: Stream) -> None:
         stream.ranges = merged
 
 
-# --- what goes --------------------------------------------------------------------------------
+# --- removed messages -------------------------------------------------------------------------
 
 
 def _drop(stream: Stream, event: Drop) -> None:
+    """Remove the event's messages from the stream's slots, ranges and counts, and record the reason."""
     first, last = event.seq, max(event.seq, event.last)
     if first <= 0:
-        # It is not known which: the oldest of those that are only counted.
+        # The sequences are unknown: assume the oldest of the messages that are only counted.
         if not stream.ranges:
             stream.hint = event.why
             return
         first, last = stream.ranges[0].first, _nth(stream, event.count)
-    told = event.how == "inferred"
+    inferred = event.how == "inferred"
     stream.changed = max(stream.changed, event.t)
     few = last - first < len(stream.slots)
     seqs = [s for s in range(first, last + 1) if s in stream.slots] if few else [*stream.slots]
-    here = [stream.slots.pop(s) for s in seqs if first <= s <= last]
+    slots = [stream.slots.pop(s) for s in seqs if first <= s <= last]
     counted = _cut(stream, first, last) if stream.ranges and first <= stream.ranges[-1].last else {}
-    found = len(here) + sum(counted.values())
-    for slot in here:
-        _goes(stream, Gone(slot.seq, slot.seq, event.why, slot.subject, event.t, 1, told))
+    removed = len(slots) + sum(counted.values())
+    for slot in slots:
+        _goes(stream, Gone(slot.seq, slot.seq, event.why, slot.subject, event.t, 1, inferred))
     if counted:
         subject = next(iter(counted)) if len(counted) == 1 else ""
-        _goes(stream, Gone(first, last, event.why, subject, event.t, sum(counted.values()), told))
+        _goes(stream, Gone(first, last, event.why, subject, event.t, sum(counted.values()), inferred))
     for subject, n in counted.items():
         _count(stream, subject, -n)
-    for slot in here:
+    for slot in slots:
         _count(stream, slot.subject, -1)
     if stream.missing < 0:
-        stream.missing += min(found, -stream.missing)  # the report said so before
-    if found < event.count:
-        _unseen(stream, event, first, last, found)
+        stream.missing += min(removed, -stream.missing)  # an earlier report already reflected this
+    if removed < event.count:
+        _unseen(stream, event, first, last, removed)
 
 
-def _unseen(stream: Stream, event: Drop, first: int, last: int, found: int) -> None:
-    """The rest of what went: either a report said so before, or it came and went in between."""
-    explained = found
+def _unseen(stream: Stream, event: Drop, first: int, last: int, removed: int) -> None:
+    """Record the removal of those messages of a Drop event that were not among the `removed` tracked ones.
+
+    Either a report already implied it, whose guessed reason is then corrected, or they were never seen.
+    """
+    explained = removed
     for gone in stream.gone:
         if first <= gone.seq and gone.last <= last and gone.guessed:
             _rename(stream, gone, event.why)
@@ -289,7 +307,7 @@ def _unseen(stream: Stream, event: Drop, first: int, last: int, found: int) -> N
 
 
 def _nth(stream: Stream, count: int) -> int:
-    """The sequence up to which the ranges count so many messages."""
+    """Return the sequence of the `count`-th oldest message in the stream's ranges, or their last."""
     for block in stream.ranges:
         if block.count >= count:
             return block.last - (block.count - count)
@@ -298,12 +316,14 @@ def _nth(stream: Stream, count: int) -> int:
 
 
 def _goes(stream: Stream, gone: Gone) -> None:
+    """Append a removal to the stream's bounded `gone` list, and count it under its reason."""
     stream.gone.append(gone)
     stream.reasons[gone.why] = stream.reasons.get(gone.why, 0) + gone.count
     del stream.gone[:-GONE]
 
 
 def _rename(stream: Stream, gone: Gone, why: str) -> None:
+    """Replace a removal's guessed reason with `why`, and move its count in `stream.reasons`."""
     stream.reasons[gone.why] -= gone.count
     if not stream.reasons[gone.why]:
         del stream.reasons[gone.why]
@@ -312,19 +332,19 @@ def _rename(stream: Stream, gone: Gone, why: str) -> None:
 
 
 def _cut(stream: Stream, first: int, last: int) -> dict[str, int]:
-    """Take messages out of the ranges; gives back how many of each subject."""
-    out: dict[str, int] = {}
+    """Remove sequences `first` to `last` from the counted ranges; return the number removed per subject."""
+    removed: dict[str, int] = {}
     for block in stream.ranges:
         a, b = max(first, block.first), min(last, block.last)
         if a > b:
             continue
-        span, left = block.last - block.first + 1, b - a + 1
-        take = block.count if left == span else round(block.count * left / span)
+        span, overlap = block.last - block.first + 1, b - a + 1
+        take = block.count if overlap == span else round(block.count * overlap / span)
         for subject in list(block.subjects):
             n = min(block.subjects[subject], take)
             block.subjects[subject] -= n
             take -= n
-            out[subject] = out.get(subject, 0) + n
+            removed[subject] = removed.get(subject, 0) + n
             if not block.subjects[subject]:
                 del block.subjects[subject]
         if a == block.first:
@@ -332,23 +352,24 @@ def _cut(stream: Stream, first: int, last: int) -> dict[str, int]:
         elif b == block.last:
             block.last = a - 1
     stream.ranges = [r for r in stream.ranges if r.subjects and r.first <= r.last]
-    return {s: n for s, n in out.items() if n}
+    return {s: n for s, n in removed.items() if n}
 
 
-# --- who reads --------------------------------------------------------------------------------
+# --- consumers --------------------------------------------------------------------------------
 
 
 def _deliver(stream: Stream, event: Deliver) -> None:
+    """Record a delivery on its consumer, which is created if new, and update its position and counts."""
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     hand = reader.hands.pop(event.seq, None)
-    # What follows from the consumer's file tells of nothing to come, and its reports may have been sooner.
-    told, counted = event.how != "inferred", event.seq <= reader.delivered
-    if hand is None and event.seq > reader.floor and (told or not counted):
+    # A delivery inferred from the state file has no pending count, and a report may have included it already.
+    observed, counted = event.how != "inferred", event.seq <= reader.delivered
+    if hand is None and event.seq > reader.floor and (observed or not counted):
         reader.out += reader.ack != "none"
     client = event.client or (hand.client if hand is not None else "")
     reader.hands[event.seq] = Hand(client, "out", event.t, event.attempt, event.held)
     reader.delivered = max(reader.delivered, event.seq)
-    if told:
+    if observed:
         reader.due = event.pending
     elif not counted:
         reader.due = max(0, reader.due - 1)
@@ -357,6 +378,7 @@ def _deliver(stream: Stream, event: Deliver) -> None:
 
 
 def _ack(stream: Stream, event: Ack) -> None:
+    """Apply an ack, nak, term or +WPI to a consumer's deliveries, its unacked count and its ack floor."""
     reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
     if event.ignored:
         return
@@ -364,11 +386,11 @@ def _ack(stream: Stream, event: Ack) -> None:
         if event.seq in reader.hands:
             reader.hands[event.seq].t = event.t
         return
-    upto = [event.seq]
+    seqs = [event.seq]
     if reader.ack == "all" and event.verb in ("ack", "term"):
-        upto = [s for s in reader.hands if s <= event.seq] or upto
+        seqs = [s for s in reader.hands if s <= event.seq] or seqs
         reader.floor = max(reader.floor, event.seq)
-    for seq in upto:
+    for seq in seqs:
         hand = reader.hands.setdefault(seq, Hand(event.client, "out", event.t, event.attempt))
         if hand.state in ("acked", "term"):
             continue
@@ -379,10 +401,11 @@ def _ack(stream: Stream, event: Ack) -> None:
         reader.floor += 1
 
 
-# --- what the server reports ------------------------------------------------------------------
+# --- server reports ---------------------------------------------------------------------------
 
 
 def _snap(state: State, event: Snap) -> None:
+    """Apply a stream, consumer or state file report, or a stream deletion advisory, to the state."""
     data = event.data
     if event.what == "stream" and _wanted(state, str(data.get("name", ""))):
         _report(state, event, str(data["name"]))
@@ -392,7 +415,7 @@ def _snap(state: State, event: Snap) -> None:
             and not data.get("consumer")
             and data.get("stream") in state.streams
         ):
-            # A report says so later: by then one of that name may be there again.
+            # Do not wait for the report: by then the stream may have been recreated.
             _end(state, str(data["stream"]), event.t)
     elif event.what in ("consumer", "pending") and str(data.get("stream", "")) in state.streams:
         stream = state.streams[str(data["stream"])]
@@ -405,6 +428,7 @@ def _snap(state: State, event: Snap) -> None:
 
 
 def _report(state: State, event: Snap, name: str) -> None:
+    """Update or end stream `name` from the server's report; remove messages that it no longer holds."""
     data = event.data
     if data.get("gone"):
         if name in state.streams and state.streams[name].renewed:
@@ -446,29 +470,35 @@ def _report(state: State, event: Snap, name: str) -> None:
 
 
 def _lowered(limits: Limits, why: str) -> int:
+    """Return the value of the limit named by a removal reason such as "new max_msgs"."""
     if why == "new max_msgs":
         return limits.msgs
     return limits.bytes if why == "new max_bytes" else limits.per_subject
 
 
 def _end(state: State, name: str, ended: float) -> None:
-    """What a stream kept went with it; that it was there is still worth a word."""
-    was = state.streams[name]
-    lost = was.again and not ended and was.limits.storage == "memory"
-    state.streams[name] = Stream(name=name, limits=was.limits, exists=False, lost=lost, ended=ended)
+    """Replace a stream by an empty one with exists=False, so that its end can still be shown.
+
+    `ended` is the tape time of its deletion advisory, or 0 if a report says that it is gone.
+    """
+    old = state.streams[name]
+    lost = old.again and not ended and old.limits.storage == "memory"
+    state.streams[name] = Stream(name=name, limits=old.limits, exists=False, lost=lost, ended=ended)
 
 
 def _leave(stream: Stream, slot: Slot, why: str, t: float) -> None:
+    """Remove a slot from the stream and record it as gone at time `t`, for the guessed reason `why`."""
     del stream.slots[slot.seq]
     _count(stream, slot.subject, -1)
     _goes(stream, Gone(slot.seq, slot.seq, why, slot.subject, t, inferred=True, guessed=True))
 
 
 def limits_of(data: dict[str, Any]) -> Limits:
-    """The limits of a stream's report, in the server's field names."""
+    """Return the Limits in the "config" of a stream report, with durations converted to seconds."""
     config = data.get("config") or {}
 
     def number(key: str) -> int:
+        """Return a config value as an int; missing and negative (unlimited) values become 0."""
         return max(0, int(config.get(key) or 0))
 
     return Limits(
@@ -492,6 +522,7 @@ def limits_of(data: dict[str, Any]) -> Limits:
 
 
 def _consumer(reader: Reader, event: Snap) -> None:
+    """Update a consumer's position, counters and config from its report; ack deliveries up to the floor."""
     data, config = event.data, event.data.get("config") or {}
     delivered, floor = (int((data.get(k) or {}).get("stream_seq", 0)) for k in ("delivered", "ack_floor"))
     if reader.began < 0:
@@ -504,8 +535,8 @@ def _consumer(reader: Reader, event: Snap) -> None:
     reader.pulls = int(data.get("num_waiting", 0))
     reader.ack = str(config.get("ack_policy", "explicit"))
     reader.wait = int(config.get("ack_wait") or 0) / 1e9 or 30.0
-    one = [config["filter_subject"]] if config.get("filter_subject") else []
-    reader.filters = [str(f) for f in config.get("filter_subjects") or one]
+    single = [config["filter_subject"]] if config.get("filter_subject") else []
+    reader.filters = [str(f) for f in config.get("filter_subjects") or single]
     reader.paused = bool(data.get("paused"))
     reader.exact = event.n
     for seq, hand in reader.hands.items():
@@ -514,18 +545,18 @@ def _consumer(reader: Reader, event: Snap) -> None:
 
 
 def _pending(reader: Reader, event: Snap) -> None:
-    """The consumer's own file says who waits: it also knows of clients that are not the lab's."""
+    """Update a consumer's position and pending deliveries from its state file, which covers all clients."""
     data = event.data
     if "floor" not in data:
         return  # a memory consumer has no file; the event only says that its acks are too fast to list
     floor, delivered = int(data["floor"][1]), int(data["delivered"][1])
-    waits = {int(p[0]) for p in data.get("pending") or []}
-    tried = {int(r[0]) for r in data.get("redelivered") or []}
+    pending = {int(p[0]) for p in data.get("pending") or []}
+    redelivered = {int(r[0]) for r in data.get("redelivered") or []}
     reader.floor, reader.delivered = max(reader.floor, floor), max(reader.delivered, delivered)
-    for seq in sorted(waits)[:HANDS]:
+    for seq in sorted(pending)[:HANDS]:
         if seq not in reader.hands:
             reader.hands[seq] = Hand("", "out", event.t)
     if not data.get("left_out") and not data.get("left_out_again"):
         for seq, hand in reader.hands.items():
-            if hand.state == "out" and seq <= delivered and seq not in waits and seq not in tried:
+            if hand.state == "out" and seq <= delivered and seq not in pending and seq not in redelivered:
                 hand.state = "acked"

@@ -1,4 +1,4 @@
-"""Small marks of the stream picture: slots, ghosts, tabs, acks, gauges."""
+"""Small marks of the stream scene: message boxes, ghosts, tabs, ack icons and gauges."""
 
 from __future__ import annotations
 
@@ -7,27 +7,27 @@ import math
 from natslab.drawing.pen import Pen, circle, path, rect
 from natslab.drawing.scene import Mark, Path
 
-FADE = 2.0  # seconds in which what is gone fades
-LEFT = 0.5  # of its strength is left of it then
+FADE = 2.0  # seconds over which a removed message fades
+LEFT = 0.5
 
 
-def slot(key: str, text: str, box: float, high: float, level: float, lit: bool) -> list[Mark]:
-    """A message around (0, 0): its ground filled from below to `level` (0 to 1)."""
-    x, y, r = -box / 2, -high / 2, 6 if high > 23 else 5
+def slot(key: str, text: str, width: float, height: float, level: float, selected: bool) -> list[Mark]:
+    """Return the marks of a message box centred on (0, 0), filled from below to `level` (0 to 1)."""
+    x, y, r = -width / 2, -height / 2, 6 if height > 23 else 5
     pen = Pen(key)
-    pen.rect("ground", x, y, box, high, "ground fill", r)
+    pen.rect("ground", x, y, width, height, "ground fill", r)
     if level > 0.02:
-        full = _level(x + 0.9, y + 0.9, box - 1.8, high - 1.8, r - 0.9, level)
-        pen.path("level", full, "line fill level")
-    pen.rect("box", x + 0.4, y + 0.4, box - 0.8, high - 0.8, "stored edge none", r, width=1.75)
+        fill = _level(x + 0.9, y + 0.9, width - 1.8, height - 1.8, r - 0.9, level)
+        pen.path("level", fill, "line fill level")
+    pen.rect("box", x + 0.4, y + 0.4, width - 0.8, height - 0.8, "stored edge none", r, width=1.75)
     pen.label("n", 0, 4, text, "t11 num middle")
-    if lit:
-        pen.rect("ring", x - 3, y - 3, box + 6, high + 6, "ring", r + 3)
+    if selected:
+        pen.rect("ring", x - 3, y - 3, width + 6, height + 6, "ring", r + 3)
     return pen.marks
 
 
 def _level(x: float, y: float, w: float, h: float, r: float, level: float) -> str:
-    """The lower part of a rounded box."""
+    """Return the SVG path of the bottom `level` fraction of a rounded box."""
     top, low = y + h * (1 - min(1.0, level)), y + h
     rr = min(r, low - top)
     up = max(0.0, r - (top - y))
@@ -41,24 +41,24 @@ def _level(x: float, y: float, w: float, h: float, r: float, level: float) -> st
     )
 
 
-def ghost(key: str, text: str, box: float, high: float, strong: float, lit: bool) -> list[Mark]:
-    """A message that is gone, around (0, 0); its number stays legible while its box fades."""
-    x, y, r = -box / 2, -high / 2, 6 if high > 23 else 5
+def ghost(key: str, text: str, width: float, height: float, opacity: float, selected: bool) -> list[Mark]:
+    """Return the marks of a removed message centred on (0, 0): a faded outline and a legible number."""
+    x, y, r = -width / 2, -height / 2, 6 if height > 23 else 5
     pen = Pen(key)
-    pen.rect("box", x + 0.5, y + 0.5, box - 1, high - 1, "ghost", r, opacity=strong)
+    pen.rect("box", x + 0.5, y + 0.5, width - 1, height - 1, "ghost", r, opacity=opacity)
     pen.label("n", 0, 4, text, "t11 num ink3 middle")
-    if lit:
-        pen.rect("ring", x - 3, y - 3, box + 6, high + 6, "ring", r + 3)
+    if selected:
+        pen.rect("ring", x - 3, y - 3, width + 6, height + 6, "ring", r + 3)
     return pen.marks
 
 
 def strength(t: float, now: float) -> float:
-    """How strongly something is drawn that went at `t`."""
+    """Return the opacity at `now` of something removed at `t`, fading from 1 to FADED_OPACITY."""
     return round(1 - (1 - LEFT) * min(1.0, max(0.0, now - t) / FADE), 2)
 
 
 def tab(key: str, x: float, y: float, w: float, torn: bool) -> list[Mark]:
-    """A paper tab 12 high around (x, y): a consumer still wants the message, or is done with it."""
+    """Return a tab centred on (x, y): whole if a consumer still wants the message, `torn` once settled."""
     if not torn:
         return [
             rect(f"{key}/tab", x - w / 2, y - 6.2, w, 12.4, "line fill", 2),
@@ -70,8 +70,11 @@ def tab(key: str, x: float, y: float, w: float, torn: bool) -> list[Mark]:
     return [path(f"{key}/torn", f"{d}L{a + w:.2f} {y + 6.2:.2f}Z", "edge ink3 none round")]
 
 
-def hand(key: str, state: str, x: float, y: float, left: float, r: float = 7.4) -> list[Mark]:
-    """What a slot waits for: a level of `left` (0 to 1) of the time for an ack, or what was answered."""
+def hand(key: str, state: str, x: float, y: float, remaining: float, r: float = 7.4) -> list[Mark]:
+    """Return the icon of a delivery's state at (x, y): a tick, a cross, a triangle or a draining disc.
+
+    `remaining` is the unused fraction of the ack wait, 0 to 1, which the disc shows.
+    """
     if state == "acked":
         check = f"M{x - 3.33:.2f} {y + 0.2:.2f}L{x - 0.93:.2f} {y + 2.68:.2f}L{x + 3.61:.2f} {y - 2.5:.2f}"
         return [
@@ -85,22 +88,22 @@ def hand(key: str, state: str, x: float, y: float, left: float, r: float = 7.4) 
         return [path(f"{key}/sign", d, "retry fill" + (" inferred" if state == "expired" else ""))]
     return [
         circle(f"{key}/ground", x, y, r, "ground fill"),
-        path(f"{key}/level", _segment(x, y, r, left), "flight fill level"),
+        path(f"{key}/level", _segment(x, y, r, remaining), "flight fill level"),
         circle(f"{key}/sign", x, y, r, "flight edge none", 1.75),
     ]
 
 
 def _segment(x: float, y: float, r: float, level: float) -> str:
-    """The lower part of a disc, filled to `level` of its height."""
+    """Return the SVG path of the bottom `level` fraction of a disc's height."""
     level = min(0.999, max(0.02, level))
-    h = r - 2 * r * level  # of the surface over the centre, downwards positive
+    h = r - 2 * r * level  # y of the surface relative to the centre
     half = math.sqrt(max(0.01, r * r - h * h))
     big = 1 if level > 0.5 else 0
     return f"M{x - half:.2f} {y + h:.2f}A{r:g} {r:g} 0 {big} 0 {x + half:.2f} {y + h:.2f}Z"
 
 
 def cross(key: str, x: float, y: float) -> list[Mark]:
-    """Refused, or given up."""
+    """Return the marks of the crossed square at (x, y) that means refused, terminated or exhausted."""
     a, b, top, low = x - 3.2, x + 3.2, y - 3.2, y + 3.2
     d = f"M{a:.2f} {top:.2f}L{b:.2f} {low:.2f}M{b:.2f} {top:.2f}L{a:.2f} {low:.2f}"
     return [
@@ -110,20 +113,21 @@ def cross(key: str, x: float, y: float) -> list[Mark]:
 
 
 def twin(key: str, x: float, y: float, half: float, gap: float, width: float) -> Path:
-    """An equals sign: the same message again."""
+    """Return the equals sign at (x, y) that marks a duplicate message."""
     d = f"M{x - half:.2f} {y - gap / 2:.2f}H{x + half:.2f}M{x - half:.2f} {y + gap / 2:.2f}H{x + half:.2f}"
     return path(key, d, "edge ink round none", width)
 
 
-def pips(key: str, x: float, y: float, n: int, most: int) -> list[Mark]:
-    """A gauge of at most ten pips 5 wide and 9 high."""
+def pips(key: str, x: float, y: float, n: int, total: int) -> list[Mark]:
+    """Return a gauge of `total` small rectangles starting at (x, y), of which the first `n` are filled."""
     return [
-        rect(f"{key}/{i}", x + 7 * i, y, 5, 9, ("ink" if i < n else "line") + " fill", 1) for i in range(most)
+        rect(f"{key}/{i}", x + 7 * i, y, 5, 9, ("ink" if i < n else "line") + " fill", 1)
+        for i in range(total)
     ]
 
 
 def bar(key: str, x: float, y: float, w: float, share: float) -> list[Mark]:
-    """A gauge 4 high."""
+    """Return a horizontal gauge `w` wide and 4 high at (x, y), filled to the fraction `share`."""
     pen = Pen(key)
     pen.rect("all", x, y, w, 4, "line fill", 2)
     if share > 0:
@@ -132,6 +136,6 @@ def bar(key: str, x: float, y: float, w: float, share: float) -> list[Mark]:
 
 
 def caret(key: str, x: float, y: float, up: bool) -> Path:
-    """A small triangle on the line at `y` that points up or down, to the slots."""
+    """Return a small triangle on the line at `y` that points up or down, towards the messages."""
     tip, foot = (y - 5, y + 2.5) if up else (y + 5, y - 2.5)
     return path(key, f"M{x:.2f} {tip:.2f}L{x + 4.5:.2f} {foot:.2f}H{x - 4.5:.2f}Z", "ink fill")

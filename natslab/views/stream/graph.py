@@ -1,4 +1,4 @@
-"""The stream view as a graph in DOT."""
+"""The stream view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from natslab.views.stream.state import State
 
 
 def dot(state: State) -> str:
-    """Subjects, the streams that keep them, and the consumers over these."""
+    """Return a DOT graph from subjects and origins to their streams, and on to their consumers."""
     graph = Graph("stream")
     for s in (s for s in state.shown if s.exists):
         name = f"stream/{s.name}"

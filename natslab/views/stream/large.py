@@ -1,4 +1,4 @@
-"""One stream, large: shelves, blades, gate, answers, gauges, cursors."""
+"""Draw a single stream in detail: subject shelves, limits, publish acks, gauges and consumers."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ from natslab.views.stream.words import (
 
 
 def _above(y: float) -> tuple[float, str, bool]:
-    """Where the reason of a ghost stands over the shelf at `y`: baseline, type, whether with a stem."""
+    """Return (baseline, font, whether to draw a stem) for a removal reason above the shelf at `y`."""
     return (142, "t12", True) if y == SHELF else (y - 17, "t11", False)
 
 
 class Large:
-    """The marks of one stream over the whole width."""
+    """Draws one stream across the whole scene, with a shelf (row) for each subject."""
 
     def __init__(self, state: State, stream: Stream) -> None:
         self.state = state
@@ -53,20 +53,20 @@ class Large:
             self.blades += [("max_msgs", amount(limits.msgs))] if limits.msgs else []
             self.blades += [("max_bytes", bytes_of(limits.bytes))] if limits.bytes else []
         self.gated = limits.discard == "new" and bool(limits.msgs or limits.bytes or limits.per_subject)
-        # Subjects are foreign text of any length: the labels take from the belt what they need.
+        # Subjects are untrusted text of any length; their labels take the width they need from the columns.
         names = [*self.named, f"{len(self.rest)} more"]
-        most = max([0, *stream.subjects.values()])
-        need = max([text_width(fit(s, self.at.name, "mono t12"), "mono t12") for s in names])
-        need = max(need, text_width(count_of(most, "message"), "t11"))
-        self.x0 = max(120.0, min(LABEL + self.at.name + 4, LABEL + need + 14))
+        max_count = max([0, *stream.subjects.values()])
+        needed = max([text_width(fit(s, self.at.name, "mono t12"), "mono t12") for s in names])
+        needed = max(needed, text_width(count_of(max_count, "message"), "t11"))
+        self.x0 = max(120.0, min(LABEL + self.at.name + 4, LABEL + needed + 14))
         if limits.per_subject and limits.per_subject <= 10:
             size = text_width(f"{limits.per_subject} of {limits.per_subject}", "t11 w6")
             pips = LABEL + size + 8 + 7 * limits.per_subject + 8
             self.x0 = max(self.x0, min(LABEL + self.at.name + 4, pips))
         if self.blades:
-            label_room = max(text_width(f"{n} {v}", "t12") + 12 for n, v in self.blades) + LABEL
+            label_width = max(text_width(f"{n} {v}", "t12") + 12 for n, v in self.blades) + LABEL
             lead = stream.first > limits.first
-            self.x0 = max(self.x0, label_room - (40 if lead else 0))
+            self.x0 = max(self.x0, label_width - (40 if lead else 0))
         self.belt = belt_of(stream, self.x0, self.at.right, len(self.blades))
         self.row = Row(state, stream, self.belt, 17.0 if self.at is SLIM else 0.0)
         rows = max(1, len(self.named) + bool(self.rest))
@@ -74,18 +74,18 @@ class Large:
         self.height = self.bottom
 
     def shelf(self, subject: str) -> float:
-        """The centre of the shelf that a subject stands on."""
+        """Return the centre y of the shelf that holds a subject's messages."""
         if subject in self.named:
             return SHELF + self.at.step * self.named.index(subject)
         return SHELF + self.at.step * len(self.named) if self.rest else SHELF
 
     def everything(self) -> list[Mark]:
-        """All marks, in drawing order."""
+        """Return all marks in drawing order, and set `height`."""
         marks = [self.frame(), *self.boards(), *self.messages(), *self.edges(), *self.answers()]
         y = self.bottom + 18
         low = y + 16 * max(0, len(self.blades) - 1)
         if self.window():
-            under = y + 16 * max(0, len(self.blades) - 2)  # the blades' words
+            under = y + 16 * max(0, len(self.blades) - 2)  # the blades' labels
             marks += self.window_marks(under + 20)
             low = max(low, under + 30)
         narrow = self.at is SLIM
@@ -93,10 +93,10 @@ class Large:
         marks += gauges
         readers: list[Mark] = []
         if self.stream.readers or self.stream.limits.retention == "workqueue":
-            # The cursors' words stand under the gauges, or in a narrow picture under each cursor.
+            # Consumer status goes under the gauges, or in a narrow scene under each cursor.
             start = max(low + 30, gauge_low + 10)
-            words = self.x0 if narrow else self.at.notes
-            readers, low = reader_rows(self.row, start, LABEL, self.x0 - LABEL - 8, words)
+            status_x = self.x0 if narrow else self.at.notes
+            readers, low = reader_rows(self.row, start, LABEL, self.x0 - LABEL - 8, status_x)
         if narrow:
             gauges, gauge_low = self.gauges(low + 30)
             readers += gauges
@@ -104,7 +104,7 @@ class Large:
         return marks + readers
 
     def frame(self) -> Mark:
-        """The stream itself: its limits as words."""
+        """Return the stream's mark: its per-subject limit or retention, discard policy and purge action."""
         stream, limits = self.stream, self.stream.limits
         pen = Pen(f"stream/{stream.name}")
         each = f"{amount(limits.per_subject)} per subject" if limits.per_subject else ""
@@ -116,7 +116,7 @@ class Large:
         return pen.group(title, actions=actions, state={"messages": stream.messages, "bytes": stream.bytes})
 
     def discards(self) -> list[tuple[str, str]]:
-        """What gives way when a limit is reached: runs of text."""
+        """Return the discard policy as text runs, e.g. "discard old"; [] without a count or size limit."""
         limits = self.stream.limits
         if not (limits.msgs or limits.bytes or limits.per_subject):
             return []
@@ -124,7 +124,7 @@ class Large:
         return [("discard ", "t12 ink2 end"), (limits.discard, "t12 w6"), *each]
 
     def discard_end(self) -> float:
-        """Where those words end: at the gate, or left of a blade that stands there."""
+        """Return the x at which the discard label ends: at the gate, or left of a blade in the way."""
         end, size = self.at.right + 2, text_width("".join(t for t, _ in self.discards()), "t12 w6")
         for x in sorted(self.belt.blades, reverse=True):
             if end - size - 4 < x + 4 and x - 4 < end:
@@ -132,54 +132,58 @@ class Large:
         return end
 
     def boards(self) -> list[Mark]:
-        """One shelf per subject."""
-        stream, right, room = self.stream, self.at.right + 4, self.x0 - LABEL - 8
-        most = stream.limits.per_subject
+        """Return a mark for each subject's shelf, with its name, message count and purge action."""
+        stream, right, max_width = self.stream, self.at.right + 4, self.x0 - LABEL - 8
+        limit = stream.limits.per_subject
         if not self.named and not self.rest:
-            waits = stream.limits.subjects[0] if stream.limits.subjects else ""
+            pattern = stream.limits.subjects[0] if stream.limits.subjects else ""
             return [
                 path("shelf/none", f"M{self.x0 - 4:g} {SHELF + 17.5:g}H{right:g}", "edge line"),
-                label("shelf/waits", LABEL, SHELF - 1, waits, "mono t12 ink3", room=room),
+                label("shelf/waits", LABEL, SHELF - 1, pattern, "mono t12 ink3", room=max_width),
             ]
         marks: list[Mark] = []
         for subject in [*self.named, *([""] if self.rest else [])]:
-            own = subject in self.named
-            y = self.shelf(subject) if own else SHELF + self.at.step * len(self.named)
-            key = f"shelf/{stream.name}/{subject}" if own else f"shelf/{stream.name}"
-            n = stream.subjects.get(subject, 0) if own else sum(stream.subjects.get(s, 0) for s in self.rest)
-            words = subject if own else f"×{len(self.rest)} more"
-            kind = "mono t12" if own else "t12 ink2"
+            is_named = subject in self.named
+            y = self.shelf(subject) if is_named else SHELF + self.at.step * len(self.named)
+            key = f"shelf/{stream.name}/{subject}" if is_named else f"shelf/{stream.name}"
+            n = (
+                stream.subjects.get(subject, 0)
+                if is_named
+                else sum(stream.subjects.get(s, 0) for s in self.rest)
+            )
+            caption = subject if is_named else f"×{len(self.rest)} more"
+            classes = "mono t12" if is_named else "t12 ink2"
             pen = Pen(key)
-            pen.label("name", LABEL, y - 1, words, kind, room=room)
+            pen.label("name", LABEL, y - 1, caption, classes, room=max_width)
             pen.path("board", f"M{self.x0 - 4:.2f} {y + 17.5:g}H{right:g}", "edge line")
-            if most and own:
-                text = f"{amount(n)} of {amount(most)}"
-                pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= most else "ink2"))
-                x = LABEL + text_width(f"{amount(most)} of {amount(most)}", "t11 w6") + 8
-                if most <= int((self.x0 - 8 - x) / 7):
-                    pen.add(*glyphs.pips(f"{key}/pip", x, y + 6.5, n, most))
+            if limit and is_named:
+                text = f"{amount(n)} of {amount(limit)}"
+                pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= limit else "ink2"))
+                x = LABEL + text_width(f"{amount(limit)} of {amount(limit)}", "t11 w6") + 8
+                if limit <= int((self.x0 - 8 - x) / 7):
+                    pen.add(*glyphs.pips(f"{key}/pip", x, y + 6.5, n, limit))
                 elif self.x0 - 12 - x > 16:
-                    pen.add(*glyphs.bar(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / most))
+                    pen.add(*glyphs.bar(f"{key}/bar", x, y + 9, self.x0 - 12 - x, n / limit))
             else:
                 pen.label("size", LABEL, y + 15, count_of(n, "message"), "t11 num ink2")
-            title = f"{short_name(subject, 80) if own else words}: {count_of(n, 'message')}"
-            title += f", {amount(most)} fit on its shelf." if most and own else "."
+            title = f"{short_name(subject, 80) if is_named else caption}: {count_of(n, 'message')}"
+            title += f", {amount(limit)} fit on its shelf." if limit and is_named else "."
             line = command("js stream purge", stream.name, flags=f"--subject {quoted(subject)} -f")
-            actions = [Action(line, f"Purge {short_name(subject, 24)}")] if own and subject else []
+            actions = [Action(line, f"Purge {short_name(subject, 24)}")] if is_named and subject else []
             marks.append(pen.group(title, state={"messages": n}, actions=actions))
         return marks
 
     def messages(self) -> list[Mark]:
-        """Slots, ghosts, gaps and what is not drawn, each on its shelf."""
+        """Return the marks of stored and removed messages, gaps and collapsed ranges, each on its shelf."""
         stream, row = self.stream, self.row
         marks: list[Mark] = []
         rows = [self.shelf(s) for s in self.named]
         rows += [SHELF + self.at.step * len(self.named)] if self.rest else []
         taken: list[tuple[float, float, float]] = []
-        signs: list[tuple[float, float, float]] = []  # over slots
-        words = "".join(t for t, _ in self.discards())
-        if words:
-            signs.append((self.discard_end() - text_width(words, "t12 w6"), self.discard_end() + 39, SHELF))
+        signs: list[tuple[float, float, float]] = []  # occupied space above the slots
+        text = "".join(t for t, _ in self.discards())
+        if text:
+            signs.append((self.discard_end() - text_width(text, "t12 w6"), self.discard_end() + 39, SHELF))
         for x in self.belt.blades:
             cut = [(x - 4, x + 4, y) for y in rows]
             taken, signs = [*taken, *cut], [*signs, *cut]
@@ -198,13 +202,13 @@ class Large:
                 y = self.shelf(gone.subject if gone is not None else "")
                 marks.append(row.ghost(c, y))
                 taken.append((c.x - c.w / 2, c.x + c.w / 2, y))
-                words = self.reason(c, gone)
-                on_it = ghosts.setdefault(y, [])
-                if on_it and on_it[-1][2] == words:
-                    on_it.pop()  # of several in a row with one reason the last says it
-                on_it.append((c, y, words))
+                text = self.reason(c, gone)
+                on_shelf = ghosts.setdefault(y, [])
+                if on_shelf and on_shelf[-1][2] == text:
+                    on_shelf.pop()  # label only the last of a run with the same reason
+                on_shelf.append((c, y, text))
             elif c.kind == "gap":
-                # Several subjects: it goes through all their shelves.
+                # A gap with several subjects spans all shelves.
                 names = {row.known[s].subject for s in range(c.first, c.last + 1) if s in row.known}
                 spans = [self.shelf(names.pop())] if len(names) == 1 else rows or [SHELF]
                 marks.append(row.gap(c, spans[0], spans[-1]))
@@ -217,28 +221,30 @@ class Large:
         due = next_to_fall(stream)
         if due is not None and (falling := self.falling(due, taken, signs)) is not None:
             marks.append(falling)
-        flat = [g for on_it in ghosts.values() for g in on_it]
+        flat = [g for on_shelf in ghosts.values() for g in on_shelf]
         marks += place_reasons(row, flat, taken, signs, _above)
         return marks
 
     def reason(self, column: Column, gone: Gone | None) -> str:
-        """What stands beside a message that is gone; "" where a blade says it."""
+        """Return the short reason shown beside a removed message; "" if unknown or evident from a blade."""
         if gone is None or (
             gone.why in {name for name, _ in self.blades} and column.first < self.stream.first
         ):
             return ""
-        by = made_room(self.stream, gone)
-        words = f"{column.first} made room for {by}" if by else SHORT.get(gone.why, short_name(gone.why, 14))
-        return f"≈ {words}" if gone.guessed and words else words
+        successor = made_room(self.stream, gone)
+        text = (
+            f"{column.first} made room for {successor}"
+            if successor
+            else SHORT.get(gone.why, short_name(gone.why, 14))
+        )
+        return f"≈ {text}" if gone.guessed and text else text
 
     def undrawn(self, column: Column) -> list[Mark]:
-        """What is not drawn singly: how it lies on each shelf, and a sentence above."""
+        """Return the marks of a collapsed column: a "not drawn" label, and a histogram on each shelf."""
         pen, hidden = Pen(f"rest/{self.stream.name}/{column.first}"), self.hidden(column)
-        words = f"{amount(column.first)} to {amount(column.last)} not drawn"
-        pen.label("words", column.x, 160, words, "t11 ink3 middle")
-        marks: list[Mark] = [
-            pen.group(f"{words}: {count_of(hidden, 'message')}.", state={"messages": hidden})
-        ]
+        text = f"{amount(column.first)} to {amount(column.last)} not drawn"
+        pen.label("words", column.x, 160, text, "t11 ink3 middle")
+        marks: list[Mark] = [pen.group(f"{text}: {count_of(hidden, 'message')}.", state={"messages": hidden})]
         for subject in self.named:
             y = self.shelf(subject) + 17.5
             marks += self.row.histogram(column, y, {subject}, f"{pen.key}/{subject}")
@@ -248,51 +254,55 @@ class Large:
         return marks
 
     def hidden(self, column: Column) -> int:
-        """Messages that one column stands for."""
+        """Return the number of stored messages that a collapsed column stands for."""
         stream = self.stream
-        singly = sum(column.first <= s <= column.last for s in stream.slots)
-        return singly + sum(r.count for r in stream.ranges if column.first <= r.first <= column.last)
+        tracked = sum(column.first <= s <= column.last for s in stream.slots)
+        return tracked + sum(r.count for r in stream.ranges if column.first <= r.first <= column.last)
 
     def falling(
-        self, due: Slot, taken: list[tuple[float, float, float]], signs: list[tuple[float, float, float]]
+        self, slot: Slot, taken: list[tuple[float, float, float]], signs: list[tuple[float, float, float]]
     ) -> Mark | None:
-        """The seconds that are left of the next to fall, beside it where there is room."""
-        column = next((c for c in self.belt.columns if c.kind == "slot" and c.first == due.seq), None)
+        """Return a label with the time until `slot` expires, or None if the slot is not drawn or it does not
+        fit.
+
+        The label's extent is appended to `taken` if it is beside the slot, or to `signs` if it is above.
+        """
+        column = next((c for c in self.belt.columns if c.kind == "slot" and c.first == slot.seq), None)
         if column is None:
             return None
-        words = time_of(max(0.0, self.stream.expires(due) - self.state.now))
-        y, x = self.shelf(due.subject), column.x + column.w / 2 + 5
-        end = x + text_width(words, "t12 w6")
-        key = f"{self.row.key(due.seq)}/left"
+        text = time_of(max(0.0, self.stream.expires(slot) - self.state.now))
+        y, x = self.shelf(slot.subject), column.x + column.w / 2 + 5
+        end = x + text_width(text, "t12 w6")
+        key = f"{self.row.key(slot.seq)}/left"
         if all(not (cy == y and a < end + 3 and x - 2 < b) for a, b, cy in taken) and end < self.at.right:
             taken.append((x, end, y))
-            return label(key, x, y + 4, words, "t12 num w6")
+            return label(key, x, y + 4, text, "t12 num w6")
         x = column.x - column.w / 2
         for a, b, cy in sorted(signs):
-            if cy == y and a < x + text_width(words, "t11 w6") + 3 and x - 3 < b:
+            if cy == y and a < x + text_width(text, "t11 w6") + 3 and x - 3 < b:
                 x = b + 4  # beside the sign of a duplicate, not over it
-        end = x + text_width(words, "t11 w6")
+        end = x + text_width(text, "t11 w6")
         if end > self.state.width:
             return None
         signs.append((x, end, y))
-        return label(key, x, y - 17, words, "t11 num w6")
+        return label(key, x, y - 17, text, "t11 num w6")
 
     # --- edges -------------------------------------------------------------------------------
 
     def edges(self) -> list[Mark]:
-        """Blades at the left, the gate at the right, first and last below."""
+        """Return the marks at the stream's ends: limit blades, the gate, and the first and last sequence."""
         stream, belt, marks = self.stream, self.belt, Pen()
         y = self.bottom + 18
-        for i, ((what, value), x) in enumerate(zip(self.blades, belt.blades, strict=True)):
-            pen, flag = Pen(f"blade/{stream.name}/{what}"), what.replace("_", "-")
-            end = max(belt.blades[0] - 9, LABEL + text_width(f"{what} {value}", "t12"))
-            if not i and stream.messages:  # "first" stands beside it, and not right of the belt
+        for i, ((limit, value), x) in enumerate(zip(self.blades, belt.blades, strict=True)):
+            pen, flag = Pen(f"blade/{stream.name}/{limit}"), limit.replace("_", "-")
+            end = max(belt.blades[0] - 9, LABEL + text_width(f"{limit} {value}", "t12"))
+            if not i and stream.messages:  # "first" must fit beside it
                 end = min(end, self.at.right - text_width(f"first {amount(stream.first)}", "t12 w6") - 10)
             pen.path("wedge", f"M{x - 3:.2f} {TOP:g}H{x + 3:.2f}L{x + 0.4:.2f} {self.bottom:g}Z", "ink fill")
-            pen.label("words", end, y + 16 * i, [(f"{what} ", "t12 ink2 end"), (value, "t12 num w6")])
-            title = f"{what} {value} cuts here, the oldest first."
+            pen.label("words", end, y + 16 * i, [(f"{limit} ", "t12 ink2 end"), (value, "t12 num w6")])
+            title = f"{limit} {value} cuts here, the oldest first."
             title += f" To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
-            marks.add(pen.group(title, state={"limit": what, "value": value}))
+            marks.add(pen.group(title, state={"limit": limit, "value": value}))
         if self.gated:
             marks.add(self.gate())
         if stream.messages:
@@ -312,7 +322,7 @@ class Large:
         return marks.marks
 
     def gate(self) -> Mark:
-        """Shut where the next message would be refused."""
+        """Return the "discard new" gate: a bar with an opening at each shelf that would accept a message."""
         stream, pen = self.stream, Pen(f"gate/{self.stream.name}")
         rows = [(s, self.shelf(s)) for s in self.named] or [("", SHELF)]
         if self.rest:
@@ -324,67 +334,67 @@ class Large:
                 top = y + 15
         parts.append(f"M{self.at.gate:g} {top:g}V{self.bottom:g}")
         shut = [s for s in self.named if not stream.lets_in(s)]
-        words = f"shut for {', '.join(short_name(s, 24) for s in shut[:4])}" if shut else "open"
+        status = f"shut for {', '.join(short_name(s, 24) for s in shut[:4])}" if shut else "open"
         pen.path("bar", "".join(parts), "edge ink none", 3)
-        title = f"discard new: a full stream refuses what comes. The gate is {words}."
+        title = f"discard new: a full stream refuses what comes. The gate is {status}."
         return pen.group(title, state={"shut": len(shut)})
 
-    # --- what the server said ----------------------------------------------------------------
+    # --- publish acks ------------------------------------------------------------------------
 
     def newest(self) -> dict[float, Answer]:
-        """The newest answer on each shelf."""
-        out: dict[float, Answer] = {}
+        """Return the latest publish ack on each shelf, keyed by the shelf's y."""
+        latest: dict[float, Answer] = {}
         for answer in self.stream.answers.values():
             if answer.subject in self.named or self.rest:
                 y = self.shelf(answer.subject)
-                if y not in out or answer.t >= out[y].t:
-                    out[y] = answer
-        return out
+                if y not in latest or answer.t >= latest[y].t:
+                    latest[y] = answer
+        return latest
 
     def answers(self) -> list[Mark]:
-        """The newest publish answer of each shelf; an arrow shows where the last message went in."""
+        """Return a mark for each shelf's latest publish ack; an arrow marks the last stored message."""
         marks: list[Mark] = []
-        found = self.newest()
-        latest = max((a.t for a in found.values()), default=0.0)
+        answers = self.newest()
+        latest = max((a.t for a in answers.values()), default=0.0)
         narrow = self.at is SLIM
-        for y, answer in found.items():
+        for y, answer in answers.items():
             key = f"answer/{self.stream.name}/{answer.subject}"
             pen = Pen(key)
             x, line = (self.x0 + 4, y + ASIDE) if narrow else (self.at.sign, y)
             if answer.what == "stored":
                 pen.add(*glyphs.hand(key, "acked", x, line, 1, 8))
-                name, why = f"stored as {amount(answer.seq)}", self.stored(answer)
+                name, detail = f"stored as {amount(answer.seq)}", self.stored(answer)
                 fresh = self.state.mode == "live" and answer.t >= self.state.now - RECENTLY
-                shut = self.gated and not self.stream.lets_in(answer.subject)  # it shut behind the message
+                shut = self.gated and not self.stream.lets_in(answer.subject)  # closed since
                 if (
                     answer.t == latest and answer.seq in self.stream.slots and not fresh
                     and not shut and not narrow
                 ):  # fmt: skip
-                    way = f"M{x - 9:g} {y:g}H{self.at.right + 6:g}"
-                    pen.path("way", way, "edge ink none", 1.25, arrow=True)
+                    arrow = f"M{x - 9:g} {y:g}H{self.at.right + 6:g}"
+                    pen.path("way", arrow, "edge ink none", 1.25, arrow=True)
             elif answer.what == "duplicate":
                 pen.add(glyphs.twin(f"{key}/sign", x, line, 5, 5.2, 2))
-                name, why = f"duplicate of {amount(answer.seq)}", "same Nats-Msg-Id"
+                name, detail = f"duplicate of {amount(answer.seq)}", "same Nats-Msg-Id"
             else:
                 pen.add(*glyphs.cross(key, x, line))
                 name = "refused" if answer.count == 1 else f"refused {amount(answer.count)} times"
-                why = f"error {answer.code}, {limit_of(answer)}"
+                detail = f"error {answer.code}, {limit_of(answer)}"
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
             x += text_width(name_, "t13 w6") + 8 if narrow else 0
-            pen.label("why", x, line + (4.5 if narrow else 14), why, "t12 ink3", room=self.at.end - x)
-            who = f" to {short_name(answer.client)}" if answer.client else ""
-            title = f"The server's answer{who}, {short_name(answer.subject, 60)}: {name}, {why}."
+            pen.label("why", x, line + (4.5 if narrow else 14), detail, "t12 ink3", room=self.at.end - x)
+            client = f" to {short_name(answer.client)}" if answer.client else ""
+            title = f"The server's answer{client}, {short_name(answer.subject, 60)}: {name}, {detail}."
             light = [self.row.key(answer.seq)] if answer.seq else []
-            facts = {"answer": answer.what, "seq": answer.seq, "code": answer.code}
-            marks.append(pen.group(title, state=facts, light=light))
+            details = {"answer": answer.what, "seq": answer.seq, "code": answer.code}
+            marks.append(pen.group(title, state=details, light=light))
         return marks
 
     def stored(self, answer: Answer) -> str:
-        """What became of the message, or who sent it."""
-        room = [g.seq for g in self.stream.gone[-20:] if made_room(self.stream, g) == answer.seq]
-        if room:
-            return f"{amount(room[-1])} made room"
+        """Return a remark on a stored message: what it displaced, why it is gone, who sent it, or ""."""
+        displaced = [g.seq for g in self.stream.gone[-20:] if made_room(self.stream, g) == answer.seq]
+        if displaced:
+            return f"{amount(displaced[-1])} made room"
         if answer.seq not in self.stream.slots:
             fate = fate_of(self.stream, answer.seq)
             return "gone" if fate == "gone" else f"gone: {fate}"
@@ -393,23 +403,23 @@ class Large:
     # --- gauges ------------------------------------------------------------------------------
 
     def window(self) -> bool:
-        """Whether the duplicate window is worth drawing: ids are in use, or it was set."""
+        """Return whether to draw the duplicate window: messages exist, and ids or a custom window too."""
         return self.stream.limits.window > 0 and bool(self.stream.slots) and (
             self.stream.ids or self.stream.limits.window != WINDOW)  # fmt: skip
 
     def window_marks(self, y: float) -> list[Mark]:
-        """A bracket over the slots whose ids are still remembered."""
+        """Return a bracket at `y` along the messages in the duplicate window; only a label if none are."""
         stream, pen = self.stream, Pen(f"window/{self.stream.name}")
         since = self.state.now - stream.limits.window
         inside = [c for c in self.belt.columns if c.kind == "slot" and stream.slots[c.first].t >= since]
-        words = f"duplicate window {time_of(stream.limits.window)}"
+        text = f"duplicate window {time_of(stream.limits.window)}"
         title = "A second message with an id of the last "
         title += f"{time_of(stream.limits.window)} is not stored."
-        half = text_width(words, "t12") / 2 + 8
+        half = text_width(text, "t12") / 2 + 8
         if not inside:
-            words += ": over for all"
-            x = min(self.belt.left, self.at.right - text_width(words, "t12"))
-            pen.label("words", x, y + 10, words, "t12 ink2")
+            text += ": over for all"
+            x = min(self.belt.left, self.at.right - text_width(text, "t12"))
+            pen.label("words", x, y + 10, text, "t12 ink2")
             return [pen.group(title)]
         a, b = inside[0].x - inside[0].w / 2, inside[-1].x + inside[-1].w / 2
         middle = min(max((a + b) / 2, self.belt.left + half), self.at.right - half)
@@ -420,11 +430,11 @@ class Large:
             d = f"M{a:.2f} {y:g}V{y + 6:g}H{b:.2f}V{y:g}"
             x, anchor = (b + 8, "") if b + 8 + 2 * half < self.at.right else (a - 8, " end")
         pen.path("bracket", d, "edge ink none", 1.25)
-        pen.label("words", x, y + 10, words, f"t12 ink2{anchor}")
+        pen.label("words", x, y + 10, text, f"t12 ink2{anchor}")
         return [pen.group(title)]
 
     def gauges(self, y: float) -> tuple[list[Mark], float]:
-        """How much of each limit of the whole stream is used."""
+        """Return gauges for the stream's message, byte and consumer limits, and the y below them."""
         stream, limits = self.stream, self.stream.limits
         rows: list[tuple[str, str, str, float, str]] = []
         n = stream.messages
@@ -433,25 +443,29 @@ class Large:
         else:
             rows.append(("messages", amount(n), "", -1, "max-msgs"))
         if limits.bytes:
-            used, most = bytes_of(stream.bytes).split(), bytes_of(limits.bytes).split()
-            size = used[0] if used[1] == most[1] else " ".join(used)
-            rows.append(("bytes", size, f" of {' '.join(most)}", stream.bytes / limits.bytes, "max-bytes"))
+            used, max_bytes = bytes_of(stream.bytes).split(), bytes_of(limits.bytes).split()
+            size = used[0] if used[1] == max_bytes[1] else " ".join(used)
+            rows.append(
+                ("bytes", size, f" of {' '.join(max_bytes)}", stream.bytes / limits.bytes, "max-bytes")
+            )
         else:
             rows.append(("bytes", bytes_of(stream.bytes), "", -1, "max-bytes"))
         if limits.consumers:
-            k, most_ = len(stream.readers), limits.consumers
-            rows.append(("consumers", amount(k), f" of {amount(most_)}", k / most_, "max-consumers"))
+            k, max_consumers = len(stream.readers), limits.consumers
+            rows.append(
+                ("consumers", amount(k), f" of {amount(max_consumers)}", k / max_consumers, "max-consumers")
+            )
         marks: list[Mark] = []
-        for what, value, of, share, flag in rows:
-            pen = Pen(f"gauge/{stream.name}/{what}")
-            pen.label("what", self.at.notes, y, what, "t12 ink3")
-            runs = [(value, "t12 num w6 end"), *([(of, "t12 num ink2")] if of else [])]
+        for name, value, suffix, share, flag in rows:
+            pen = Pen(f"gauge/{stream.name}/{name}")
+            pen.label("what", self.at.notes, y, name, "t12 ink3")
+            runs = [(value, "t12 num w6 end"), *([(suffix, "t12 num ink2")] if suffix else [])]
             pen.label("value", self.at.notes + GAUGE, y, runs)
             if share >= 0:
                 pen.add(*glyphs.bar(f"{pen.key}/bar", self.at.notes, y + 6, GAUGE, share))
-            limit = f"{value}{of}" if of else f"{value}, no limit"
+            limit = f"{value}{suffix}" if suffix else f"{value}, no limit"
             line = f"To change it: {command('%js stream edit', stream.name, flags=f'--{flag} …')}"
-            marks.append(pen.group(f"{what}: {limit}. {line}", state={what: value}))
+            marks.append(pen.group(f"{name}: {limit}. {line}", state={name: value}))
             y += 30 if share >= 0 else 20
         if stream.differs and self.state.now > max(stream.reported, stream.changed) + 1:
             pen, x = Pen(f"differs/{stream.name}"), self.at.notes
@@ -464,10 +478,10 @@ class Large:
     # --- flights -----------------------------------------------------------------------------
 
     def flights(self) -> list[Flight]:
-        """The newest answers travel while they are new: through the opening, or to the gate and back."""
-        out: list[Flight] = []
+        """Return animations of recent publishes, into their slot or refused at the gate; [] unless live."""
+        flights: list[Flight] = []
         if self.state.mode != "live":
-            return out
+            return flights
         for y, answer in self.newest().items():
             if answer.t < self.state.now - RECENTLY:
                 continue
@@ -485,5 +499,5 @@ class Large:
                 flight.title = f"{short_name(answer.subject, 60)} was refused."
             else:
                 continue
-            out.append(flight)
-        return out
+            flights.append(flight)
+        return flights

@@ -1,4 +1,4 @@
-"""The stream picture: one stream large, several as cards."""
+"""The scene and table of the stream view: one stream in detail, or several as cards."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SOURCES = "seen in stream state and publish answers"
 
 
 def draw(state: State) -> Scene:
-    """What is kept, what went and why."""
+    """Return the scene of stored and removed messages: one stream in detail, or several as cards."""
     scene = blank(state, "stream", TITLE, SOURCES, headline_of(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)
     shown = state.shown
@@ -37,7 +37,7 @@ def draw(state: State) -> Scene:
 
 
 def table(state: State) -> Table:
-    """One row per stream, shelf, drawn message and consumer."""
+    """Return the table: one row per stream, subject shelf, drawn message and consumer."""
     shown = state.shown
     rows = []
     if len(shown) == 1 and shown[0].exists:
@@ -58,46 +58,46 @@ def table(state: State) -> Table:
 
 
 def _controls(state: State) -> list[Action]:
-    """Lines that make more happen."""
+    """Return buttons that publish 1 or 10 messages to the first stream; [] if no subject is known."""
     streams = [s for s in state.shown if s.exists][:1]
-    out: list[Action] = []
+    actions: list[Action] = []
     for stream in streams:
         published = [a.subject for a in stream.answers.values()]
-        plain = [s for s in stream.limits.subjects if "*" not in s and ">" not in s]
-        for subject in (published or plain)[-1:]:
-            out += [
+        literal = [s for s in stream.limits.subjects if "*" not in s and ">" not in s]
+        for subject in (published or literal)[-1:]:
+            actions += [
                 Action(command("nats pub", subject, "hello", flags=f"-J --count {n}"), f"Publish {n}")
                 for n in (1, 10)
             ]
-    return out
+    return actions
 
 
 def _legend(state: State, columns: dict[str, list[Column]]) -> list[Legend]:
-    """What is there now, with counts."""
+    """Return the legend entries, with counts, for the message states present in the shown streams."""
     shown = [s for s in state.shown[:CARDS] if s.exists]
     kept = sum(s.messages for s in shown)
     aging = any(s.limits.age or any(slot.ttl > 0 for slot in s.slots.values()) for s in shown)
-    out = (
+    entries = (
         [Legend("stored edge none", "square", "kept, drains with age" if aging else "kept", kept)]
         if kept
         else []
     )
-    if any(c.kind == "gone" for found in columns.values() for c in found):
-        out.append(Legend("ghost", "square", "gone", sum(s.came - s.messages for s in shown)))
-    out += _handed(shown, columns)
+    if any(c.kind == "gone" for drawn in columns.values() for c in drawn):
+        entries.append(Legend("ghost", "square", "gone", sum(s.came - s.messages for s in shown)))
+    entries += _handed(shown, columns)
     refused = sum(s.refused for s in shown)
     if refused:
-        out.append(Legend("dead fill", "cross", "refused", refused))
-    twice = sum(s.duplicates for s in shown)
-    if twice:
-        out.append(Legend("edge ink", "twin", "duplicate, not stored", twice))
-    return out
+        entries.append(Legend("dead fill", "cross", "refused", refused))
+    duplicates = sum(s.duplicates for s in shown)
+    if duplicates:
+        entries.append(Legend("edge ink", "twin", "duplicate, not stored", duplicates))
+    return entries
 
 
 def _handed(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legend]:
-    """Acks of work queues and tabs of interest, where they are drawn."""
-    out: list[Legend] = []
-    waiting = acked = lost = tabs = 0
+    """Return the legend entries for the drawn work queue ack icons and interest tabs."""
+    entries: list[Legend] = []
+    waiting = acked = exhausted = tabs = 0
     for stream in shown:
         seqs = {c.first for c in columns.get(stream.name, []) if c.kind in ("slot", "gone")}
         for reader in stream.readers.values():
@@ -106,7 +106,7 @@ def _handed(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legen
                     if seq in seqs:
                         done = hand.state == "acked" or seq not in stream.slots
                         acked, waiting = acked + done, waiting + (not done and hand.state == "out")
-                        lost += not done and hand.state == "exhausted"
+                        exhausted += not done and hand.state == "exhausted"
             elif stream.limits.retention == "interest":
                 tabs += sum(
                     seq in stream.slots
@@ -115,11 +115,11 @@ def _handed(shown: list[Stream], columns: dict[str, list[Column]]) -> list[Legen
                     for seq in seqs
                 )
     if waiting:
-        out.append(Legend("flight fill", "half", "delivered, not acked", waiting))
+        entries.append(Legend("flight fill", "half", "delivered, not acked", waiting))
     if acked:
-        out.append(Legend("done fill", "tick", "acked", acked))
-    if lost:
-        out.append(Legend("dead fill", "cross", "given up", lost))
+        entries.append(Legend("done fill", "tick", "acked", acked))
+    if exhausted:
+        entries.append(Legend("dead fill", "cross", "given up", exhausted))
     if tabs:
-        out.append(Legend("line fill", "square", "still wanted", tabs))
-    return out
+        entries.append(Legend("line fill", "square", "still wanted", tabs))
+    return entries

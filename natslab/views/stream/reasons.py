@@ -1,10 +1,10 @@
-"""Why a message left a stream: the words for it, and what follows from the limits where nobody told."""
+"""Why a message left a stream: labels for each reason, and inference when none was reported."""
 
 from __future__ import annotations
 
 from natslab.views.stream.state import Gone, Slot, Stream
 
-#: The reason under a ghost: short, for it stands beside a slot.
+#: Short labels, drawn beside a removed message.
 SHORT = {
     "max_age": "max_age",
     "max_msgs": "max_msgs",
@@ -24,7 +24,7 @@ SHORT = {
     "new max_msgs_per_subject": "new limit",
     "restart": "restart",
 }
-#: As the end of "4 messages ...".
+#: Phrases that complete "4 messages ...".
 LONG = {
     "max_age": "fell to max_age",
     "max_msgs": "fell to max_msgs",
@@ -48,19 +48,19 @@ LONG = {
 LIMITS = ("max_age", "max_msgs", "max_bytes", "max_msgs_per_subject")
 
 
-#: A whole cause, as in a row of the table.
+#: Full clauses, for table rows.
 WHOLE = {"no interest": "it had no consumer", "consumer deleted": "its consumer was deleted"}
 
 
 def guess(stream: Stream, slot: Slot, now: float) -> str:
-    """Why a message is gone of which no source said so; "" where the limits do not tell."""
+    """Return the likely reason why `slot` was removed, from the stream's limits and acks; "" if unclear."""
     limits, readers = stream.limits, list(stream.readers.values())
     due = stream.expires(slot)
     if due and due <= now + 0.5:
         return "ttl" if slot.ttl > 0 and (not limits.age or slot.ttl < limits.age) else "max_age"
     if limits.retention == "interest":
         wanting = [r for r in readers if r.wants(slot.subject)]
-        if not wanting:  # what is kept was kept for somebody
+        if not wanting:  # a message that was stored must have had a consumer
             return "no interest" if stream.by_events or slot.seq not in stream.slots else ""
         if all(r.settled(slot.seq) for r in wanting):
             return "acked"
@@ -78,20 +78,20 @@ def guess(stream: Stream, slot: Slot, now: float) -> str:
 
 
 def made_room(stream: Stream, gone: Gone) -> int:
-    """The message that took the place of one that fell to a limit of messages; 0 where that is not known."""
+    """Return the sequence of the message that pushed `gone` over a message count limit; 0 if unknown."""
     if gone.seq != gone.last:
         return 0
     if gone.why == "max_msgs_per_subject":
-        most = stream.limits.per_subject
+        limit = stream.limits.per_subject
         after = [s for s in stream.slots.values() if s.seq > gone.seq and s.subject == gone.subject]
-        went = [
+        removed = [
             g.seq for g in stream.gone if g.seq > gone.seq and g.subject == gone.subject and g.why == gone.why
         ]
-        seqs = sorted([s.seq for s in after] + went)
+        seqs = sorted([s.seq for s in after] + removed)
     elif gone.why == "max_msgs":
-        most = stream.limits.msgs
+        limit = stream.limits.msgs
         seqs = sorted([*(s for s in stream.slots if s > gone.seq)]
                       + [g.seq for g in stream.gone if g.seq > gone.seq and g.why == gone.why])  # fmt: skip
     else:
         return 0
-    return seqs[most - 1] if 0 < most <= len(seqs) else 0
+    return seqs[limit - 1] if 0 < limit <= len(seqs) else 0

@@ -1,4 +1,4 @@
-"""What the stream view knows: what each stream keeps, what left it, and why."""
+"""The state of the stream view: the messages that each stream holds, those it removed, and why."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ import msgspec
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
 
-# Limits of what is remembered singly; counts go on for ever.
+# Limits on what is stored individually; counts are unbounded.
 SLOTS = 5_000  # messages, of all streams together
-LEAST = 250  # of one stream, however many there are
-GONE = 300  # messages that left one stream
+LEAST = 250  # per stream, however many streams there are
+GONE = 300  # removal records per stream
 TEXTS = 200  # messages of one stream whose payload is remembered
-BLOCK = 1_000  # messages of a range that was told singly before
+BLOCK = 1_000  # sequences per range when slots are merged
 RANGES = 400
 SUBJECTS = 1_000
 ANSWERS = 200
-HANDS = 500  # deliveries of one consumer
-WINDOW = 120.0  # seconds for which a server remembers message ids unless told otherwise
+HANDS = 500  # per consumer
+WINDOW = 120.0  # the server's default duplicate window in seconds
 
 
 class Limits(msgspec.Struct, omit_defaults=True):
-    """What a stream was told to keep; 0 = no limit. Times in seconds."""
+    """A stream's configuration and limits; 0 means no limit, and times are in seconds."""
 
     subjects: list[str] = []
     retention: str = "limits"  # limits | workqueue | interest
@@ -37,43 +37,43 @@ class Limits(msgspec.Struct, omit_defaults=True):
     per_subject: int = 0
     consumers: int = 0
     window: float = WINDOW
-    first: int = 1  # the sequence that it began with
+    first: int = 1  # its initial sequence
     sealed: bool = False
     mirror: str = ""
     sources: list[str] = []
 
 
 class Slot(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A message that a stream keeps."""
+    """A message stored in a stream."""
 
     seq: int
     subject: str = ""
     t: float = 0.0  # tape seconds when it was stored
     size: int = 0  # bytes of payload
     id: str = ""  # its Nats-Msg-Id
-    ttl: float = 0.0  # seconds of its own; 0 = none, -1 = never
-    twice: int = 0  # how often it came again and was not stored
+    ttl: float = 0.0  # per-message TTL in seconds; 0 = none, -1 = never expires
+    twice: int = 0  # duplicates of it that were rejected
     client: str = ""  # who published it, where that is known
-    marker: str = ""  # the server wrote it in place of what it removed, and why
-    text: str = ""  # the beginning of its payload; of the newest only
+    marker: str = ""  # if it is a delete marker written by the server, the reason
+    text: str = ""  # start of its payload; kept only for the newest messages
 
 
 class Gone(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A message that left a stream, or several next to each other that were not known singly."""
+    """A removed message, or a range `seq` to `last` of removed messages that were only counted."""
 
     seq: int
     last: int
     why: str = ""  # as in the event Drop; "" where it is not known
     subject: str = ""
     t: float = 0.0
-    count: int = 1  # how many of them were there
-    inferred: bool = False  # nobody said so: it follows from the limits, or from who acked
-    guessed: bool = False  # no source told of it either: this view found it out from a report
-    limit: int = 0  # the limit that was lowered, where it fell to that
+    count: int = 1  # number of messages that it covers
+    inferred: bool = False  # not reported, but inferred from limits or acks
+    guessed: bool = False  # inferred by this view from a report, without a Drop event
+    limit: int = 0  # the new value, if a lowered limit removed it
 
 
 class Range(msgspec.Struct, omit_defaults=True, array_like=True):
-    """Messages that a stream keeps and that are only counted."""
+    """A range of stored messages that are only counted, by subject."""
 
     first: int
     last: int
@@ -82,12 +82,12 @@ class Range(msgspec.Struct, omit_defaults=True, array_like=True):
 
     @property
     def count(self) -> int:
-        """How many."""
+        """The number of messages in the range."""
         return sum(self.subjects.values())
 
 
 class Answer(msgspec.Struct, omit_defaults=True):
-    """What the server said to the newest JetStream publish of a subject."""
+    """The server's response to the latest JetStream publish on a subject."""
 
     subject: str
     what: str  # stored | duplicate | refused
@@ -96,131 +96,131 @@ class Answer(msgspec.Struct, omit_defaults=True):
     code: int = 0
     error: str = ""
     t: float = 0.0
-    count: int = 1  # how often the same was said in a row
+    count: int = 1  # consecutive identical results
 
 
 class Hand(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A message in the hands of a consumer's client."""
+    """A delivery of a message to a consumer's client, and its ack state."""
 
     client: str
     state: str  # out | acked | nak | term | expired | exhausted
-    t: float  # when it was handed out, or since when its time runs
+    t: float  # when it was delivered, or its ack wait was restarted
     attempt: int = 1
-    held: bool = False  # the lab keeps it, so that a line can answer
+    held: bool = False  # the lab holds it, so that a command can ack it
 
 
 class Reader(msgspec.Struct, omit_defaults=True):
-    """A consumer: a cursor over the stream."""
+    """A consumer, shown as a cursor over the stream; `hands` holds its deliveries by sequence."""
 
     name: str
     delivered: int = 0  # sequence in the stream
     floor: int = 0  # everything up to here is settled
     began: int = -1  # its floor when it was first seen; -1 = not yet
-    out: int = 0  # waiting for an ack
-    due: int = 0  # not handed out yet
-    pulls: int = 0  # waiting for messages
+    out: int = 0  # num_ack_pending
+    due: int = 0  # num_pending
+    pulls: int = 0  # num_waiting
     ack: str = "explicit"
     wait: float = 30.0
     filters: list[str] = []
     paused: bool = False
-    exact: int = 0  # n of the newest report
+    exact: int = 0  # event number of its latest report
     hands: dict[int, Hand] = {}
 
     def wants(self, subject: str) -> bool:
-        """Whether a message with this subject is for it."""
+        """Return whether `subject` matches the consumer's filters; True if it has none."""
         return not self.filters or any(matches(f, subject) for f in self.filters)
 
     def settled(self, seq: int) -> bool:
-        """Whether it is done with a message, as far as is known."""
+        """Return whether the consumer is known to be done with a message; False if it is exhausted."""
         if self.ack == "none":
             return seq <= self.delivered
         hand = self.hands.get(seq)
         if hand is not None and hand.state == "exhausted":
-            return False  # the floor may pass it: giving up is no answer
+            return False  # the floor may pass it, but it was never acked
         return seq <= self.floor or (hand is not None and hand.state in ("acked", "term"))
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
-    """One stream.
+    """One stream: its limits, stored and removed messages, publish acks and consumers.
 
     For lessons: `messages`, `bytes`, `first`, `last`, `came`, `kept`, `slots`, `removed`, `reasons`,
     `answers`, `refused`, `duplicates`, `per_subject`, `readers`, `full`.
     """
 
     name: str
-    place: str = ""  # the server whose word it is: its leader
+    place: str = ""  # its leader, the server that reports on it
     limits: Limits = msgspec.field(default_factory=Limits)
     slots: dict[int, Slot] = {}  # by sequence, oldest first
     ranges: list[Range] = []
     subjects: dict[str, int] = {}  # messages of each subject, in order of appearance
-    gone: list[Gone] = []  # the newest, in the order in which they went
-    reasons: dict[str, int] = {}  # why messages went -> how many
+    gone: list[Gone] = []  # recent removals, oldest first
+    reasons: dict[str, int] = {}  # removal reason -> number of messages
     answers: dict[str, Answer] = {}  # by subject, the newest last
     refused: int = 0
     duplicates: int = 0
     readers: dict[str, Reader] = {}
     bytes: int = 0  # as the server counts them, headers and subjects included
     told: int = 0  # messages in the server's newest report
-    missing: int = 0  # what that report counts and nothing else tells of; negative: the other way round
+    missing: int = 0  # that count minus the messages tracked here; may be negative
     reported: float = -1.0  # tape seconds of that report
-    changed: float = -1.0  # of the newest message that came or went
+    changed: float = -1.0  # tape seconds of the latest store or removal
     first_seq: int = 0  # of the newest report
-    last_seq: int = 0  # highest sequence ever given
+    last_seq: int = 0  # highest sequence ever assigned
     ids: bool = False  # some message had a Nats-Msg-Id
     by_events: bool = False  # its messages are known from events alone
     exists: bool = True
-    lost: bool = False  # it was in the memory of the only server that had it, which started again
-    ended: float = 0.0  # when one of this name was deleted, which no report has said yet
-    renewed: bool = False  # and messages came since
-    hint: str = ""  # why messages went of which it is not known which
-    again: bool = False  # the only server that has it started again since the newest report
+    lost: bool = False  # a single-replica memory stream whose server restarted
+    ended: float = 0.0  # when a stream of this name was deleted, until a report confirms it
+    renewed: bool = False  # messages were stored after that deletion
+    hint: str = ""  # the reason for removals whose sequences are unknown
+    again: bool = False  # its only server restarted after the latest report
 
     @property
     def counted(self) -> int:
-        """Messages that are known to be there, singly or in ranges."""
+        """The number of stored messages tracked by this view, as slots or in ranges."""
         return len(self.slots) + sum(r.count for r in self.ranges)
 
     @property
     def messages(self) -> int:
-        """How many messages it keeps: the server's count, and what came and went since."""
+        """The number of stored messages: the server's last count, adjusted by the events since."""
         return max(0, self.counted + self.missing)
 
     @property
     def first(self) -> int:
-        """Sequence of the oldest message; of an empty stream the one that the next message gets."""
-        known = [self.last_seq + 1, *list(self.slots)[:1], *(r.first for r in self.ranges[:1])]
+        """The sequence of the oldest stored message, or the next sequence if the stream is empty."""
+        candidates = [self.last_seq + 1, *list(self.slots)[:1], *(r.first for r in self.ranges[:1])]
         if self.missing > 0 and self.first_seq:
-            known.append(self.first_seq)
-        return min(known)
+            candidates.append(self.first_seq)
+        return min(candidates)
 
     @property
     def last(self) -> int:
-        """The highest sequence that it gave, whether or not that message is still there."""
+        """The highest sequence assigned so far, even if that message has been removed."""
         return self.last_seq
 
     @property
     def came(self) -> int:
-        """How many messages were ever stored: sequences are never given twice."""
+        """The number of messages ever stored, computed from sequences, which are never reused."""
         return max(0, self.last_seq - self.limits.first + 1)
 
     @property
     def kept(self) -> list[int]:
-        """Sequences of the messages that are known singly."""
+        """The sequences of the stored messages that are tracked individually, oldest first."""
         return list(self.slots)
 
     @property
     def removed(self) -> dict[int, str]:
-        """Why messages went, of the newest: sequence -> reason."""
+        """The removal reason of each recently removed message, by sequence."""
         return {seq: g.why for g in self.gone for seq in range(g.seq, g.last + 1) if g.last - g.seq < GONE}
 
     @property
     def per_subject(self) -> dict[str, int]:
-        """How many messages of each subject it keeps."""
+        """The number of stored messages per subject, omitting subjects with none."""
         return {s: n for s, n in self.subjects.items() if n}
 
     @property
     def full(self) -> str:
-        """The limit of the whole stream that is reached: max_msgs, max_bytes or ""."""
+        """The stream-wide limit that is reached: "max_msgs", "max_bytes" or ""."""
         if self.limits.msgs and self.messages >= self.limits.msgs:
             return "max_msgs"
         if (
@@ -233,59 +233,61 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     @property
     def differs(self) -> int:
-        """Messages of the server's count less those known otherwise, once both had time to agree.
+        """The server's message count minus this view's own; 0 if they agree.
 
-        What is known from events alone may lack what others published; that is no disagreement.
+        A stream known only from events may lack external clients' messages, so a surplus there counts as 0.
         """
         return 0 if self.by_events and self.missing > 0 else self.missing
 
     def expires(self, slot: Slot) -> float:
-        """Tape seconds when its age removes a message; 0 = never."""
+        """Return the tape time at which max_age or its TTL removes a message; 0 if never."""
         ages = [a for a in (self.limits.age if slot.ttl >= 0 else 0.0, max(0.0, slot.ttl)) if a]
         return slot.t + min(ages) if ages else 0.0
 
     def lets_in(self, subject: str) -> bool:
-        """Whether a message of that subject would be stored now, by the limits of discard new."""
+        """Return whether the limits would accept a message to `subject` now; always True unless discard is
+        "new".
+        """
         if self.limits.discard != "new":
             return True
         at_its_limit = (
             bool(self.limits.per_subject) and self.subjects.get(subject, 0) >= self.limits.per_subject
         )
         if at_its_limit:
-            # Measured on 2.15.1: it replaces its own oldest even while the stream is full.
+            # Measured on 2.15.1: it replaces the subject's oldest even if the stream is full.
             return not self.limits.per_subject_too
         return not self.full
 
     def shelves(self) -> list[str]:
-        """Subjects worth a shelf: those with messages, refusals or recent losses."""
+        """Return the subjects to give a row: those with messages, publish acks or recent removals."""
         named = [s for s, n in self.subjects.items() if n]
         named += [a.subject for a in self.answers.values()] + [g.subject for g in self.gone if g.subject]
-        known = set(named)
-        return list(dict.fromkeys([*(s for s in self.subjects if s in known), *named]))
+        wanted = set(named)
+        return list(dict.fromkeys([*(s for s in self.subjects if s in wanted), *named]))
 
     def gap_reasons(self) -> Counter[str]:
-        """Why messages went, unknown ones under ""; exact."""
-        found = Counter(self.reasons)
-        lost = self.came - self.messages - sum(found.values())
-        if lost > 0:
-            found[""] += lost
-        return found
+        """Return the exact number of removed messages per reason, with unexplained ones under ""."""
+        counts = Counter(self.reasons)
+        unexplained = self.came - self.messages - sum(counts.values())
+        if unexplained > 0:
+            counts[""] += unexplained
+        return counts
 
 
 class State(ViewState, kw_only=True):
-    """All streams of the lab, or those that `of` names."""
+    """The state of the stream view: all streams of the lab, or those that `of` names."""
 
     streams: dict[str, Stream] = {}
 
     @property
     def shown(self) -> list[Stream]:
-        """Streams to draw: in the order of `of`, else by name."""
+        """The streams to draw: those named in `of`, in that order, or else all existing ones by name."""
         if self.of:
             return [self.streams[name] for name in dict.fromkeys(self.of) if name in self.streams]
-        # A report names several new ones in any order: their names give the same picture each time.
+        # Reports list new streams in any order; sort them so that the scene is reproducible.
         return [s for _, s in sorted(self.streams.items()) if s.exists]
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: names of streams; without any, every stream there is."""
+    """Return an empty state. `of` names the streams to show; empty means all."""
     return State(of=of)

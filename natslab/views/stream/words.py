@@ -1,4 +1,4 @@
-"""The stream view in words: the sentence, the note under it, and the table."""
+"""The stream view as text: the headline, the note under it, and the table rows."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from natslab.views.stream.state import Answer, Gone, Reader, Slot, State, Stream
 
 CARDS = 8  # streams that are drawn when there are several
 KINDS = {"limits": "limits", "workqueue": "work queue", "interest": "interest"}
-#: Error codes that are better said in words than in the server's.
+#: Error codes with a clearer label than the server's description.
 CODES = {
     10077: "max_msgs",
     10054: "max_msg_size",
@@ -24,18 +24,18 @@ CODES = {
 
 
 def time_of(seconds: float) -> str:
-    """A length of time as people say it: 250 ms, 1.4 s, 60 s, 5 min, 24 h, 7 d."""
+    """Return a duration in a natural unit: "250 ms", "1.4 s", "60 s", "5 min", "24 h", "7 d"."""
     if seconds < 0.9995 and round(1000 * seconds) < 1000:
         return f"{1000 * seconds:.0f} ms"
-    for size, unit, least in ((86_400, "d", 2), (3_600, "h", 2), (60, "min", 2)):
-        if seconds >= least * size or (seconds >= size and seconds % size == 0 and size > 60):
+    for size, unit, minimum in ((86_400, "d", 2), (3_600, "h", 2), (60, "min", 2)):
+        if seconds >= minimum * size or (seconds >= size and seconds % size == 0 and size > 60):
             n = seconds / size
             return f"{round(n) if n >= 9.95 else round(n, 1):g} {unit}"
     return f"{seconds:.1f} s" if seconds < 9.95 and seconds % 1 else f"{seconds:.0f} s"
 
 
 def bytes_of(n: float) -> str:
-    """A number of bytes: 300 B, 9.8 KiB, 4 MiB."""
+    """Return a byte count in binary units: "300 B", "9.8 KiB", "4 MiB"."""
     for unit in ("B", "KiB", "MiB", "GiB"):
         if n < 1000 or unit == "GiB":
             break
@@ -44,32 +44,32 @@ def bytes_of(n: float) -> str:
 
 
 def limit_of(answer: Answer) -> str:
-    """The limit at which a message was refused, in the configuration's words."""
-    said = answer.error.lower()
+    """Return a short reason for a refused publish: the limit that it hit, or else the error text."""
+    error = answer.error.lower()
     for part, name in (("per subject", "max per subject"), ("maximum messages", "max_msgs"),
                        ("maximum bytes", "max_bytes"), ("consumer", "max_consumers")):  # fmt: skip
-        if part in said:
+        if part in error:
             return name
     return CODES.get(answer.code, short_name(answer.error, 60))
 
 
-def name_of(stream: Stream, most: int = 18) -> str:
-    """The stream's name for a picture."""
-    return short_name(stream.name, most)
+def name_of(stream: Stream, max_length: int = 18) -> str:
+    """Return the stream's name, sanitised and shortened to `max_length` characters."""
+    return short_name(stream.name, max_length)
 
 
-# --- the sentence -----------------------------------------------------------------------------
+# --- the headline -----------------------------------------------------------------------------
 
 
 def describe(state: State) -> tuple[str, str]:
-    """What is kept and what went, without times; what there is to learn from it in the note."""
+    """Return the headline (what is stored and what was removed, without times) and an explanatory note."""
     sentence, pieces = _said(state)
     note = note_of(pieces)
     return sentence, note
 
 
 def headline_of(state: State) -> str:
-    """The same with times."""
+    """Return the scene's headline, with the time left added if it mentions the next message to expire."""
     sentence = describe(state)[0]
     shown = state.shown
     if len(shown) != 1:
@@ -83,6 +83,7 @@ def headline_of(state: State) -> str:
 
 
 def _said(state: State) -> tuple[str, Iterator[str]]:
+    """Return the headline, and an iterator of candidate sentences for the note, most important first."""
     shown = state.shown
     if not shown:
         return _nothing(state)
@@ -97,11 +98,12 @@ def _said(state: State) -> tuple[str, Iterator[str]]:
 
 
 def ended(stream: Stream) -> str:
-    """How a stream that is not there any more went."""
+    """Return how a stream ceased to exist: "was deleted" or "went with the server's memory"."""
     return "went with the server's memory" if stream.lost else "was deleted"
 
 
 def _nothing(state: State) -> tuple[str, Iterator[str]]:
+    """Return the headline and note sentences for when there is no stream to show."""
     if unheard(state):
         return unheard(state), iter(["Streams appear here when one is up."])
     name = state.of[0] if state.of else "ORDERS"
@@ -113,8 +115,9 @@ def _nothing(state: State) -> tuple[str, Iterator[str]]:
 
 
 def _one(stream: Stream) -> str:
-    name, n, came = name_of(stream), stream.messages, stream.came
-    if not came:
+    """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
+    name, n, total = name_of(stream), stream.messages, stream.came
+    if not total:
         kept = (
             listed([short_name(s, 24) for s in stream.limits.subjects[:3]]) if stream.limits.subjects else ""
         )
@@ -127,7 +130,8 @@ def _one(stream: Stream) -> str:
             (why, k) = next(iter(gone.items()))
             return f"{name} is empty: {_all(k)} {_gone(why, k)}."
         return brief(
-            f"{name} is empty: {_list(gone)}.", f"{name} is empty: {count_of(came, 'message')} came and went."
+            f"{name} is empty: {_list(gone)}.",
+            f"{name} is empty: {count_of(total, 'message')} came and went.",
         )
     if not gone:
         if stream.limits.retention == "workqueue":
@@ -137,52 +141,56 @@ def _one(stream: Stream) -> str:
                 return f"{name} keeps {_all(n)}: every consumer must be done with a message first."
             return f"{name} keeps {_all(n)}: nobody has acked {'it' if n == 1 else 'one'} yet."
         return f"{name} keeps {_all(n)} that came." if n > 1 else f"{name} keeps the one message that came."
-    start = f"{name} keeps {amount(n)} of {amount(came)}"
+    start = f"{name} keeps {amount(n)} of {amount(total)}"
     return brief(
         f"{start}: {_list(gone)}.",
-        f"{start}: {count_of(came - n, 'message')} went for {in_words(len(gone))} reasons.",
+        f"{start}: {count_of(total - n, 'message')} went for {in_words(len(gone))} reasons.",
     )
 
 
 def _all(n: int) -> str:
+    """Return "all 5 messages", "both messages" or "its message", depending on `n`."""
     return f"all {amount(n)} messages" if n > 2 else "both messages" if n == 2 else "its message"
 
 
 def _gone(why: str, n: int) -> str:
-    words = LONG.get(why, short_name(why, 20))
+    """Return the predicate for `n` messages removed for reason `why`, such as "are purged" or "rolled up"."""
+    phrase = LONG.get(why, short_name(why, 20))
     if n == 1:
-        words = words.replace("their", "its")
+        phrase = phrase.replace("their", "its")
     if why in ("acked", "terminated", "deleted", "purged") and n:
-        return f"{'is' if n == 1 else 'are'} {words}"
-    return words
+        return f"{'is' if n == 1 else 'are'} {phrase}"
+    return phrase
 
 
 def _list(gone: dict[str, int]) -> str:
-    """4 fell to max_msgs, 2 deleted."""
-    words = {why: LONG.get(why, short_name(why, 20)) for why in gone}
+    """Return removal counts by reason as text, e.g. "4 fell to max_msgs, 2 deleted"."""
+    phrases = {why: LONG.get(why, short_name(why, 20)) for why in gone}
     return ", ".join(
-        f"{amount(k)} {words[why].replace('their', 'its') if k == 1 else words[why]}"
+        f"{amount(k)} {phrases[why].replace('their', 'its') if k == 1 else phrases[why]}"
         for why, k in gone.items()
     )
 
 
 def _full(stream: Stream) -> str:
+    """Return the headline for a full stream with discard "new": its size, what it refuses, and until when."""
     name = name_of(stream)
     size = f"{amount(stream.messages)} of {amount(stream.limits.msgs)}"
     if stream.full == "max_bytes":
         size = f"{bytes_of(stream.bytes)} of {bytes_of(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
     shut = [s for s in (shut or stream.per_subject) if not stream.lets_in(s)]
-    whom = f"refuses {short_name(shut[0], 24)}" if shut else "refuses every new subject"
+    refusal = f"refuses {short_name(shut[0], 24)}" if shut else "refuses every new subject"
     if not stream.limits.per_subject and stream.refused == 0:
-        whom = "refuses what comes next"
+        refusal = "refuses what comes next"
     due = next_to_fall(stream)
     until = f" until message {amount(due.seq)} falls off" if due is not None else " until a message goes"
-    start = f"{name} is full, {size}: it {whom}"
+    start = f"{name} is full, {size}: it {refusal}"
     return brief(f"{start}{until}.", f"{start}.", f"{name} is full, {size}.")
 
 
 def _several(streams: list[Stream]) -> str:
+    """Return the headline for several streams: each one's message count, or the total if that is too long."""
     parts = [f"{name_of(s, 14)} keeps {amount(s.messages)} of {amount(s.came)}" if s.exists
              else f"{name_of(s, 14)} {ended(s)}" for s in streams]  # fmt: skip
     total = f"{len(streams)} streams keep {count_of(sum(s.messages for s in streams), 'message')}."
@@ -190,6 +198,7 @@ def _several(streams: list[Stream]) -> str:
 
 
 def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
+    """Yield note sentences for several streams: outages, retention, origins, and streams not shown."""
     yield _down(state, streams)
     if (
         len({s.came for s in streams}) == 1
@@ -205,13 +214,15 @@ def _notes_of_all(state: State, streams: list[Stream]) -> Iterator[str]:
 
 
 def _down(state: State, streams: list[Stream]) -> str:
-    there = [stream for stream in streams if stream.exists]
-    said = unheard(state) or silent(state, [one.place for one in there], [one.name for one in there])
-    held = "the stream" if len(streams) == 1 else "the streams"
-    return said and f"{said.removesuffix('.').partition(':')[0]}: this is what {held} held."
+    """Return a sentence that the streams' data is stale because a server or leader is unavailable, or ""."""
+    existing = [stream for stream in streams if stream.exists]
+    outage = unheard(state) or silent(state, [s.place for s in existing], [s.name for s in existing])
+    noun = "the stream" if len(streams) == 1 else "the streams"
+    return outage and f"{outage.removesuffix('.').partition(':')[0]}: this is what {noun} held."
 
 
 def _origin(stream: Stream) -> Iterator[str]:
+    """Yield a sentence on the streams that this one mirrors or sources, if any."""
     if stream.limits.mirror:
         yield f"{name_of(stream)} is a mirror of {short_name(stream.limits.mirror)}."
     if stream.limits.sources:
@@ -219,23 +230,24 @@ def _origin(stream: Stream) -> Iterator[str]:
 
 
 def _notes(state: State, stream: Stream) -> Iterator[str]:
-    """What else is worth saying, the most important first."""
+    """Yield note sentences for a single stream, most important first; the first may be empty."""
     limits = stream.limits
     yield _down(state, [stream])
     yield from _origin(stream)
-    rooms = [
+    displaced = [
         (g, made_room(stream, g)) for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"
     ]
-    for gone, by in rooms[:1]:
-        if not by:
+    for gone, successor in displaced[:1]:
+        if not successor:
             continue
         subject = short_name(gone.subject, 24)
         if stream.full and limits.discard == "new":
-            room = f"message {amount(by)} came, message {amount(gone.seq)} made room"
-            yield f"{subject} still gets in, because its own shelf is full: {room}."
+            detail = f"message {amount(successor)} came, message {amount(gone.seq)} made room"
+            yield f"{subject} still gets in, because its own shelf is full: {detail}."
         else:
-            most = f"A shelf of {amount(limits.per_subject)} keeps its newest"
-            yield f"{most}: message {amount(by)} came to {subject}, message {amount(gone.seq)} made room."
+            lead = f"A shelf of {amount(limits.per_subject)} keeps its newest"
+            arrival = f"message {amount(successor)} came to {subject}"
+            yield f"{lead}: {arrival}, message {amount(gone.seq)} made room."
     gap, duplicate, refused = newest_of(stream)
     if duplicate is not None:
         yield f"A second message with the id of {amount(duplicate.seq)} was not stored."
@@ -245,8 +257,8 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     if gap is not None:
         yield f"{amount(gap.seq)} was deleted: no message gets that number again."
     if stream.by_events:
-        where = "Kept in memory" if limits.storage == "memory" else "Its files cannot be read along"
-        yield f"{where}: its slots are reconstructed from events."
+        cause = "Kept in memory" if limits.storage == "memory" else "Its files cannot be read along"
+        yield f"{cause}: its slots are reconstructed from events."
     if stream.by_events and stream.missing > 0:
         are = "is" if stream.missing == 1 else "are"
         yield f"{count_of(stream.missing, 'message')} came unseen, and {are} only counted."
@@ -266,7 +278,7 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
 
 
 def newest_of(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None]:
-    """The newest deleted message that left a gap, the newest duplicate, and the newest refusal."""
+    """Return the latest (deletion that left a gap, duplicate, refusal) of a stream; each may be None."""
     gap = next((g for g in reversed(stream.gone) if g.why == "deleted" and g.seq > stream.first), None)
     answers = list(reversed(stream.answers.values()))
     duplicate = next((a for a in answers if a.what == "duplicate"), None)
@@ -274,6 +286,7 @@ def newest_of(stream: Stream) -> tuple[Gone | None, Answer | None, Answer | None
 
 
 def _policy(stream: Stream) -> Iterator[str]:
+    """Yield a sentence on what a work queue or interest stream's messages wait for; none for limits."""
     limits, readers = stream.limits, list(stream.readers.values())
     names = listed([short_name(r.name) for r in readers[:4]]) if readers else ""
     if limits.retention == "workqueue":
@@ -293,46 +306,46 @@ def _policy(stream: Stream) -> Iterator[str]:
 
 
 def queue_of(stream: Stream) -> str:
-    """What the jobs of a work queue wait for."""
+    """Return what a work queue's messages wait for, e.g. "2 jobs wait for an ack, 3 for a pull"."""
     slots = stream.slots.values()
-    out, lost, nobody = (sum(f(stream, s) for s in slots) for f in (waits, given_up, unwanted))
-    due = stream.messages - out - lost - nobody
-    found = [
-        (out, "for an ack"),
+    unacked, exhausted, unmatched = (sum(f(stream, s) for s in slots) for f in (waits, given_up, unwanted))
+    due = stream.messages - unacked - exhausted - unmatched
+    counts = [
+        (unacked, "for an ack"),
         (due, "for a pull"),
-        (nobody, f"for a consumer that takes {'its subject' if nobody == 1 else 'their subjects'}"),
+        (unmatched, f"for a consumer that takes {'its subject' if unmatched == 1 else 'their subjects'}"),
     ]
-    parts = [(n, what) for n, what in found if n > 0]
-    words = ", ".join(f"{amount(n)} {what}" for n, what in parts[1:])
+    parts = [(n, awaited) for n, awaited in counts if n > 0]
+    text = ", ".join(f"{amount(n)} {awaited}" for n, awaited in parts[1:])
     if parts:
-        n, what = parts[0]
-        start = f"{count_of(n, 'job')} {'waits' if n == 1 else 'wait'} {what}"
-        words = f"{start}, {words}" if words else start
-    if not lost:
-        return words
-    up = f"{'was' if lost == 1 else 'were'} given up"
-    return f"{words}, {amount(lost)} {up}" if words else f"{count_of(lost, 'job')} {up}"
+        n, awaited = parts[0]
+        start = f"{count_of(n, 'job')} {'waits' if n == 1 else 'wait'} {awaited}"
+        text = f"{start}, {text}" if text else start
+    if not exhausted:
+        return text
+    predicate = f"{'was' if exhausted == 1 else 'were'} given up"
+    return f"{text}, {amount(exhausted)} {predicate}" if text else f"{count_of(exhausted, 'job')} {predicate}"
 
 
 def waits(stream: Stream, slot: Slot) -> bool:
-    """Whether a message was handed out, and the consumer still expects an answer."""
+    """Return whether a message has been delivered, and is neither settled nor exhausted."""
     return not given_up(stream, slot) and any(
         slot.seq in r.hands and not r.settled(slot.seq) for r in stream.readers.values()
     )
 
 
 def given_up(stream: Stream, slot: Slot) -> bool:
-    """Whether a consumer handed a message out as often as it may, without an answer."""
+    """Return whether a message reached max_deliver at some consumer without being acked."""
     return any(r.hands[slot.seq].state == "exhausted" for r in stream.readers.values() if slot.seq in r.hands)
 
 
 def unwanted(stream: Stream, slot: Slot) -> bool:
-    """Whether no consumer takes a message of that subject."""
+    """Return whether no consumer's filters match the message's subject."""
     return not any(r.wants(slot.subject) for r in stream.readers.values())
 
 
 def next_to_fall(stream: Stream) -> Slot | None:
-    """The message whose time is over first."""
+    """Return the stored message that max_age or its TTL removes first, or None if none expires."""
     aging = bool(stream.limits.age)
     due = [s for s in stream.slots.values() if s.ttl > 0 or (aging and s.ttl == 0)]
     return min(due, key=lambda s: (stream.expires(s), s.seq)) if due else None
@@ -342,32 +355,32 @@ def next_to_fall(stream: Stream) -> Slot | None:
 
 
 def size_of(stream: Stream) -> str:
-    """16 of 16 messages, 9.8 KiB of 32 KiB."""
+    """Return a stream's size against its limits, e.g. "16 of 16 messages, 9.8 KiB of 32 KiB"."""
     limits = stream.limits
-    many = count_of(stream.messages, "message")
+    messages = count_of(stream.messages, "message")
     if limits.msgs:
-        many = f"{amount(stream.messages)} of {count_of(limits.msgs, 'message')}"
+        messages = f"{amount(stream.messages)} of {count_of(limits.msgs, 'message')}"
     size = bytes_of(stream.bytes)
-    return f"{many}, {size} of {bytes_of(limits.bytes)}" if limits.bytes else f"{many}, {size}"
+    return f"{messages}, {size} of {bytes_of(limits.bytes)}" if limits.bytes else f"{messages}, {size}"
 
 
 def limits_in_words(stream: Stream) -> str:
-    """Every limit that is set, in the configuration's words."""
+    """Return a stream's retention, limits and origins as text, e.g. "limits, max_msgs 5, discard old"."""
     limits = stream.limits
-    out = [KINDS.get(limits.retention, limits.retention)]
-    out += [f"max_msgs {amount(limits.msgs)}"] if limits.msgs else []
-    out += [f"max_bytes {bytes_of(limits.bytes)}"] if limits.bytes else []
-    out += [f"max_age {time_of(limits.age)}"] if limits.age else []
-    out += [f"{amount(limits.per_subject)} per subject"] if limits.per_subject else []
+    parts = [KINDS.get(limits.retention, limits.retention)]
+    parts += [f"max_msgs {amount(limits.msgs)}"] if limits.msgs else []
+    parts += [f"max_bytes {bytes_of(limits.bytes)}"] if limits.bytes else []
+    parts += [f"max_age {time_of(limits.age)}"] if limits.age else []
+    parts += [f"{amount(limits.per_subject)} per subject"] if limits.per_subject else []
     if limits.msgs or limits.bytes or limits.per_subject:
-        out.append(f"discard {limits.discard}" + (" per subject" if limits.per_subject_too else ""))
-    out += [f"mirror of {short_name(limits.mirror)}"] if limits.mirror else []
-    out += [f"copies from {listed([short_name(s) for s in limits.sources])}"] if limits.sources else []
-    return ", ".join(out)
+        parts.append(f"discard {limits.discard}" + (" per subject" if limits.per_subject_too else ""))
+    parts += [f"mirror of {short_name(limits.mirror)}"] if limits.mirror else []
+    parts += [f"copies from {listed([short_name(s) for s in limits.sources])}"] if limits.sources else []
+    return ", ".join(parts)
 
 
 def answer_of(answer: Answer) -> str:
-    """What the server said to the newest publish of a subject."""
+    """Return a publish result as text: "stored as 5", "duplicate of 5" or "refused: error …"."""
     if answer.what == "refused":
         times = f" {amount(answer.count)} times" if answer.count > 1 else ""
         return f"refused{times}: error {answer.code}, {limit_of(answer)}"
@@ -377,22 +390,22 @@ def answer_of(answer: Answer) -> str:
 
 
 def fate_of(stream: Stream, seq: int) -> str:
-    """Why a message is gone."""
+    """Return a short phrase on why message `seq` was removed, with "≈" if guessed; "gone" if unknown."""
     gone = next((g for g in reversed(stream.gone) if g.seq <= seq <= g.last), None)
     if gone is None:
         return "gone"
-    by = made_room(stream, gone)
-    start = "≈ " if gone.guessed and gone.why else ""
-    if by:
-        return f"{start}made room for {amount(by)}"
+    successor = made_room(stream, gone)
+    prefix = "≈ " if gone.guessed and gone.why else ""
+    if successor:
+        return f"{prefix}made room for {amount(successor)}"
     if gone.why.startswith("new "):
         size = bytes_of(gone.limit) if gone.why == "new max_bytes" else amount(gone.limit)
-        return f"{start}over the new limit" + (f" of {size}" if gone.limit else "")
-    return start + (WHOLE.get(gone.why, gone.why) or "gone")
+        return f"{prefix}over the new limit" + (f" of {size}" if gone.limit else "")
+    return prefix + (WHOLE.get(gone.why, gone.why) or "gone")
 
 
 def reader_of(reader: Reader, short: bool = False) -> str:
-    """Where a cursor stands; `short` leaves out what the picture shows."""
+    """Return a consumer's status, e.g. "at 7, acked to 5, 2 unacked, 3 to come"; `short` omits the floor."""
     parts = [f"at {amount(reader.delivered)}"]
     if reader.ack != "none":
         parts += [] if short else [f"acked to {amount(reader.floor)}"]
@@ -403,7 +416,7 @@ def reader_of(reader: Reader, short: bool = False) -> str:
 
 
 def slot_words(stream: Stream, slot: Slot) -> str:
-    """What a kept message waits for, without times."""
+    """Return a stored message's status at each consumer, plus any duplicates or marker; "" if none."""
     parts = []
     for reader in stream.readers.values():
         hand = reader.hands.get(slot.seq)
@@ -414,8 +427,8 @@ def slot_words(stream: Stream, slot: Slot) -> str:
         elif hand is not None and hand.state == "exhausted":
             parts.append(f"{short_name(reader.name)} gave it up")
         elif hand is not None:
-            who = f" by {short_name(hand.client)}" if hand.client else ""
-            parts.append(f"handed out{who}" if stream.limits.retention == "workqueue"
+            client = f" by {short_name(hand.client)}" if hand.client else ""
+            parts.append(f"handed out{client}" if stream.limits.retention == "workqueue"
                          else f"{short_name(reader.name)} holds it")  # fmt: skip
         elif stream.limits.retention == "interest":
             parts.append(f"waits for {short_name(reader.name)}")
@@ -427,7 +440,7 @@ def slot_words(stream: Stream, slot: Slot) -> str:
 
 
 def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[tuple[str, list[str]]]:
-    """(key of the mark, cells) of everything that is drawn of a stream."""
+    """Yield (mark key, cells) for a stream, its shelves (if `large`), its drawn columns and its consumers."""
     name = plain(stream.name)
     if not stream.exists:
         yield (
@@ -436,7 +449,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         )
         return
     why = ", ".join(f"{amount(n)} {LONG.get(w, w)}" for w, n in stream.gap_reasons().most_common() if n > 0)
-    came = (
+    totals = (
         f"{amount(stream.came)} came, {amount(stream.came - stream.messages)} went; " if stream.came else ""
     )
     deleted, duplicate, refused = newest_of(stream)
@@ -451,19 +464,19 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
     if stream.limits.retention == "workqueue" and stream.messages and stream.readers:
         why += f"; {queue_of(stream)}"
     why = why.removeprefix("; ")
-    told = f"; the slots say {amount(stream.counted)}" if stream.differs else ""
+    mismatch = f"; the slots say {amount(stream.counted)}" if stream.differs else ""
     yield f"stream/{stream.name}", [
         name, limits_in_words(stream), ", ".join(plain(s) for s in stream.limits.subjects),
-        size_of(stream) + told, f"{came}{ends}{why}".rstrip("; "),
+        size_of(stream) + mismatch, f"{totals}{ends}{why}".rstrip("; "),
     ]  # fmt: skip
     if large:
         named, rest = shelves_of(stream)
         for subject in named:
             answer = stream.answers.get(subject)
             n = stream.subjects.get(subject, 0)
-            most = f" of {amount(stream.limits.per_subject)}" if stream.limits.per_subject else ""
+            limit = f" of {amount(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "shelf", plain(subject), f"{amount(n)}{most}", answer_of(answer) if answer else "",
+                name, "shelf", plain(subject), f"{amount(n)}{limit}", answer_of(answer) if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)
@@ -493,7 +506,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
 
 
 def table_of(rows: list[tuple[str, list[str]]]) -> Table:
-    """The rows as a table."""
+    """Return the stream view's Table from (mark key, cells) pairs."""
     return Table(
         columns=["stream", "what", "subject", "state", "why"],
         rows=[cells for _, cells in rows],
