@@ -1,1 +1,1 @@
-"""Pictures of a tape: pure functions from events to scenes, and what shows them."""
+"""Views: visualisations of a tape, each a set of pure functions from events to scenes and tables."""

@@ -1,28 +1,27 @@
-"""What a view is: a module with a state and four pure functions over it.
+"""The view contract, and helpers that all views share. A view is a module with these members:
 
     TITLE: str                                 shown in the header
     SOURCES: str                               "seen by the server's message trace"
     class State(ViewState): ...                msgspec structs, lists, dicts, tuples only
-    def start(of: tuple[str, ...]) -> State    `of` narrows the view, e.g. to a subject or group
+    def start(filters: tuple[str, ...])        a new State, limited to e.g. a subject or group
     def fold(state, event) -> None             may change the state; depends on nothing else
     def draw(state) -> Scene
-    def describe(state) -> tuple[str, str]     the sentence, and the note under it ("" if none)
+    def describe(state) -> tuple[str, str]     the headline, and the note under it ("" if none)
     def table(state) -> Table
-    def dot(state) -> str                      optional: the same as a graph in DOT
-    def moments(state), frame(state)           optional: a filmstrip, see _film.py
-    def stops(state) -> list[tuple[int, bool]] optional: where a step of the arrow keys ends
+    def dot(state) -> str                      optional: the state as a DOT graph
+    def moments(state), frame(state)           optional: a filmstrip, see _filmstrip.py
+    def stops(state) -> list[tuple[int, bool]] optional: the events at which the arrow keys stop
 
-No clock, no randomness, no I/O in any of them: `state.now` is the only time. Every number in the
-sentence occurs in the table, every row of the table has a mark of the same key in the picture or is
-counted in one.
+None of them may use a clock, randomness or I/O: `state.now` is the only time. Every number in the
+headline appears in the table. Every table row has a mark with the same key in the scene, or is counted
+in one.
 
-A step goes from one event to the next. A view in which most of them change little names those after
-which something is to be seen: the newest that it knows, in order, each with whether it is a turn, where
-a far step ends too. Of many of one kind in a row only the last is a stop.
+By default the arrow keys step one event at a time. A view in which most events change little defines
+`stops`, which returns the most recent events with a visible effect, in order, as (event number, is a
+turning point). A long step ends only at a turning point. In a run of similar events only the last is a stop.
 
-`state.width` is the room that there is: WIDTH, or NARROW where less than 720 pixels are shown. A view
-that can draw itself so says it in `Scene.width`; the picture of one that cannot is as wide as ever,
-and scrolls sideways.
+`state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
+can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.
 """
 
 from __future__ import annotations
@@ -43,28 +42,28 @@ from natslab.drawing.text import plain, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
 
-REPORTED = "seen in the servers' reports"  # the sources of a view of an attached NATS
+REPORTED = "seen in the servers' reports"  # SOURCES of a view of an attached NATS
 _TENANTS = 2_000  # clients whose account is remembered
 
 
 class ViewState(msgspec.Struct, kw_only=True):
-    """What every view knows; `fold_common` keeps it."""
+    """The state that all views share; `fold_common` updates it. `of` holds the view's filters."""
 
     now: float = 0.0  # tape seconds; set by the player
     mode: str = "live"
     of: tuple[str, ...] = ()
     selection: str = ""
-    width: int = WIDTH  # of the picture
+    width: int = WIDTH  # available width in pixels
     lab: str = "lab"
-    foreign: bool = False  # an attached NATS: only reports are known of it
+    foreign: bool = False  # an attached NATS: only its monitoring reports are known
     servers: dict[str, str] = {}  # name -> state
-    tenants: dict[str, str] = {}  # client of a lab -> its account, unless that is the learner's
+    tenants: dict[str, str] = {}  # lab client -> its account, unless that is the learner's
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
-    led_by: dict[str, str] = {}  # RAFT group -> the server that leads it, "" when nobody does
+    led_by: dict[str, str] = {}  # RAFT group -> its leader, "" if it has none
 
 
 def fold_common(state: ViewState, event: Event) -> None:
-    """The part of folding that all views share."""
+    """Apply an event to the shared state: the time, server states, client accounts and RAFT leaders."""
     if event.t > state.now:
         state.now = event.t
     if isinstance(event, Server) and event.state == "removed":
@@ -83,16 +82,22 @@ def fold_common(state: ViewState, event: Event) -> None:
         name = "/".join(filter(None, (event.data.get("stream"), event.data.get("consumer"))))
         before, state.raft_of[name] = state.raft_of.get(name), str(event.data["group"])
         if before is not None and before != state.raft_of[name]:
-            state.led_by.pop(before, None)  # it was made anew
+            state.led_by.pop(before, None)  # the stream or consumer was recreated
 
 
 def qualified(state: ViewState, name: str, client: str) -> str:
-    """The name of a client's queue group or service: the same name in another account is another thing."""
+    """Return a queue group or service name as "name@account" if the client is in a non-default account.
+
+    Otherwise return `name` unchanged. The same name in another account is a different group or service.
+    """
     return f"{name}@{state.tenants[client]}" if name and client in state.tenants else name
 
 
 def unheard(state: ViewState) -> str:
-    """The sentence while no server says anything: that none is up, or that they are frozen; else ""."""
+    """Return a sentence saying that no server is up, or that all are frozen.
+
+    Return "" if any server is up or in lame duck mode, or if no server is known.
+    """
     if not state.servers or any(s in ("up", "lame duck") for s in state.servers.values()):
         return ""
     frozen = [name for name, s in state.servers.items() if s == "frozen"]
@@ -102,33 +107,34 @@ def unheard(state: ViewState) -> str:
 
 
 def unled(state: ViewState, names: Iterable[str]) -> list[str]:
-    """Those of the streams ("ORDERS") and consumers ("ORDERS/billing") that nobody leads."""
+    """Return those streams ("ORDERS") and consumers ("ORDERS/billing") known to have no RAFT leader."""
     return [name for name in names if state.led_by.get(state.raft_of.get(name, ""), "?") == ""]
 
 
 def silent(state: ViewState, places: Iterable[str] = (), names: Iterable[str] = ()) -> str:
-    """For a note: that what is shown is not of now, because who said it is down or frozen; else "".
+    """Return a note that the data shown is stale because a server is unavailable; "" if it is current.
 
-    `places` are the servers whose word it is; of others it does not matter what they do. `names` are the
-    streams and consumers, as in `unled`: what nobody leads does nothing.
+    `places` are the servers that reported the data; other servers matter only if none at all is up.
+    `names` are streams ("ORDERS") and consumers ("ORDERS/billing"), which are stale while they have no
+    leader.
     """
-    said = unheard(state)
-    if not said and (left := unled(state, names)):
-        name = short_name(left[0].rpartition("/")[2])
+    outage = unheard(state)
+    if not outage and (leaderless := unled(state, names)):
+        name = short_name(leaderless[0].rpartition("/")[2])
         return f"Nobody leads {name}: nothing comes or goes, and this is what was said last."
-    if said and len(state.servers) > 1:
-        return f"{said[:-1]}: this is what they said last."
-    whose = state.servers if said or not state.servers else sorted(set(filter(None, places)))
-    off = {name: state.servers.get(name, "no longer in this lab") for name in whose}
-    off = {name: is_ for name, is_ in off.items() if is_ not in ("up", "lame duck")}
-    if not off:
+    if outage and len(state.servers) > 1:
+        return f"{outage[:-1]}: this is what they said last."
+    reporters = state.servers if outage or not state.servers else sorted(set(filter(None, places)))
+    offline = {name: state.servers.get(name, "no longer in this lab") for name in reporters}
+    offline = {name: status for name, status in offline.items() if status not in ("up", "lame duck")}
+    if not offline:
         return ""
-    who = " and ".join(f"{name} is {is_}" for name, is_ in off.items())
-    return f"{who}: this is what {'it' if len(off) == 1 else 'they'} said last."
+    causes = " and ".join(f"{name} is {status}" for name, status in offline.items())
+    return f"{causes}: this is what {'it' if len(offline) == 1 else 'they'} said last."
 
 
 def new_stream(name: str, replicas: int = 1) -> str:
-    """The line that makes a stream of that name, with a subject made from it."""
+    """Return the `%js stream add` command for a stream called `name`, with a subject derived from it."""
     subject = "".join(c for c in name.lower() if c.isalnum() or c in "-_") or "orders"
     flags = [
         f"--subjects {quoted(subject[:40] + '.>')}",
@@ -138,16 +144,16 @@ def new_stream(name: str, replicas: int = 1) -> str:
 
 
 def selected(selection: str, key: str) -> bool:
-    """Whether the mark `key` is lit by a selection: it is the same thing, a part of it, or the whole of it.
+    """Return whether `selection` highlights the mark `key`: they are equal, or one is a part of the other.
 
-    Parts follow after a `/` or `@`: `msg/ORDERS/5` lights `msg/ORDERS/5@billing` and the other way round.
+    Parts follow a `/` or `@`: `msg/ORDERS/5` highlights `msg/ORDERS/5@billing`, and vice versa.
     """
     a, b = sorted((selection, key), key=len)
     return bool(a) and b.startswith(a) and (len(a) == len(b) or b[len(a)] in "/@")
 
 
 def blank(state: ViewState, view: str, title: str, sources: str, sentence: str = "", note: str = "") -> Scene:
-    """A picture of `state` without marks: its header and its words, cut to their room."""
+    """Return a scene without marks: only the header, and the headline and note shortened to fit."""
     return Scene(
         view=view,
         title=title,
@@ -164,9 +170,11 @@ def blank(state: ViewState, view: str, title: str, sources: str, sentence: str =
 
 
 class Table(msgspec.Struct):
-    """The same facts in words: one row per entity, `keys` naming the mark of each row.
+    """A view's content as text: one row per entity.
 
-    `apart`: keys of rows at the top or the end that stay there when a person sorts the others.
+    `keys` holds the key of each row's mark. `apart` holds the keys of leading or trailing rows that keep
+    their
+    position when the user sorts the table.
     """
 
     columns: list[str]
@@ -175,20 +183,20 @@ class Table(msgspec.Struct):
     apart: list[str] = []
 
     def text(self) -> str:
-        """Aligned columns; numbers to the right."""
+        """Return the table as aligned plain text with numeric columns right-aligned; "" without rows."""
         if not self.rows:
             return ""
         cells = [[_plain(c) for c in row] for row in [self.columns, *self.rows]]
         widths = [max(len(row[i]) for row in cells) for i in range(len(self.columns))]
-        right = [all(_number(row[i]) for row in cells[1:]) for i in range(len(widths))]
+        numeric = [all(_number(row[i]) for row in cells[1:]) for i in range(len(widths))]
         lines = [
-            "  ".join(c.rjust(w) if r else c.ljust(w) for c, w, r in zip(row, widths, right, strict=True))
+            "  ".join(c.rjust(w) if r else c.ljust(w) for c, w, r in zip(row, widths, numeric, strict=True))
             for row in cells
         ]
         return "\n".join(line.rstrip() for line in lines)
 
     def html(self, view: str) -> str:
-        """A plain HTML table; every cell is escaped text."""
+        """Return the table as HTML with every cell escaped; `view` goes into the data-view attribute."""
         head = "".join(f"<th>{html.escape(c)}</th>" for c in self.columns)
         body = "".join(
             "<tr>" + "".join(f"<td>{html.escape(_plain(c))}</td>" for c in row) + "</tr>" for row in self.rows
@@ -200,23 +208,24 @@ class Table(msgspec.Struct):
 
 
 def _number(text: str) -> bool:
-    bare = "".join(text.split()).lstrip("-").replace(".", "", 1)  # thousands may stand apart
-    return text in ("", "-") or bare.isdigit()
+    """Return whether a table cell holds a number or is blank ("" or "-")."""
+    digits = "".join(text.split()).lstrip("-").replace(".", "", 1)  # spaces may separate thousands
+    return text in ("", "-") or digits.isdigit()
 
 
 def _plain(text: str) -> str:
-    """Foreign text on one line, control characters made visible."""
+    """Return untrusted text on one line, with each unprintable character replaced by U+FFFD."""
     return "".join(c if c.isprintable() else "�" for c in text)
 
 
 def names() -> list[str]:
-    """Every view there is: one module each."""
-    here = str(Path(__file__).parent)
-    return sorted(m.name for m in pkgutil.iter_modules([here]) if not m.name.startswith("_"))
+    """Return the sorted names of all views: the public modules of this package."""
+    folder = str(Path(__file__).parent)
+    return sorted(m.name for m in pkgutil.iter_modules([folder]) if not m.name.startswith("_"))
 
 
 def load(name: str) -> Any:
-    """The view module called `name`; raises CommandError with the nearest name."""
+    """Import and return the view module `name`; raise CommandError with a suggestion if it is unknown."""
     if name not in names():
         hint = did_you_mean(name, names()) or f"There are {', '.join(names())}."
         raise CommandError(f"There is no view called {name!r}.", hint)

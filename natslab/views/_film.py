@@ -1,7 +1,7 @@
-"""What a view with a filmstrip offers: two functions more than `_contract.py` asks for.
+"""Types for views that offer a filmstrip. Such a view adds two functions to those in `_contract.py`:
 
-def moments(state) -> Film      which moments of the tape, and in a sentence what happened
-def frame(state) -> Frame       one of them, small
+def moments(state) -> Film      the moments of the tape to show, and a summary of what happened
+def frame(state) -> Frame       a small drawing of the state at one of those moments
 """
 
 from __future__ import annotations
@@ -10,33 +10,36 @@ import msgspec
 
 from natslab.drawing.scene import Flight, Mark
 
-WIDE = 198.0  # of a frame
+WIDE = 198.0  # pixels
 
 
 class Moment(msgspec.Struct, frozen=True):
-    """One moment: right after event `n`, or after the last event that is not later than `t`."""
+    """A point on the tape: right after event `n`, or after the last event no later than `t`."""
 
-    word: str  # e.g. "silence"
+    word: str  # the frame's caption, e.g. "silence"
     n: int = 0
     t: float = 0.0  # tape seconds
 
 
 class Film(msgspec.Struct):
-    """What happened last. Without moments, the sentence says why there are none and the note what to do."""
+    """The filmstrip of the latest episode: its moments and a summary.
 
-    sentence: str  # without times
-    timed: str = ""  # the same with times, for the picture
+    If there are no moments, `sentence` explains why and `note` suggests what to do.
+    """
+
+    sentence: str  # the summary, without times
+    timed: str = ""  # the summary with times, for the scene
     note: str = ""
-    sources: str = ""  # where the view says so itself
+    sources: str = ""  # set if the view overrides its SOURCES
     moments: list[Moment] = []
-    selection: str = ""  # key of what all frames are of
+    selection: str = ""  # key of the entity that all frames show
 
 
 class Frame(msgspec.Struct):
-    """One moment in a box that is WIDE px wide; y = 0 is under its head."""
+    """The drawing of one moment, FRAME_WIDTH pixels wide; y = 0 is just below its heading."""
 
     marks: list[Mark]
-    height: float  # where the marks end
+    height: float  # y of the bottom of the marks
     words: str
-    row: dict[str, str]  # the facts of its row in the table, by column; none = nothing there yet
+    row: dict[str, str]  # its table row, by column; empty if there is nothing to show yet
     flights: list[Flight] = []
