@@ -1,1 +1,1 @@
-"""One file per truth: each listens to the servers or the clients and appends to a tape."""
+"""Event sources: each observes servers or clients and appends events to the tape."""

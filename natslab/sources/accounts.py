@@ -1,4 +1,4 @@
-"""Exports and imports between accounts, as a server reports them (accountz)."""
+"""Exports and imports between accounts, read from a server's ACCOUNTZ reports."""
 
 from __future__ import annotations
 
@@ -8,36 +8,41 @@ from typing import Any
 
 from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES, WATCHED
 
-MOST = 40  # accounts that are asked about
+MOST = 40  # accounts that are queried
 
 
 async def sharing(
-    names: Iterable[str], ask: Callable[[str], Awaitable[dict[str, Any] | None]]
+    names: Iterable[str], request: Callable[[str], Awaitable[dict[str, Any] | None]]
 ) -> dict[str, Any]:
-    """The data of a Snap `accounts`, without natslab's own. Nothing is asked of a lab with one account."""
+    """Request ACCOUNTZ for each account and return {account: {"exports": [...], "imports": [...]}}.
+
+    This is the data of the Snap "accounts". SYS, LAB, expired accounts and those without a reply are left
+    out. Returns {} without any request if the learner's account is the only one.
+    """
     tenants = sorted(set(names) - {SYS, LAB})[:MOST]
     if tenants == [LEARNER]:
         return {}
-    answers = await asyncio.gather(*map(ask, tenants))
+    replies = await asyncio.gather(*map(request, tenants))
     return {
-        name: _shared(name, said["account_detail"])
-        for name, said in zip(tenants, answers, strict=True)
-        if said and not said["account_detail"].get("expired")
+        name: _shared(name, reply["account_detail"])
+        for name, reply in zip(tenants, replies, strict=True)
+        if reply and not reply["account_detail"].get("expired")
     }
 
 
 def _shared(name: str, detail: dict[str, Any]) -> dict[str, Any]:
-    own = WATCHED if name == LEARNER else (TRACES,)
-    # The server lists them in no order; a snap is to differ only when something did.
+    """Return the sorted "exports" and "imports" in an account's ACCOUNTZ detail, without natslab's own."""
+    internal = WATCHED if name == LEARNER else (TRACES,)
+    # The server's order varies; sort so that a Snap differs only after a real change.
     return {
         "exports": sorted(
-            [one["type"], one["subject"]]
-            for one in detail.get("exports") or []
-            if one["type"] == "service" or one["subject"] not in own
+            [export["type"], export["subject"]]
+            for export in detail.get("exports") or []
+            if export["type"] == "service" or export["subject"] not in internal
         ),
         "imports": sorted(
-            [one["type"], one["account"], one["subject"], one.get("local_subject") or one["subject"]]
-            for one in detail.get("imports") or []
-            if one.get("account", SYS) != SYS and not one.get("invalid")
+            [item["type"], item["account"], item["subject"], item.get("local_subject") or item["subject"]]
+            for item in detail.get("imports") or []
+            if item.get("account", SYS) != SYS and not item.get("invalid")
         ),
     }

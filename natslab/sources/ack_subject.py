@@ -1,8 +1,8 @@
-"""The reply subject of a JetStream delivery, which says everything about the attempt.
+"""Parse the reply subject of a JetStream delivery, which identifies the delivery attempt.
 
-Nine tokens: $JS.ACK.<stream>.<consumer>.<attempt>.<stream seq>.<consumer seq>.<ns>.<pending>.
-With a domain and an account hash before the stream it has eleven, or twelve with a random last one
-(ADR-15; nats-server 2.15.1 sends nine).
+It has nine tokens: $JS.ACK.<stream>.<consumer>.<attempt>.<stream seq>.<consumer seq>.<ns>.<pending>. With a
+domain and an account hash before the stream it has eleven, or twelve with a random last one (ADR-15;
+nats-server 2.15.1 sends nine).
 """
 
 from __future__ import annotations
@@ -25,13 +25,13 @@ class Attempt(NamedTuple):
     seq: int  # in the stream
     cseq: int  # in the consumer
     at: float  # when the message was stored, unix seconds
-    pending: int  # messages the consumer had not handed out yet
+    pending: int  # messages that the consumer had not delivered yet
 
 
 def parse(reply: str) -> Attempt | None:
-    """The attempt that `reply` names; None when it is not such a subject."""
-    found = _SHORT.fullmatch(reply) or _LONG.fullmatch(reply)
-    if found is None:
+    """Return the delivery attempt encoded in a $JS.ACK reply subject, or None for any other subject."""
+    match = _SHORT.fullmatch(reply) or _LONG.fullmatch(reply)
+    if match is None:
         return None
-    stream, consumer, attempt, seq, cseq, ns, pending = found.groups()
+    stream, consumer, attempt, seq, cseq, ns, pending = match.groups()
     return Attempt(stream, consumer, int(attempt), int(seq), int(cseq), int(ns) / 1e9, int(pending))

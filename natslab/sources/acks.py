@@ -1,4 +1,4 @@
-"""What becomes of deliveries: the acks on the wire, and the consumers' own state."""
+"""Event source for the outcome of JetStream deliveries: acks on $JS.ACK.> and consumer state files."""
 
 from __future__ import annotations
 
@@ -34,19 +34,19 @@ from natslab.sources.stream_files import VERSIONS
 from natslab.tape.event import Ack, Deliver, Snap
 from natslab.tape.tape import Tape
 
-DELAY = 0.01  # seconds that acks are collected before they are told, as traces are
-YOUNG = 0.005  # seconds in which the server's own word on an ack (sampled) may still come
-PACE = 0.1  # seconds between two looks at the state files
-GRACE = 0.05  # seconds after the end of a wait in which an answer may still be on its way to us
-UNSEEN = 0.25  # seconds after which a delivery that no client of ours told was to another's client
-WIRE = 256  # characters of a body that are kept
+DELAY = 0.01  # seconds for which acks are batched before they are emitted, as traces are
+YOUNG = 0.005  # seconds in which the server's latency sample for an ack may still arrive
+PACE = 0.1  # seconds between reads of the state files
+GRACE = 0.05  # seconds after ack_wait in which an ack may still be on its way to us
+UNSEEN = 0.25  # seconds after which an unreported delivery is attributed to an external client
+WIRE = 256  # characters of an ack body that are kept
 MOST = 2_000  # entries of a list in a Snap
-WINDOW, SINGLES = 0.1, 200  # seconds, and acks of one consumer in them that are told one by one
+WINDOW, SINGLES = 0.1, 200  # seconds; acks per consumer emitted singly in that time
 FORGET = 5.0  # seconds after which a consumer that no server reports is forgotten
-GUESSES = 200  # deliveries to others that are told one by one at a time
-LAP = 1.0  # seconds in which two subscriptions may hear the same
-CALM = 1.0  # seconds in which a new leader's file may still lack what the old one's had
-UNDERWAY = 1.0  # seconds in which an answer may still be on its way to the leader
+GUESSES = 200  # deliveries to external clients that are inferred at a time
+LAP = 1.0  # seconds in which two subscriptions may receive the same ack
+CALM = 1.0  # seconds in which a new leader's state file may lag behind the old leader's
+UNDERWAY = 1.0  # seconds in which an ack may still be on its way to the leader
 
 _ALL = f"{LEARNER}.$JS.ACK.>"
 Verb = Literal["nak", "term"]
@@ -54,43 +54,43 @@ _Key = tuple[str, str]  # stream, consumer
 
 
 class _Consumer:
-    """One consumer as it is followed."""
+    """The tracking state of one consumer: its pending attempts, leader, state file and ack rate."""
 
-    def __init__(self, began: float) -> None:
+    def __init__(self, first_seen: float) -> None:
         self.attempts = Attempts()
-        self.began = began
+        self.began = first_seen
         self.made = ""
-        self.place = ""  # its leader
-        self.since = math.inf  # since when that leads, unix seconds
-        self.moved = -math.inf  # when the leader changed last
+        self.place = ""  # the leader's server name
+        self.since = math.inf  # when that server became leader, unix seconds
+        self.moved = -math.inf  # last leader change, time.monotonic()
         self.file: StateFile | None = None  # the leader's
         self.state: State | None = None
-        self.word = ("", math.inf)  # who told it: a leader, and since when it leads
-        self.report: dict[str, Any] = {}  # the server's newest
-        self.all = False  # an ack answers all before it
+        self.word = ("", math.inf)  # (leader, leader_since) of the last emitted state
+        self.report: dict[str, Any] = {}  # the leader's latest JSZ report
+        self.all = False  # ack policy "all": an ack covers all earlier messages
         self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
         self.window = 0.0
         self.acks = 0  # in this window
-        self.sent: deque[int] = deque(maxlen=MOST)  # naks and terms that were told: consumer seqs
-        self.hot = False  # too fast to be told singly
+        self.sent: deque[int] = deque(maxlen=MOST)  # consumer seqs of emitted naks and terms
+        self.hot = False  # too many acks to emit each one
         self.told_hot = False
-        self.rated = (0.0, 0)  # when the server's report was looked at, and its deliveries and acks by then
-        self.answered = -math.inf  # when an answer was seen last, tape seconds ...
-        self.sought = -math.inf  # ... and until when it was looked for those that got lost
-        self.unseen: dict[int, float] = {}  # pending, told by no client: seq -> since when
+        self.rated = (0.0, 0)  # time and count (deliveries + acks) of the last report
+        self.answered = -math.inf  # time of the latest ack, tape seconds
+        self.sought = -math.inf  # acks up to this time were checked for loss
+        self.unseen: dict[int, float] = {}  # pending but reported by no client: seq -> first noticed
 
     def single(self, now: float) -> bool:
-        """Whether an ack at `now` is told by itself."""
+        """Count an ack at unix time `now`; return whether its window is still within MAX_PER_WINDOW."""
         if not 0 <= now - self.window < WINDOW:
             self.window, self.acks = now, 0
         self.acks += 1
         return self.acks <= SINGLES
 
     def apply_to_floor(self, verb: str, seq: int, cseq: int) -> bool:
-        """Move the ack floor as the server does for this answer; return False if the server discards it.
+        """Move the ack floor as the server does for this ack; return False if the server discards it.
 
         With ack policy "all", acking a redelivery raises the floor's consumer sequence past the first
-        deliveries of later messages. Those stay pending, and only their next delivery can be answered.
+        deliveries of later messages. Those stay pending, and only their next delivery can be acked.
         """
         if not self.all or verb == "wpi" or seq <= self.floor[1]:
             return True
@@ -101,51 +101,50 @@ class _Consumer:
         return True
 
     def rate(self, now: float) -> float:
-        """Deliveries and acks a second since the report before, by the server's counters."""
-        done = sum(_sequences(self.report, field)[0] for field in ("delivered", "ack_floor"))
+        """Return deliveries plus acks per second since the last call, and store the new sample."""
+        total = sum(_sequences(self.report, field)[0] for field in ("delivered", "ack_floor"))
         at, before = self.rated
-        self.rated = now, done
-        return (done - before) / max(now - at, 0.001)
+        self.rated = now, total
+        return (total - before) / max(now - at, 0.001)
 
 
 class Acks:
-    """Puts on the tape what became of deliveries.
+    """Event source that appends Ack, inferred Deliver and Snap "pending" events to the tape.
 
-    An Ack for every ack, nak, term and wpi that a client sent. A consumer with more than 2 000 of them
-    a second is not listened to until it is slower: `singly` is False in its Snap "pending". That Snap is
-    a consumer's own state file, when it changed. Inferred: an Ack "expired" when ack_wait (or backoff)
-    passed, and a Deliver where only the state file or an answer tells of it; its client is not one of
-    ours, or too fast to tell singly. A client that did not read for a while tells its own Deliver later:
-    (stream, consumer, cseq) identifies it.
+    Each ack, nak, term and wpi that a client sends becomes an Ack. A consumer with more than 2 000 of them a
+    second is throttled (not subscribed to) until it slows down; `singly` is then False in its Snap "pending".
+    That Snap holds the consumer's state file, and is appended when the file changes.
+
+    Two events are inferred: an Ack "expired" when ack_wait (or backoff) has passed, and a Deliver that only
+    the state file or an ack reveals, because its client is external or too fast to report singly. A client
+    that was not reading for a while reports its own Deliver later; (stream, consumer, cseq) identifies it.
     """
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._hub = registry
         self._tape = tape
         self._monitor = monitor
-        # One subscription for all; while some consumer is too fast, one for each of the others.
+        # One subscription for all consumers; while any is throttled, one for each of the others.
         self._ears = ClusterSubscription(fleet, fleet.watcher)
         self._all: Ear | None = None
         self._each: dict[_Key, Ear] = {}
         self._turning = False
-        self._lapping = 0.0  # until when one may be heard on the old and the new subscription
-        self._lapped: set[tuple[str, bytes]] = set()  # heard since that began
+        self._lapping = 0.0  # until then, both the old and the new subscription may get an ack
+        self._lapped: set[tuple[str, bytes]] = set()  # acks received during the overlap
         self._heard: list[tuple[float, str, Attempt, bytes]] = []
         self._timer: asyncio.TimerHandle | None = None
         self._consumers: dict[_Key, _Consumer] = {}
         self._took: dict[tuple[str, str, int], float] = {}
-        self._read = 0  # how far the tape was read
-        self._up: dict[
-            str, float
-        ] = {}  # server -> since when it runs, tape seconds; missing while it does not
+        self._read = 0  # tape position processed so far
+        self._up: dict[str, float] = {}  # Running servers -> start time, tape seconds.
         self._frozen: set[str] = set()
         self._ends: list[Callable[[], None]] = []
         self._task: asyncio.Task[None] | None = None
         self._stopped = False
 
     async def start(self) -> None:
-        """Begin. Raises ServerError when no server answers."""
+        """Subscribe to all acks and start polling state files. Raises ServerError if no server responds."""
         self._stopped = False
         self._read = self._tape.head
         self._all = await self._ears.listen(_ALL, self._hear)
@@ -156,10 +155,10 @@ class Acks:
         self._task = asyncio.create_task(self._follow())
 
     async def stop(self) -> None:
-        """End, with what was heard so far on the tape."""
+        """Unsubscribe, stop polling, and append the buffered acks to the tape."""
         self._stopped = True
-        for end in self._ends:
-            end()
+        for cleanup in self._ends:
+            cleanup()
         self._ends.clear()
         await self._ears.stop()
         self._all = None
@@ -171,16 +170,20 @@ class Acks:
             self._task = None
         self.flush()
 
-    # --- the wire ----------------------------------------------------------------------------
+    # --- acks on $JS.ACK.> -------------------------------------------------------------------
 
     async def _hear(self, msg: Msg) -> None:
+        """Buffer an ack message for the tape, or throttle its consumer if that exceeds the rate limit.
+
+        Malformed subjects, duplicates and acks of throttled consumers are ignored.
+        """
         now = time.time()
         reply = msg.subject[len(LEARNER) + 1 :]
         attempt = parse(reply)
         if attempt is None:
             return
-        one = self._of(attempt.stream, attempt.consumer)
-        if one.hot:
+        tracked = self._of(attempt.stream, attempt.consumer)
+        if tracked.hot:
             return
         if time.monotonic() < self._lapping:
             if (reply, msg.data) in self._lapped:
@@ -188,9 +191,9 @@ class Acks:
             self._lapped.add((reply, msg.data))
         elif self._lapped:
             self._lapped.clear()
-        if not one.single(now):
+        if not tracked.single(now):
             self.flush()  # while the deliveries of the waiting acks are still known
-            one.hot = True
+            tracked.hot = True
             self._look((attempt.stream, attempt.consumer))
             await self._turn()
             return
@@ -198,37 +201,39 @@ class Acks:
         self._later()
 
     async def _turn(self) -> None:
-        """Listen to all consumers, or to each that is not too fast."""
-        hot = any(one.hot for one in self._consumers.values())
-        wanted = {key for key, one in self._consumers.items() if not one.hot} if hot else set()
-        if self._turning or (hot == (self._all is None) and wanted == self._each.keys()):
+        """Subscribe to the acks of all consumers or, while any is throttled, of each unthrottled one."""
+        throttled = any(tracked.hot for tracked in self._consumers.values())
+        wanted = {key for key, tracked in self._consumers.items() if not tracked.hot} if throttled else set()
+        if self._turning or (throttled == (self._all is None) and wanted == self._each.keys()):
             return
         self._turning = True
         self._lapped.clear()
         try:
-            # First the new ones: for a moment some are heard twice, and none is missed.
+            # Subscribe first: some acks then arrive twice for a moment, but none is missed.
             self._lapping = math.inf
             for key in wanted - self._each.keys():
                 subject = f"{LEARNER}.$JS.ACK.{key[0]}.{key[1]}.>"
                 self._each[key] = await self._ears.listen(subject, self._hear, wait=False)
-            if not hot and self._all is None:
+            if not throttled and self._all is None:
                 self._all = await self._ears.listen(_ALL, self._hear, wait=False)
             for key in self._each.keys() - wanted:
                 self._ears.leave(self._each.pop(key))
-            if hot and self._all is not None:
-                ended, self._all = self._all, None
-                self._ears.leave(ended)
+            if throttled and self._all is not None:
+                wildcard, self._all = self._all, None
+                self._ears.leave(wildcard)
         except (NatslabError, nats.errors.Error, OSError):
-            pass  # again with the next look
+            pass  # retried at the next poll
         finally:
             self._turning = False
             self._lapping = time.monotonic() + LAP
 
     def _later(self) -> None:
+        """Schedule `_on_timer` in BATCH_DELAY seconds, unless it is already scheduled."""
         if self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(DELAY, self._ripe)
 
     def _ripe(self) -> None:
+        """Append the buffered acks older than SAMPLE_WAIT to the tape, and reschedule if any remain."""
         self._timer = None
         self._hub.flush()  # the delivery comes before its ack
         self._tell_until(time.time() - YOUNG)
@@ -236,58 +241,64 @@ class Acks:
             self._later()
 
     def flush(self) -> None:
-        """Put what was heard so far on the tape."""
+        """Append all buffered acks to the tape, after the clients' pending reports."""
         if self._heard:
             self._hub.flush()
             self._tell_until(time.time())
 
     def measured(self, stream: str, consumer: str, cseq: int, seconds: float) -> None:
-        """The server says how long that delivery waited for its ack."""
+        """Store the ack latency that the server sampled for a delivery; it becomes that Ack's `took`."""
         self._took[stream, consumer, cseq] = seconds
         while len(self._took) > MOST:
             del self._took[next(iter(self._took))]
 
-    def delivering(self, attempt: Attempt, said: Delivered) -> None:
-        """A client's delivery is about to be put on the tape: first what became of the attempt before."""
+    def delivering(self, attempt: Attempt, delivery: Delivered) -> None:
+        """Before a redelivery goes on the tape, append the previous attempt's buffered Ack or expiry.
+
+        Does nothing for a first delivery.
+        """
         if attempt.attempt < 2:
             return
         self._events()
         self._tell_of(attempt)
         self._events()
-        one = self._consumers.get((attempt.stream, attempt.consumer))
-        before = one.attempts.open.get(attempt.seq) if one is not None else None
-        at = said.at - self._tape.started
-        if one is None or before is None or before.over or before.attempt >= attempt.attempt:
+        tracked = self._consumers.get((attempt.stream, attempt.consumer))
+        previous = tracked.attempts.open.get(attempt.seq) if tracked is not None else None
+        at = delivery.at - self._tape.started
+        if tracked is None or previous is None or previous.over or previous.attempt >= attempt.attempt:
             return
-        if before.due <= at + GRACE:  # else it was sent back, which is still to be heard
-            self._expired(attempt.stream, attempt.consumer, one, before.seq, min(before.due, at))
+        if previous.due <= at + GRACE:  # otherwise it was nak'd, and the nak has yet to arrive
+            self._expired(attempt.stream, attempt.consumer, tracked, previous.seq, min(previous.due, at))
 
     def _tell_of(self, attempt: Attempt) -> None:
-        """Tell the answers to earlier attempts of this message."""
-        theirs = [
-            heard
-            for heard in self._heard
-            if heard[2][:2] == attempt[:2] and heard[2].seq == attempt.seq and heard[2].cseq < attempt.cseq
+        """Move the buffered acks for earlier attempts of this message to the tape."""
+        earlier = [
+            ack
+            for ack in self._heard
+            if ack[2][:2] == attempt[:2] and ack[2].seq == attempt.seq and ack[2].cseq < attempt.cseq
         ]
-        for one in theirs:
-            self._heard.remove(one)
-            self._answered(*one)
+        for ack in earlier:
+            self._heard.remove(ack)
+            self._answered(*ack)
 
     def confirmed(
         self, t: float, stream: str, consumer: str, seq: int, cseq: int, tries: int, verb: Verb, reason: str
     ) -> None:
-        """The server announced a nak or a term; tell it, if it was not heard on the wire."""
-        one = self._of(stream, consumer)
-        if cseq in one.sent or one.hot or not one.single(time.time()):
+        """Append an Ack for a nak or term advisory, unless it was already emitted or is over the rate limit.
+
+        An inferred Deliver is appended first if the delivery is unknown. `t` is in tape seconds.
+        """
+        tracked = self._of(stream, consumer)
+        if cseq in tracked.sent or tracked.hot or not tracked.single(time.time()):
             return
         self._events()
-        if not one.attempts.seen(cseq):
-            self._guess(stream, consumer, one, seq, cseq, tries, t)
+        if not tracked.attempts.seen(cseq):
+            self._guess(stream, consumer, tracked, seq, cseq, tries, t)
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=one.place,
+                place=tracked.place,
                 stream=stream,
                 consumer=consumer,
                 seq=seq,
@@ -295,37 +306,42 @@ class Acks:
                 attempt=tries,
                 verb=verb,
                 reason=reason,
-                ignored=not one.apply_to_floor(verb, seq, cseq),
+                ignored=not tracked.apply_to_floor(verb, seq, cseq),
             )
         )
 
     def _tell_until(self, end: float) -> None:
-        some = 0
-        while some < len(self._heard) and self._heard[some][0] <= end:
-            some += 1
-        ready, self._heard = self._heard[:some], self._heard[some:]
+        """Move the buffered acks received up to unix time `end` to the tape."""
+        count = 0
+        while count < len(self._heard) and self._heard[count][0] <= end:
+            count += 1
+        ready, self._heard = self._heard[:count], self._heard[count:]
         if ready:
             self._events()
-        for heard in ready:
-            self._answered(*heard)
+        for ack in ready:
+            self._answered(*ack)
 
     def _answered(self, at: float, reply: str, attempt: Attempt, body: bytes) -> None:
-        said = answer(body)
-        if said is None:
+        """Append an Ack for an ack message received at unix time `at`; ignore an unrecognised body.
+
+        An inferred Deliver is appended first if the delivery is unknown.
+        """
+        fields = answer(body)
+        if fields is None:
             return
         t = at - self._tape.started
-        one = self._of(attempt.stream, attempt.consumer)
+        tracked = self._of(attempt.stream, attempt.consumer)
         stream, consumer, tries, seq, cseq = attempt[:5]
-        if not one.attempts.seen(cseq):
-            self._guess(stream, consumer, one, seq, cseq, tries, t)
-        if said["verb"] in ("nak", "term"):
-            one.sent.append(cseq)
+        if not tracked.attempts.seen(cseq):
+            self._guess(stream, consumer, tracked, seq, cseq, tries, t)
+        if fields["verb"] in ("nak", "term"):
+            tracked.sent.append(cseq)
         client = self._hub.ackers.get(reply, "")
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=one.place,
+                place=tracked.place,
                 stream=stream,
                 consumer=consumer,
                 seq=seq,
@@ -334,20 +350,21 @@ class Acks:
                 client=client,
                 took=self._took.pop((stream, consumer, cseq), 0.0),
                 wire=body.decode(errors="replace")[:WIRE],
-                ignored=not one.apply_to_floor(said["verb"], seq, cseq),
-                **said,
+                ignored=not tracked.apply_to_floor(fields["verb"], seq, cseq),
+                **fields,
             )
         )
 
     def _guess(
-        self, stream: str, consumer: str, one: _Consumer, seq: int, cseq: int, tries: int, t: float
+        self, stream: str, consumer: str, tracked: _Consumer, seq: int, cseq: int, tries: int, t: float
     ) -> None:
-        one.attempts.deliver(seq, cseq, tries, t, "")
+        """Record a delivery that no client reported, and append an inferred Deliver at tape time `t`."""
+        tracked.attempts.deliver(seq, cseq, tries, t, "")
         self._tape.append(
             Deliver(
                 t=t,
                 source="acks",
-                place=one.place,
+                place=tracked.place,
                 how="inferred",
                 stream=stream,
                 consumer=consumer,
@@ -357,117 +374,134 @@ class Acks:
             )
         )
 
-    def _expired(self, stream: str, consumer: str, one: _Consumer, seq: int, t: float) -> None:
-        gone = one.attempts.open[seq]
-        one.attempts.answer(seq, "expired", t)
+    def _expired(self, stream: str, consumer: str, tracked: _Consumer, seq: int, t: float) -> None:
+        """Mark the pending attempt for `seq` as expired, and append an inferred Ack "expired" at `t`."""
+        attempt = tracked.attempts.open[seq]
+        tracked.attempts.answer(seq, "expired", t)
         self._tape.append(
             Ack(
                 t=t,
                 source="acks",
-                place=one.place,
+                place=tracked.place,
                 how="inferred",
                 stream=stream,
                 consumer=consumer,
                 seq=seq,
-                cseq=gone.cseq,
-                attempt=gone.attempt,
+                cseq=attempt.cseq,
+                attempt=attempt.attempt,
                 verb="expired",
-                client=gone.client,
+                client=attempt.client,
             )
         )
 
-    # --- what others put on the tape ---------------------------------------------------------
+    # --- tape events and monitor reports -----------------------------------------------------
 
     def _of(self, stream: str, consumer: str) -> _Consumer:
-        one = self._consumers.get((stream, consumer))
-        if one is None:
-            one = self._consumers[stream, consumer] = _Consumer(self._tape.now())
-        return one
+        """Return the tracking state of a consumer, creating it if the consumer is new."""
+        tracked = self._consumers.get((stream, consumer))
+        if tracked is None:
+            tracked = self._consumers[stream, consumer] = _Consumer(self._tape.now())
+        return tracked
 
     def _events(self) -> None:
+        """Apply the tape's new Deliver and Ack events to the consumers' pending attempts."""
         head = self._tape.head
         if head == self._read:
             return
-        found = self._tape.between(self._read, head)
+        events = self._tape.between(self._read, head)
         self._read = head
-        for event in found:
+        for event in events:
             if isinstance(event, Deliver):
-                one = self._of(event.stream, event.consumer)
-                if one.hot:
+                tracked = self._of(event.stream, event.consumer)
+                if tracked.hot:
                     continue
                 if event.cseq == 1 and event.how == "observed":
-                    one.floor = (0, 0)  # a reset consumer counts from 1 again, before any report shows it
-                one.attempts.deliver(event.seq, event.cseq, event.attempt, event.t, event.client)
+                    tracked.floor = (0, 0)  # a reset consumer counts from 1 again, before any report shows it
+                tracked.attempts.deliver(event.seq, event.cseq, event.attempt, event.t, event.client)
             elif isinstance(event, Ack) and not event.ignored:
-                one = self._of(event.stream, event.consumer)
-                one.attempts.answer(event.seq, event.verb, event.t, below=one.all)
-                one.answered = max(one.answered, event.t)
+                tracked = self._of(event.stream, event.consumer)
+                tracked.attempts.answer(event.seq, event.verb, event.t, below=tracked.all)
+                tracked.answered = max(tracked.answered, event.t)
 
     def _reported(self, report: Report) -> None:
-        for told in report.there:
-            if len(told.key) > 1:
-                self._told(told)
+        """Update the tracked consumers from a monitor report; drop those deleted or never reported."""
+        for asset in report.there:
+            if len(asset.key) > 1:
+                self._told(asset)
         gone = set(report.gone)
-        old = self._tape.now() - FORGET  # one that was answered is reported by then, or is gone
-        for key, one in tuple(self._consumers.items()):
-            if key in gone or (not one.made and one.began < old):
+        cutoff = self._tape.now() - FORGET  # by then a consumer that was acked is either reported or gone
+        for key, tracked in tuple(self._consumers.items()):
+            if key in gone or (not tracked.made and tracked.began < cutoff):
                 del self._consumers[key]
 
-    def _told(self, told: Told) -> None:
-        """A consumer by its leader's word."""
-        key, said = (told.key[0], told.key[1]), told.said
-        one = self._consumers.get(key)
-        if one is None or one.made not in ("", told.made):
-            one = self._consumers[key] = _Consumer(self._tape.now())
-        config = said.get("config") or {}
-        one.all = config.get("ack_policy") == "all"
-        one.attempts.configure(config)
-        one.report = said
-        floor = _sequences(said, "ack_floor")
+    def _told(self, asset: Told) -> None:
+        """Update a tracked consumer's config, ack floor, leader and throttling from its leader's report.
+
+        Appends a Snap "pending" if acks turn out to be lost.
+        """
+        key, info = (asset.key[0], asset.key[1]), asset.said
+        tracked = self._consumers.get(key)
+        if tracked is None or tracked.made not in ("", asset.made):
+            tracked = self._consumers[key] = _Consumer(self._tape.now())
+        config = info.get("config") or {}
+        tracked.all = config.get("ack_policy") == "all"
+        tracked.attempts.configure(config)
+        tracked.report = info
+        floor = _sequences(info, "ack_floor")
         # A report can be older than the newest acks; after a reset the consumer counts from 1 again.
-        recent = self._tape.now() - one.answered < UNDERWAY
-        one.floor = max(one.floor, floor) if recent and _sequences(said, "delivered") >= one.floor else floor
-        if not one.made:
-            one.made, one.place, one.since = told.made, told.place, told.since
-            one.file = self._file(told)
-        elif (one.place, one.since) != (told.place, told.since):
-            self._moved(one, told)
-        self._lost(key, one)
-        if one.file is None and not said.get("num_ack_pending"):
-            one.attempts.none(self._tape.now() - FORGET)
-        if one.rate(time.monotonic()) < 2 * SINGLES / WINDOW and one.hot and one.told_hot:
-            one.hot = False
+        recent = self._tape.now() - tracked.answered < UNDERWAY
+        tracked.floor = (
+            max(tracked.floor, floor) if recent and _sequences(info, "delivered") >= tracked.floor else floor
+        )
+        if not tracked.made:
+            tracked.made, tracked.place, tracked.since = asset.made, asset.place, asset.since
+            tracked.file = self._file(asset)
+        elif (tracked.place, tracked.since) != (asset.place, asset.since):
+            self._moved(tracked, asset)
+        self._lost(key, tracked)
+        if tracked.file is None and not info.get("num_ack_pending"):
+            tracked.attempts.none(self._tape.now() - FORGET)
+        if tracked.rate(time.monotonic()) < 2 * SINGLES / WINDOW and tracked.hot and tracked.told_hot:
+            tracked.hot = False
 
-    def _moved(self, one: _Consumer, told: Told) -> None:
-        """Another server leads it, or the same one anew: it knows what the file says, as after a restart."""
-        one.place, one.since, one.moved = told.place, told.since, time.monotonic()
-        one.file = self._file(told)
-        if told.since < math.inf:
-            self._anew(one, told.since - self._tape.started)
+    def _moved(self, tracked: _Consumer, asset: Told) -> None:
+        """Switch a consumer to its newly elected leader's state file, and reset it as after a restart."""
+        tracked.place, tracked.since, tracked.moved = asset.place, asset.since, time.monotonic()
+        tracked.file = self._file(asset)
+        if asset.since < math.inf:
+            self._anew(tracked, asset.since - self._tape.started)
 
-    def _anew(self, one: _Consumer, now: float) -> None:
-        """What leads a consumer began to do so at that time."""
-        one.floor = (0, 0)  # the newest acks may be lost; the next report has the floor
-        if one.state is not None:
-            stored = {seq: at - self._tape.started for seq, (_, at) in one.state.pending.items()}
-            one.attempts.restarted(now, stored)
+    def _anew(self, tracked: _Consumer, now: float) -> None:
+        """Reset a consumer's ack floor and ack deadlines for a leader that took over at tape time `now`."""
+        tracked.floor = (0, 0)  # the newest acks may be lost; the next report has the floor
+        if tracked.state is not None:
+            stored = {seq: at - self._tape.started for seq, (_, at) in tracked.state.pending.items()}
+            tracked.attempts.restarted(now, stored)
 
-    def _file(self, told: Told) -> StateFile | None:
-        at = self._fleet.servers[told.place]
-        config = told.said.get("config") or {}
-        kept = (told.stream.get("config") or {}).get("storage") == "file" and not config.get("mem_storage")
-        if not kept or not at.version.startswith(VERSIONS):
+    def _file(self, asset: Told) -> StateFile | None:
+        """Return the consumer's state file on its leader, or None if it cannot be used.
+
+        That is the case for memory storage, encrypted stores, untested server versions and replicated
+        last_per_subject consumers.
+        """
+        server = self._fleet.servers[asset.place]
+        config = asset.said.get("config") or {}
+        on_disk = (asset.stream.get("config") or {}).get("storage") == "file" and not config.get(
+            "mem_storage"
+        )
+        if not on_disk or not server.version.startswith(VERSIONS):
             return None
-        copies = config.get("num_replicas") or (told.stream.get("config") or {}).get("num_replicas") or 1
-        if copies > 1 and config.get("deliver_policy") == "last_per_subject":
-            return None  # what is pending of what it began with is not in its file (measured, 2.15.1)
+        replicas = config.get("num_replicas") or (asset.stream.get("config") or {}).get("num_replicas") or 1
+        if replicas > 1 and config.get("deliver_policy") == "last_per_subject":
+            return None  # its file omits pending messages of the initial set (measured, 2.15.1)
         account = self._fleet.names.key(LEARNER)
-        folder = at.config.store / "jetstream" / account / "streams" / str(told.stream["name"])
-        return None if (folder / "meta.key").exists() else StateFile(folder / "obs" / told.key[1])
+        folder = server.config.store / "jetstream" / account / "streams" / str(asset.stream["name"])
+        return None if (folder / "meta.key").exists() else StateFile(folder / "obs" / asset.key[1])
 
-    # --- state files and the end of waits ------------------------------------------------------
+    # --- state files and expiry ----------------------------------------------------------------
 
     async def _follow(self) -> None:
+        """Until stopped, read state files, update subscriptions and emit expiries at each interval."""
         while not self._stopped:
             began = time.monotonic()
             for key in tuple(self._consumers):
@@ -478,51 +512,59 @@ class Acks:
             await asyncio.sleep(max(PACE, 5 * (time.monotonic() - began)))
 
     def look(self) -> None:
-        """Read what the state files say by now."""
+        """Read every consumer's state file now, and append events for what changed."""
         for key in tuple(self._consumers):
             self._look(key)
 
     def _look(self, key: _Key) -> None:
-        one = self._consumers.get(key)
-        if one is None:
+        """Read one consumer's state file; append a Snap "pending" if its state or throttling changed.
+
+        Also appends inferred Deliver events for deliveries that only the file shows.
+        """
+        tracked = self._consumers.get(key)
+        if tracked is None:
             return
         state = None
-        if one.file is not None:
+        if tracked.file is not None:
             try:
-                state = one.file.changed()
+                state = tracked.file.changed()
             except ValueError:
-                one.file = None
-            if one.file is not None and state is not None and self._lags(one, state):
-                one.file.again()
+                tracked.file = None
+            if tracked.file is not None and state is not None and self._lags(tracked, state):
+                tracked.file.again()
                 state = None
-        # That it is told singly again is said when it is listened to again.
-        turned = one.hot != one.told_hot and (one.hot or self._all is not None or key in self._each)
-        # The same from another leader is news: an ack that only the old one had is lost, though it was seen.
-        word = (one.place, one.since)
-        if turned or (state is not None and (state, word) != (one.state, one.word)):
-            one.told_hot = one.hot if turned else one.told_hot
-            one.word = word if state is not None else one.word
-            self._pending(key, one, state)
-        if one.hot:
-            one.attempts = Attempts()  # nobody knows when these end
-            one.attempts.configure(one.report.get("config") or {})
+        # Report the end of throttling only once the consumer's acks are subscribed to again.
+        toggled = tracked.hot != tracked.told_hot and (
+            tracked.hot or self._all is not None or key in self._each
+        )
+        # Emit an unchanged state again after a leader change: an ack that only the old leader had is lost,
+        # although it was observed.
+        leader = (tracked.place, tracked.since)
+        if toggled or (state is not None and (state, leader) != (tracked.state, tracked.word)):
+            tracked.told_hot = tracked.hot if toggled else tracked.told_hot
+            tracked.word = leader if state is not None else tracked.word
+            self._pending(key, tracked, state)
+        if tracked.hot:
+            tracked.attempts = Attempts()  # their acks are not observed
+            tracked.attempts.configure(tracked.report.get("config") or {})
         if state is not None:
-            one.state = state
-            if not one.hot:
-                self._compare(one, state)
-        if one.unseen:
-            self._others(key, one)
+            tracked.state = state
+            if not tracked.hot:
+                self._compare(tracked, state)
+        if tracked.unseen:
+            self._others(key, tracked)
 
-    def _lags(self, one: _Consumer, state: State) -> bool:
-        """Whether a new leader's file is still older than what the old one's said."""
-        known = one.state
-        if known is None or time.monotonic() - one.moved > CALM or _agrees(one, state):
+    def _lags(self, tracked: _Consumer, state: State) -> bool:
+        """Return whether `state`, from a new leader's file, is still behind the old leader's last state."""
+        previous = tracked.state
+        if previous is None or time.monotonic() - tracked.moved > CALM or _agrees(tracked, state):
             return False
-        return state.delivered[0] < known.delivered[0] or state.floor[0] < known.floor[0]
+        return state.delivered[0] < previous.delivered[0] or state.floor[0] < previous.floor[0]
 
-    def _pending(self, key: _Key, one: _Consumer, state: State | None) -> None:
+    def _pending(self, key: _Key, tracked: _Consumer, state: State | None) -> None:
+        """Append a Snap "pending" with `state`, or with the consumer's last state if that is None."""
         data: dict[str, Any] = {"stream": key[0], "consumer": key[1]}
-        state = state or one.state
+        state = state or tracked.state
         if state is not None:
             pending = [[seq, cseq, at] for seq, (cseq, at) in sorted(state.pending.items())[:MOST]]
             redelivered = [[seq, count] for seq, count in sorted(state.redelivered.items())[:MOST]]
@@ -532,92 +574,101 @@ class Acks:
                 "pending": pending,
                 "redelivered": redelivered,
             }
-            if left := len(state.pending) - len(pending):
-                data["left_out"] = left
-            if left := len(state.redelivered) - len(redelivered):
-                data["left_out_again"] = left
-        if one.told_hot:
+            if omitted := len(state.pending) - len(pending):
+                data["left_out"] = omitted
+            if omitted := len(state.redelivered) - len(redelivered):
+                data["left_out_again"] = omitted
+        if tracked.told_hot:
             data["singly"] = False
-        self._tape.append(Snap(t=self._tape.now(), source="acks", place=one.place, what="pending", data=data))
+        self._tape.append(
+            Snap(t=self._tape.now(), source="acks", place=tracked.place, what="pending", data=data)
+        )
 
-    def _lost(self, key: _Key, one: _Consumer) -> None:
-        """Tell again what the leader waits for when it was answered, and no answer has reached it."""
-        state = one.state
-        if one.sought >= one.answered or self._tape.now() - one.answered < UNDERWAY:
+    def _lost(self, key: _Key, tracked: _Consumer) -> None:
+        """Reopen acked attempts that the leader still lists as pending; if any, append a Snap "pending"."""
+        state = tracked.state
+        if tracked.sought >= tracked.answered or self._tape.now() - tracked.answered < UNDERWAY:
             return
-        if state is None or one.hot or not _agrees(one, state):
+        if state is None or tracked.hot or not _agrees(tracked, state):
             return
-        one.sought = one.answered
-        if one.attempts.lost(state.pending):
-            self._pending(key, one, state)
+        tracked.sought = tracked.answered
+        if tracked.attempts.lost(state.pending):
+            self._pending(key, tracked, state)
 
-    def _compare(self, one: _Consumer, state: State) -> None:
-        """What the state file has that nobody told, and the other way round."""
+    def _compare(self, tracked: _Consumer, state: State) -> None:
+        """Note pending messages that no client reported, and drop open attempts the state file lacks."""
         self._hub.flush()
         self._events()
         now = self._tape.now()
-        attempts = one.attempts
-        unseen: dict[int, float] = {}
+        attempts = tracked.attempts
+        unreported: dict[int, float] = {}
         for seq, (cseq, _) in state.pending.items():
-            known = attempts.open.get(seq)
+            attempt = attempts.open.get(seq)
             tries = state.redelivered.get(seq, 0) + 1
-            if (known is None and not attempts.seen(cseq)) or (known is not None and known.attempt < tries):
-                unseen[seq] = one.unseen.get(seq, now)
-                if len(unseen) >= GUESSES:
+            if (attempt is None and not attempts.seen(cseq)) or (
+                attempt is not None and attempt.attempt < tries
+            ):
+                unreported[seq] = tracked.unseen.get(seq, now)
+                if len(unreported) >= GUESSES:
                     break
-        one.unseen = unseen
+        tracked.unseen = unreported
         for seq in [
             seq
-            for seq, known in attempts.open.items()
-            if seq not in state.pending and known.cseq <= state.delivered[0] and now - known.at > UNSEEN
+            for seq, attempt in attempts.open.items()
+            if seq not in state.pending and attempt.cseq <= state.delivered[0] and now - attempt.at > UNSEEN
         ]:
-            if seq not in state.redelivered:  # there an exhausted one stays
+            if seq not in state.redelivered:  # a message that reached max_deliver stays there
                 del attempts.open[seq]
 
-    def _others(self, key: _Key, one: _Consumer) -> None:
-        """Deliveries that no client of ours told in a while: they were to somebody else's."""
+    def _others(self, key: _Key, tracked: _Consumer) -> None:
+        """Append an inferred Deliver for each pending message that no lab client reported in INFER_AFTER."""
         now = self._tape.now()
         self._events()
-        for seq, since in tuple(one.unseen.items()):
-            state = one.state
-            if state is None or seq not in state.pending or one.attempts.open.get(seq) is not None:
-                known = one.attempts.open.get(seq)
+        for seq, since in tuple(tracked.unseen.items()):
+            state = tracked.state
+            if state is None or seq not in state.pending or tracked.attempts.open.get(seq) is not None:
+                attempt = tracked.attempts.open.get(seq)
                 tries = state.redelivered.get(seq, 0) + 1 if state is not None else 1
-                if state is None or known is None or known.attempt >= tries:
-                    del one.unseen[seq]
+                if state is None or attempt is None or attempt.attempt >= tries:
+                    del tracked.unseen[seq]
                     continue
             if now - since < UNSEEN:
                 continue
-            del one.unseen[seq]
+            del tracked.unseen[seq]
             assert state is not None
             cseq, _ = state.pending[seq]
             tries = state.redelivered.get(seq, 0) + 1
-            before = one.attempts.open.get(seq)
-            if before is not None and not before.over and before.due <= now:
-                self._expired(*key, one, seq, before.due)
-            # The file keeps the number of the first delivery, and no time of any.
-            self._guess(*key, one, seq, cseq if tries == 1 else 0, tries, since)
+            previous = tracked.attempts.open.get(seq)
+            if previous is not None and not previous.over and previous.due <= now:
+                self._expired(*key, tracked, seq, previous.due)
+            # The file has only the first delivery's consumer seq, and no delivery times.
+            self._guess(*key, tracked, seq, cseq if tries == 1 else 0, tries, since)
 
     def expire(self) -> None:
-        """Tell whose wait is over; where the server runs, for a server that does not lets nothing pass."""
+        """Append an Ack "expired" for each attempt whose ack wait has passed.
+
+        Consumers whose leader is down or frozen are skipped, because its timers do not run.
+        """
         now = self._tape.now()
         due = []
         self._events()
-        for key, one in self._consumers.items():
-            if one.place in self._up:
-                due += [(key, one, gone.seq, gone.due) for gone in one.attempts.due(now - GRACE)]
+        for key, tracked in self._consumers.items():
+            if tracked.place in self._up:
+                due += [
+                    (key, tracked, attempt.seq, attempt.due) for attempt in tracked.attempts.due(now - GRACE)
+                ]
         if not due:
             return
         self.flush()
         self._hub.flush()
         self._events()
-        for key, one, seq, at in due:
-            gone = one.attempts.open.get(seq)
-            if gone is not None and gone.due == at and not gone.over:
-                self._expired(*key, one, seq, max(at, self._up[one.place]))
+        for key, tracked, seq, at in due:
+            attempt = tracked.attempts.open.get(seq)
+            if attempt is not None and attempt.due == at and not attempt.over:
+                self._expired(*key, tracked, seq, max(at, self._up[tracked.place]))
 
     def _changed(self, change: Change) -> None:
-        """A server changed state."""
+        """Track which servers are running, and reset the consumers led by one that has restarted."""
         if change.state == "frozen":
             self._frozen.add(change.name)
         if change.state not in ("up", "lame duck"):
@@ -631,26 +682,27 @@ class Acks:
         if change.name in self._frozen:
             self._frozen.discard(change.name)
             return
-        for one in self._consumers.values():
-            if one.place == change.name:
-                self._anew(one, now)
+        for tracked in self._consumers.values():
+            if tracked.place == change.name:
+                self._anew(tracked, now)
 
     def settled(self) -> bool:
-        """Whether every consumer's state file says what its leader reports.
+        """Return whether no acks are buffered and each consumer's state file matches its leader's report.
 
-        Not while one has no leader, unless it can have none.
+        False while a consumer has no leader, unless too many of its servers are down to elect one.
         """
-        mute = {key for key in self._monitor.mute() if len(key) > 1}
-        if self._heard or any(not self._monitor.silenced(key) for key in mute):
+        leaderless = {key for key in self._monitor.mute() if len(key) > 1}
+        if self._heard or any(not self._monitor.silenced(key) for key in leaderless):
             return False
-        there = [one for key, one in self._consumers.items() if key not in mute]
-        return all(not one.unseen and _agrees(one, one.state) for one in there)
+        led = [tracked for key, tracked in self._consumers.items() if key not in leaderless]
+        return all(not tracked.unseen and _agrees(tracked, tracked.state) for tracked in led)
 
 
-def _agrees(one: _Consumer, state: State | None) -> bool:
-    report = one.report
-    if one.file is None or state is None:
-        return one.file is None or not (report.get("delivered") or {}).get("consumer_seq")
+def _agrees(tracked: _Consumer, state: State | None) -> bool:
+    """Return whether a state file's contents match the leader's latest report; True if there is no file."""
+    report = tracked.report
+    if tracked.file is None or state is None:
+        return tracked.file is None or not (report.get("delivered") or {}).get("consumer_seq")
     if (state.delivered, state.floor) != (_sequences(report, "delivered"), _sequences(report, "ack_floor")):
         return False
     return bool(len(state.pending) == report.get("num_ack_pending", 0))
@@ -663,7 +715,7 @@ def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
 
 
 def answer(body: bytes) -> dict[str, Any] | None:
-    """What the body of an ack says, as fields of an Ack; None for what the server passes over."""
+    """Return the Ack fields (verb, and delay or reason) in an ack body; None if the server ignores it."""
     if body in (b"", b"+ACK", b"+OK") or body.startswith(b"+NXT"):
         return {"verb": "ack"}
     if body.startswith(b"-NAK"):
@@ -676,7 +728,7 @@ def answer(body: bytes) -> dict[str, Any] | None:
 
 
 def _delay(text: str) -> float:
-    """Seconds of `{"delay": <ns>}` or of a Go duration, e.g. 1.5s; 0 for what is neither."""
+    """Return the seconds in a nak delay, `{"delay": <ns>}` or a Go duration like 1.5s; 0 if invalid."""
     if text.startswith("{"):
         with contextlib.suppress(ValueError, TypeError, AttributeError):
             return max(0.0, float(load_json(text).get("delay", 0)) / 1e9)

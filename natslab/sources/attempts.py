@@ -1,10 +1,10 @@
-"""The attempts of one consumer that wait for an answer, and when the server gives up waiting.
+"""Track one consumer's unacknowledged delivery attempts, and compute when each one expires.
 
-The server tells nobody that ack_wait passed; it follows from the delivery and the configuration: an
-attempt waits ack_wait, or the n-th attempt backoff[n-1] (the last one for all that follow), and +WPI
-begins the wait anew (measured with nats-server 2.15.1: backoff beats ack_wait; a server that was frozen
-does it when it runs again; one that was restarted knows only when the message was stored, and counts from
-there).
+The server does not report that ack_wait has passed, so expiry is derived from the delivery time and the
+configuration. An attempt waits ack_wait, or the n-th attempt backoff[n-1] (the last value applies to all
+later ones), and +WPI restarts the wait. Measured with nats-server 2.15.1: backoff overrides ack_wait; a
+frozen server expires attempts when it resumes; a restarted server knows only when the message was stored, and
+counts from then.
 """
 
 from __future__ import annotations
@@ -15,24 +15,24 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
-SEEN = 20_000  # deliveries that are remembered
+SEEN = 20_000  # deliveries
 
 
 @dataclass(slots=True)
 class Attempt:
-    """One delivery without an answer so far; times in tape seconds."""
+    """One delivery that has not been acknowledged yet; times are in tape seconds."""
 
     seq: int
     cseq: int
     attempt: int
     at: float
     client: str
-    due: float = math.inf  # when its wait is over
-    over: bool = False  # expired, and not handed out again
+    due: float = math.inf  # ack deadline
+    over: bool = False  # expired, and not redelivered yet
 
 
 class Attempts:
-    """What one consumer handed out and nobody answered."""
+    """The unacknowledged deliveries of one consumer (`open`, by stream sequence) and their deadlines."""
 
     def __init__(self) -> None:
         self.open: dict[int, Attempt] = {}
@@ -43,7 +43,7 @@ class Attempts:
         self._early = 0  # the highest sequence that was acked before the ack policy was known
 
     def configure(self, config: dict[str, Any]) -> None:
-        """The consumer's configuration in the server's words, at first and when it changed."""
+        """Apply the consumer's config (the server's JSON); recompute ack deadlines if the waits changed."""
         early, self._early = self._early, 0
         if config.get("ack_policy") == "all":
             self._end_through(early)
@@ -54,92 +54,107 @@ class Attempts:
             waits = [wait or math.inf for wait in waits]
         if waits != self._waits:
             self._waits = waits
-            for one in self.open.values():
-                self._wait(one, one.at)
+            for attempt in self.open.values():
+                self._wait(attempt, attempt.at)
 
     def seen(self, cseq: int) -> bool:
-        """Whether that delivery is known."""
+        """Return whether the delivery with this consumer sequence has been recorded."""
         return cseq in self._seen
 
     def deliver(self, seq: int, cseq: int, attempt: int, at: float, client: str) -> None:
-        """It was handed out."""
-        known = self.open.get(seq)
+        """Record a delivery at tape time `at` with its deadline, unless it or a later one is open."""
+        previous = self.open.get(seq)
         if cseq:
             self._seen[cseq] = None
             if len(self._seen) > SEEN:
                 del self._seen[next(iter(self._seen))]
-        if known is not None and known.attempt >= attempt:
-            return  # told before, by another source
-        one = self.open[seq] = Attempt(seq, cseq, attempt, at, client)
+        if previous is not None and previous.attempt >= attempt:
+            return  # already reported by another source
+        pending = self.open[seq] = Attempt(seq, cseq, attempt, at, client)
         self._done.pop(seq, None)
-        self._wait(one, at)
+        self._wait(pending, at)
 
     def answer(self, seq: int, verb: str, at: float, *, below: bool = False) -> None:
-        """It was answered; `below`: and with it all before it."""
+        """Apply an Ack verb to the open attempt for `seq`, if there is one.
+
+        wpi restarts its wait, nak and expired clear its deadline, and any other verb closes it. With `below`,
+        an ack or term also closes all earlier sequences.
+        """
         if verb in ("ack", "term"):
             if below:
                 self._end_through(seq)
                 return
             if self._waits is None:
                 self._early = max(self._early, seq)
-        one = self.open.get(seq)
-        if one is None:
+        attempt = self.open.get(seq)
+        if attempt is None:
             return
         if verb == "wpi":
-            one.over = False
-            self._wait(one, at)
+            attempt.over = False
+            self._wait(attempt, at)
         elif verb == "nak":
-            one.due = math.inf
+            attempt.due = math.inf
         elif verb == "expired":
-            one.over, one.due = True, math.inf
+            attempt.over, attempt.due = True, math.inf
         else:
             self._end(seq)
 
     def lost(self, pending: Iterable[int]) -> list[int]:
-        """Open again what was answered and is in `pending` all the same: no answer has reached the server.
-
-        Gives back their sequences.
-        """
-        again = [seq for seq in pending if seq in self._done]
-        for seq in again:
-            one = self.open[seq] = self._done.pop(seq)
-            self._wait(one, one.at)
-        return again
+        """Reopen acked attempts that are still in the server's `pending`, and return their sequences."""
+        lost = [seq for seq in pending if seq in self._done]
+        for seq in lost:
+            attempt = self.open[seq] = self._done.pop(seq)
+            self._wait(attempt, attempt.at)
+        return lost
 
     def none(self, before: float) -> None:
-        """Nothing that was handed out before then waits any more, by the server's count."""
-        for seq in [seq for seq, one in self.open.items() if one.at < before]:
+        """Drop the open attempts delivered before tape time `before`."""
+        for seq in [seq for seq, attempt in self.open.items() if attempt.at < before]:
             del self.open[seq]
 
     def restarted(self, now: float, stored: dict[int, float]) -> None:
-        """The server began anew: it takes the time at which a message was stored for that of its delivery."""
-        for seq, one in self.open.items():
-            if one.due < math.inf and seq in stored:
-                self._wait(one, stored[seq], now)
+        """Recompute deadlines from the `stored` times (by sequence), as a restarted server does.
+
+        No deadline is set earlier than `now`.
+        """
+        for seq, attempt in self.open.items():
+            if attempt.due < math.inf and seq in stored:
+                self._wait(attempt, stored[seq], now)
 
     def due(self, now: float) -> list[Attempt]:
-        """Those whose wait was over at `now`; each is given once."""
-        out: list[Attempt] = []
+        """Return the open attempts whose deadline has passed at `now`; each is returned only once."""
+        overdue: list[Attempt] = []
         while self._heap and self._heap[0][0] <= now:
             at, seq = heapq.heappop(self._heap)
-            one = self.open.get(seq)
-            if one is not None and one.due == at and not one.over and not (out and out[-1] is one):
-                out.append(one)
-        return out
+            attempt = self.open.get(seq)
+            if (
+                attempt is not None
+                and attempt.due == at
+                and not attempt.over
+                and not (overdue and overdue[-1] is attempt)
+            ):
+                overdue.append(attempt)
+        return overdue
 
     def _end_through(self, last: int) -> None:
+        """Close every open attempt with a stream sequence up to and including `last`."""
         for seq in [seq for seq in self.open if seq <= last]:
             self._end(seq)
 
     def _end(self, seq: int) -> None:
+        """Move the attempt for `seq` from `open` to the bounded history of acked attempts."""
         self._done[seq] = self.open.pop(seq)
         if len(self._done) > SEEN:
             del self._done[next(iter(self._done))]
 
-    def _wait(self, one: Attempt, since: float, least: float = 0.0) -> None:
+    def _wait(self, attempt: Attempt, since: float, earliest: float = 0.0) -> None:
+        """Set an attempt's deadline to `since` plus its ack wait, but not before `earliest`.
+
+        Does nothing until the consumer's config is known.
+        """
         waits = self._waits
         if waits is None:
             return
-        one.due = max(least, since + waits[min(max(one.attempt, 1), len(waits)) - 1])
-        if one.due < math.inf:
-            heapq.heappush(self._heap, (one.due, one.seq))
+        attempt.due = max(earliest, since + waits[min(max(attempt.attempt, 1), len(waits)) - 1])
+        if attempt.due < math.inf:
+            heapq.heappush(self._heap, (attempt.due, attempt.seq))

@@ -1,4 +1,4 @@
-"""What the lab's own clients do: connections, subscriptions, publishes, deliveries, outcomes."""
+"""Event source for the lab's own clients: connections, subscriptions, publishes, deliveries, outcomes."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from natslab.sources.ack_subject import Attempt, parse
 from natslab.tape import event
 from natslab.tape.tape import Tape
 
-PACE = 0.05  # seconds between two looks at the hub
-COUNTERS = 10  # one look in so many reads counters that change with every message
-AGE = 0.015  # seconds in which a nak may still come that is older than the delivery it caused
+PACE = 0.05  # seconds between polls of the client registry
+COUNTERS = 10  # every n-th poll also reads the counters that change with each message
+AGE = 0.015  # seconds for which a redelivery is held back, so that the nak that caused it comes first
 
 
 class _Common(TypedDict):
-    """What every event of a client has."""
+    """The fields shared by all client events."""
 
     t: float
     source: str
@@ -34,16 +34,16 @@ class _Common(TypedDict):
 
 
 class Clients:
-    """Puts what the hub's clients report on the tape, 20 times a second and on `flush`.
+    """Event source that appends the reports of the lab's clients to the tape, 20 times a second.
 
-    `place` is the server that the client is, or was last, connected to.
+    Each event's `place` is the server that the client is, or was last, connected to.
     """
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._hub = registry
         self._tape = tape
-        #: Told of a delivery before it goes on the tape, so that its causes come first.
+        #: Callbacks run before a delivery is appended, so that they can append its causes first.
         self.delivering: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
         self._waiting: list[records.Report] = []
         self._places: dict[str, str] = {}
@@ -51,14 +51,14 @@ class Clients:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Begin; from now on clients with a login of the lab may ask for traces."""
+        """Start polling the client registry, and let clients with lab credentials request traces."""
         self._trust()
         self._fleet.accounts.changed.add(self._trust)
         self._hub.flush = self.flush
         self._task = asyncio.create_task(self._follow())
 
     async def stop(self) -> None:
-        """End, with everything that was reported so far on the tape."""
+        """Stop polling, and append everything reported so far to the tape."""
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
@@ -68,15 +68,18 @@ class Clients:
         self._hub.flush = _nothing
 
     def flush(self) -> None:
-        """Put everything that the clients reported so far on the tape, also unfinished counts."""
+        """Append all pending client reports to the tape, including unfinished bulk counts."""
         self._take(force=True)
 
     def read(self) -> None:
-        """As `flush`, and with the backlogs and the counters of services as they are now."""
+        """Append all pending client reports to the tape, then the current backlogs and service counters."""
         self.flush()
         self._read(counters=True)
 
     def _trust(self) -> None:
+        """Register each lab user's credentials, account, trace permission and payload limit with the
+        registry.
+        """
         if self._fleet.callout:
             self._hub.admitted = self._fleet.callout.admitted
         accounts = self._fleet.accounts
@@ -90,162 +93,172 @@ class Clients:
                 )
 
     async def _follow(self) -> None:
-        for look in itertools.count():
+        """Append client reports and backlog readings to the tape every POLL_INTERVAL, until cancelled."""
+        for i in itertools.count():
             await asyncio.sleep(PACE)
             self._take(force=False)
-            self._read(counters=look % COUNTERS == 0)
+            self._read(counters=i % COUNTERS == 0)
 
     def _read(self, counters: bool) -> None:
+        """Append "backlog" Snaps; with `counters`, use exact counts and also append "services" Snaps."""
         self._snaps("backlog", self._hub.backlogs.read(exact=counters))
         if counters:
             self._snaps("services", self._hub.services.read())
 
-    def _snaps(self, what: str, readings: Iterable[Reading]) -> None:
+    def _snaps(self, kind: str, readings: Iterable[Reading]) -> None:
+        """Append one Snap of type `kind` to the tape for each reading."""
         for at, client, data in readings:
             t = at - self._tape.started
-            self._tape.append(event.Snap(t=t, source="clients", place=client.server, what=what, data=data))
+            self._tape.append(event.Snap(t=t, source="clients", place=client.server, what=kind, data=data))
 
     def _take(self, force: bool) -> None:
-        waiting, self._waiting = self._waiting, []
-        for said in (drained := iter([*waiting, *self._hub.drain_reports(force=force)])):
-            if isinstance(said, records.Connection) and said.server:
-                self._places[said.client] = said.server
-                self._accounts[said.client] = said.account
+        """Append the registry's pending reports to the tape as events.
+
+        Unless `force`, stop at a redelivery younger than NAK_WAIT, and defer it and the rest to the next
+        call.
+        """
+        deferred, self._waiting = self._waiting, []
+        for report in (drained := iter([*deferred, *self._hub.drain_reports(force=force)])):
+            if isinstance(report, records.Connection) and report.server:
+                self._places[report.client] = report.server
+                self._accounts[report.client] = report.account
             # Streams on the tape are the learner's; another account's may have the same names.
-            tenant = self._accounts.get(said.client, "") not in ("", LEARNER)
-            if tenant and isinstance(said, records.Stored):
+            tenant = self._accounts.get(report.client, "") not in ("", LEARNER)
+            if tenant and isinstance(report, records.Stored):
                 continue
-            attempt = None if tenant else _attempt(said)
-            if attempt is not None and attempt.attempt > 1 and not force and said.at > time.time() - AGE:
-                # The nak that caused it comes another way: nobody waits, so it can.
-                self._waiting = [said, *drained]
+            attempt = None if tenant else _attempt(report)
+            if attempt is not None and attempt.attempt > 1 and not force and report.at > time.time() - AGE:
+                # The nak that caused it arrives on another connection; wait for it unless forced.
+                self._waiting = [report, *drained]
                 return
-            self._tape.append(self._event(said))
+            self._tape.append(self._event(report))
             if self._hub.services.fresh:  # an endpoint is known before its first request
                 self._snaps("services", self._hub.services.read())
-            if isinstance(said, records.Delivered) and attempt is not None:
-                for cause in self.delivering:
-                    cause(attempt, said)
-                self._tape.append(self._deliver(said, attempt))
+            if isinstance(report, records.Delivered) and attempt is not None:
+                for hook in self.delivering:
+                    hook(attempt, report)
+                self._tape.append(self._deliver(report, attempt))
 
-    def _deliver(self, said: records.Delivered, attempt: Attempt) -> event.Deliver:
+    def _deliver(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
+        """Return the Deliver event for a JetStream message that a client received."""
         return event.Deliver(
-            t=said.at - self._tape.started,
+            t=report.at - self._tape.started,
             source="clients",
-            place=self._places.get(said.client, ""),
+            place=self._places.get(report.client, ""),
             stream=attempt.stream,
             consumer=attempt.consumer,
             seq=attempt.seq,
             cseq=attempt.cseq,
             attempt=attempt.attempt,
-            client=said.client,
-            sid=said.sid,
-            subject=said.subject,
-            reply=said.reply,
+            client=report.client,
+            sid=report.sid,
+            subject=report.subject,
+            reply=report.reply,
             pending=attempt.pending,
-            size=said.size,
-            held=said.held,
+            size=report.size,
+            held=report.held,
         )
 
-    def _event(self, said: records.Report) -> event.Event:
+    def _event(self, report: records.Report) -> event.Event:
+        """Return the tape event that corresponds to a client report."""
         common: _Common = {
-            "t": said.at - self._tape.started,
+            "t": report.at - self._tape.started,
             "source": "clients",
-            "place": self._places.get(said.client, ""),
-            "client": said.client,
+            "place": self._places.get(report.client, ""),
+            "client": report.client,
         }
-        match said:
+        match report:
             case records.Published():
                 return event.Pub(
                     **common,
-                    id=said.id,
-                    subject=said.subject,
-                    reply=said.reply,
-                    size=said.size,
-                    payload=said.payload,
-                    headers=list(said.headers),
-                    traced=said.traced,
-                    timeout=said.timeout,
-                    dry=said.dry,
+                    id=report.id,
+                    subject=report.subject,
+                    reply=report.reply,
+                    size=report.size,
+                    payload=report.payload,
+                    headers=list(report.headers),
+                    traced=report.traced,
+                    timeout=report.timeout,
+                    dry=report.dry,
                 )
             case records.Delivered():
                 return event.Recv(
                     **common,
-                    id=said.id,
-                    sid=said.sid,
-                    subject=said.subject,
-                    pattern=said.pattern,
-                    queue=said.queue,
-                    reply=said.reply,
-                    size=said.size,
-                    status=said.status,
+                    id=report.id,
+                    sid=report.sid,
+                    subject=report.subject,
+                    pattern=report.pattern,
+                    queue=report.queue,
+                    reply=report.reply,
+                    size=report.size,
+                    status=report.status,
                 )
             case records.Bulk():
-                if said.way == "drop":
+                if report.way == "drop":
                     return event.Drop(
                         **common,
-                        why=f"slow consumer: the handler of {said.subject} is too slow",
-                        count=said.count,
+                        why=f"slow consumer: the handler of {report.subject} is too slow",
+                        count=report.count,
                     )
                 return event.Many(
                     **common,
-                    way=said.way,
-                    subject=said.subject,
-                    sid=said.sid,
-                    queue=said.queue,
-                    count=said.count,
-                    bytes=said.bytes,
-                    since=said.since - self._tape.started,
-                    first=list(said.first),
+                    way=report.way,
+                    subject=report.subject,
+                    sid=report.sid,
+                    queue=report.queue,
+                    count=report.count,
+                    bytes=report.bytes,
+                    since=report.since - self._tape.started,
+                    first=list(report.first),
                 )
             case records.Connection():
                 return event.Conn(
                     **common,
-                    no=said.no,
-                    cid=said.cid,
-                    account=said.account,
-                    state=said.state,
-                    why=said.why,
+                    no=report.no,
+                    cid=report.cid,
+                    account=report.account,
+                    state=report.state,
+                    why=report.why,
                 )
             case records.Subscription():
                 return event.Sub(
                     **common,
-                    sid=said.sid,
-                    subject=said.subject,
-                    queue=said.queue,
-                    state=said.state,
-                    limit=said.limit,
+                    sid=report.sid,
+                    subject=report.subject,
+                    queue=report.queue,
+                    state=report.state,
+                    limit=report.limit,
                 )
             case records.Outcome():
                 return event.End(
                     **common,
                     of="request",
-                    id=said.id,
-                    outcome=said.outcome,
-                    count=said.count,
-                    took=said.took,
-                    error=said.error,
+                    id=report.id,
+                    outcome=report.outcome,
+                    count=report.count,
+                    took=report.took,
+                    error=report.error,
                 )
             case records.Stored():
                 return event.Store(
                     **common,
-                    stream=said.stream,
-                    id=said.id,
-                    subject=said.subject,
-                    seq=said.seq,
-                    count=said.count,
-                    size=said.size,
-                    payload=said.payload,
-                    headers=list(said.headers),
-                    duplicate=said.duplicate,
-                    code=said.code,
-                    error=said.error,
+                    stream=report.stream,
+                    id=report.id,
+                    subject=report.subject,
+                    seq=report.seq,
+                    count=report.count,
+                    size=report.size,
+                    payload=report.payload,
+                    headers=list(report.headers),
+                    duplicate=report.duplicate,
+                    code=report.code,
+                    error=report.error,
                 )
 
 
-def _attempt(said: records.Report) -> Attempt | None:
-    """Return the consumer's attempt that a client received, or None if the client only overheard it."""
-    return parse(said.reply) if isinstance(said, records.Delivered) and not said.overheard else None
+def _attempt(report: records.Report) -> Attempt | None:
+    """Return the JetStream delivery attempt in a client report; None for other or overheard messages."""
+    return parse(report.reply) if isinstance(report, records.Delivered) and not report.overheard else None
 
 
 def _nothing() -> None:

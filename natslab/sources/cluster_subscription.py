@@ -1,8 +1,8 @@
-"""Hearing what is published on every server of a lab, and telling it once.
+"""Subscribe to a subject on every server of a lab, and deliver each message once.
 
-A connection to one server hears the whole cluster, but only its own side when wires are cut, and nothing
-while that server is down or frozen. So there is one to each. Measured with three servers: all of them hear
-each ack, announcement and trace exactly once, in the same words.
+A connection to one server receives the whole cluster's messages, but only its own side's during a partition,
+and none while that server is down or frozen. So there is one connection to each server. Measured with three
+servers: each of them delivers every ack, advisory and trace exactly once, with identical bytes.
 """
 
 from __future__ import annotations
@@ -21,10 +21,10 @@ from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.server import Change
 
-KEPT = 50_000  # messages of which it is remembered who heard them
-PATIENCE = 0.5  # seconds for the servers to take a subscription or to say that they did
-ALONE = 10.0  # the same for a server that has no others beside it
-BARRIER = 2  # answers that it takes: one is no barrier
+KEPT = 50_000  # messages remembered for deduplication
+PATIENCE = 0.5  # seconds for a server to confirm a subscription or flush
+ALONE = 10.0  # seconds, when the lab has only one server
+BARRIER = 2  # round trips; a single one is not a reliable barrier
 
 Heard = Callable[[Msg], Awaitable[None]]
 Connect = Callable[[str], Awaitable[Client]]
@@ -34,43 +34,43 @@ _LISTENS = ("up", "lame duck")
 
 
 class Ear:
-    """One subject on every server; `heard` gets each message once."""
+    """Subscriptions to one subject on several servers; the callback receives each message once."""
 
-    def __init__(self, subject: str, heard: Heard) -> None:
+    def __init__(self, subject: str, callback: Heard) -> None:
         self.subject = subject
         self.subs: dict[str, Subscription] = {}
-        self._heard = heard
+        self._heard = callback
         self._counts: dict[int, bytearray] = {}
-        self._numbers: dict[str, int] = {}  # server -> place in a count
+        self._numbers: dict[str, int] = {}  # server -> index into each counts array
         self._opening: set[str] = set()
 
     async def open(self, server: str, client: Client) -> None:
-        """Listen on that server as well, if that is not done."""
+        """Subscribe on `server` through `client`, unless already subscribed or subscribing there."""
         if server in self.subs or server in self._opening:
             return
-        number = self._numbers.setdefault(server, len(self._numbers))
+        index = self._numbers.setdefault(server, len(self._numbers))
 
-        async def hear(msg: Msg) -> None:
-            if self._first(number, msg):
+        async def on_message(msg: Msg) -> None:
+            if self._first(index, msg):
                 await self._heard(msg)
 
         self._opening.add(server)
         try:
-            self.subs[server] = await client.subscribe(self.subject, cb=hear)
+            self.subs[server] = await client.subscribe(self.subject, cb=on_message)
         finally:
             self._opening.discard(server)
 
     async def close(self, server: str) -> None:
-        """Listen there no longer."""
+        """Unsubscribe on `server`, if subscribed; errors are ignored."""
         sub = self.subs.pop(server, None)
         if sub is not None:
             with contextlib.suppress(Exception):  # the connection may be gone
                 await sub.unsubscribe()
 
-    def _first(self, number: int, msg: Msg) -> bool:
-        """Whether no other server has told of this one.
+    def _first(self, index: int, msg: Msg) -> bool:
+        """Count `msg` for the server at `index`; return whether no other server has delivered it yet.
 
-        The same message may come twice (+WPI, e.g.): the n-th that one server tells of is the n-th of all.
+        Identical messages can repeat (e.g. +WPI), so the n-th copy from one server is the n-th overall.
         """
         if len(self._numbers) == 1:
             return True
@@ -81,20 +81,18 @@ class Ear:
             if len(self._counts) > KEPT:
                 for old in list(self._counts)[: KEPT // 4]:
                     del self._counts[old]
-        if number >= len(counts):
-            counts.extend(bytes(number + 1 - len(counts)))
-        most = max(counts)
-        if counts[number] < 255:
-            counts[number] += 1
-        return counts[number] > most
+        if index >= len(counts):
+            counts.extend(bytes(index + 1 - len(counts)))
+        highest = max(counts)
+        if counts[index] < 255:
+            counts[index] += 1
+        return counts[index] > highest
 
 
 class ClusterSubscription:
-    """Everything that one source listens to.
+    """One source's subscriptions, each kept open on every running server of a lab.
 
-    Parameters
-    ----------
-    connect: gives the connection to a server, by its name, e.g. `fleet.watcher`.
+    `connect` returns the connection to the server with a given name, e.g. `fleet.watcher`.
     """
 
     def __init__(self, fleet: Fleet, connect: Connect) -> None:
@@ -104,117 +102,124 @@ class ClusterSubscription:
         self._stop: Callable[[], None] | None = None
         self._tasks: set[asyncio.Task[None]] = set()
 
-    async def listen(self, subject: str, heard: Heard, *, wait: bool = True) -> Ear:
-        """Call `heard` with every message to that subject; `wait` until the servers know that.
+    async def listen(self, subject: str, callback: Heard, *, wait: bool = True) -> Ear:
+        """Call `callback` once for each message on `subject`, and return a handle for `unsubscribe`.
 
-        Raises ServerError when no server answers.
+        With `wait`, return only after the servers have confirmed. Raises ServerError if no server responds.
         """
         if self._stop is None:
             self._stop = self._fleet.listen(self._changed)
-        ear = Ear(subject, heard)
-        self._ears.append(ear)
+        listener = Ear(subject, callback)
+        self._ears.append(listener)
         try:
-            await self._on_each(lambda server: self._open(ear, server))
+            await self._on_each(lambda server: self._open(listener, server))
             if wait:
                 await self.flush()
         except BaseException:
-            self.leave(ear)
+            self.leave(listener)
             raise
-        self._complete(ear)
-        return ear
+        self._complete(listener)
+        return listener
 
-    def leave(self, ear: Ear) -> None:
-        """Listen to that no longer; what was on its way is still heard."""
+    def leave(self, listener: Ear) -> None:
+        """Remove a listener and drain it in the background; in-flight messages still arrive."""
         with contextlib.suppress(ValueError):
-            self._ears.remove(ear)
-        for sub in ear.subs.values():
+            self._ears.remove(listener)
+        for sub in listener.subs.values():
             self._begin(_drain(sub))
-        ear.subs.clear()
+        listener.subs.clear()
 
     async def stop(self) -> None:
-        """Listen to nothing any more."""
+        """Cancel background tasks and close all subscriptions."""
         if self._stop is not None:
             self._stop()
             self._stop = None
         for task in tuple(self._tasks):
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
-        for ear in self._ears:
-            for server in tuple(ear.subs):
-                await ear.close(server)
+        for listener in self._ears:
+            for server in tuple(listener.subs):
+                await listener.close(server)
         self._ears.clear()
 
     async def flush(self) -> None:
-        """Wait until what was published before has been heard from every server that answers.
+        """Wait until messages published so far have been received from every server that responds.
 
-        Raises ServerError or a nats error when none does.
+        Raises ServerError or a nats error if none does.
         """
         await self._on_each(self._flush)
 
-    async def _on_each(self, do: Callable[[str], Awaitable[None]]) -> None:
-        """Do something on every server that listens; raises the first's error when all fail."""
-        names = self._listening() or list(self._fleet.servers)[:1]  # that one says why not
-        done = await asyncio.gather(*(do(name) for name in names), return_exceptions=True)
-        failed = [one for one in done if isinstance(one, BaseException)]
-        for one in failed:
-            if len(failed) == len(done) or not isinstance(one, _FAILURES):
-                raise one
+    async def _on_each(self, action: Callable[[str], Awaitable[None]]) -> None:
+        """Await `action(server)` for all running servers; raise if all fail, or on an unexpected error."""
+        # if none runs, the first one supplies the error
+        names = self._listening() or list(self._fleet.servers)[:1]
+        results = await asyncio.gather(*(action(name) for name in names), return_exceptions=True)
+        failed = [result for result in results if isinstance(result, BaseException)]
+        for error in failed:
+            if len(failed) == len(results) or not isinstance(error, _FAILURES):
+                raise error
 
     async def _flush(self, server: str) -> None:
+        """Make FLUSH_COUNT round trips to one server. Raises TimeoutError if it does not respond."""
         client = await self._connect(server)
         if len(self._fleet.servers) > 1:
             async with asyncio.timeout(PATIENCE):
                 for _ in range(BARRIER):
                     await client.flush()
             return
-        left = BARRIER
+        remaining = BARRIER
         async with asyncio.timeout(ALONE):
-            while left:
-                # What was asked before a restart is never answered: ask again.
+            while remaining:
+                # A PING sent before a restart is never answered, so retry.
                 with contextlib.suppress(nats.errors.TimeoutError):
                     await client.flush(timeout=PATIENCE)  # type: ignore[arg-type]
-                    left -= 1
+                    remaining -= 1
 
     async def _open(self, ear: Ear, server: str) -> None:
+        """Connect to `server` and subscribe the listener there; undo that if it was removed meanwhile."""
         client = await self._connect(server)
         await ear.open(server, client)
         if ear not in self._ears:
-            await ear.close(server)  # nobody wants it any more
+            await ear.close(server)  # it was unsubscribed meanwhile
 
     def _changed(self, change: Change) -> None:
-        """A connection comes back by itself; here is the first one to a server that was not there before."""
+        """Subscribe on a server that came up, and forget a removed one; reconnects need no action."""
         if change.state == "removed":
-            for ear in self._ears:
-                ear.subs.pop(change.name, None)
+            for listener in self._ears:
+                listener.subs.pop(change.name, None)
         if change.state == "up":
-            for ear in self._ears:
-                self._complete(ear)
+            for listener in self._ears:
+                self._complete(listener)
 
-    def _complete(self, ear: Ear) -> None:
-        """Listen also where that was not possible at first."""
+    def _complete(self, listener: Ear) -> None:
+        """Start background tasks that subscribe the listener on running servers where it is missing."""
         for server in self._listening():
-            if server not in ear.subs:
-                self._begin(self._late(ear, server))
+            if server not in listener.subs:
+                self._begin(self._late(listener, server))
 
     def _listening(self) -> list[str]:
+        """Return the names of the servers that are up or in lame duck mode."""
         return [name for name, server in self._fleet.servers.items() if server.state in _LISTENS]
 
     def _begin(self, work: Coroutine[Any, Any, None]) -> None:
+        """Run a coroutine as a background task that `stop` cancels."""
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _late(self, ear: Ear, server: str) -> None:
-        while server not in ear.subs and ear in self._ears:
-            it = self._fleet.servers.get(server)
-            if it is None or it.state not in _LISTENS:
+    async def _late(self, listener: Ear, server: str) -> None:
+        """Retry subscribing on `server` until it succeeds, the server stops, or the listener is removed."""
+        while server not in listener.subs and listener in self._ears:
+            process = self._fleet.servers.get(server)
+            if process is None or process.state not in _LISTENS:
                 return  # until it is up again
             with contextlib.suppress(*_FAILURES):
-                await self._open(ear, server)
+                await self._open(listener, server)
                 return
             await asyncio.sleep(PATIENCE)
 
 
 async def _drain(sub: Subscription) -> None:
+    """Drain a subscription, ignoring any error."""
     with contextlib.suppress(Exception):  # the connection may be gone
         await sub.drain()  # type: ignore[no-untyped-call]

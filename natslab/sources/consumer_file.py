@@ -1,4 +1,4 @@
-"""A consumer's own state, read from the file in which nats-server keeps it.
+"""Read a consumer's state directly from nats-server's state file.
 
 A private format, measured with nats-server 2.15.1: `<stream's folder>/obs/<consumer>/o.dat`, written at most
 100 ms after a change (median 80 ms). uv is an unsigned LEB128 number, sv a zig-zag one.
@@ -9,10 +9,11 @@ A private format, measured with nats-server 2.15.1: `<stream's folder>/obs/<cons
              (uv stream seq - floor, uv consumer seq - floor, sv base - time)
     uv R     how many were redelivered, R x (uv stream seq - floor, uv deliveries - 1)
 
-A difference is one of unsigned 64 bits: what was given up stays in the list when the floor has passed it.
+Differences wrap as unsigned 64-bit numbers, because a message that reached max_deliver stays in the list
+after the floor has passed it.
 
-The consumer seq is that of the first delivery, also when more followed, and the time is that at which the
-message was stored, whole seconds: when it was delivered is not in the file.
+The consumer seq is that of the first delivery, even if more followed. The time is when the message was
+stored, in whole seconds; delivery times are not in the file.
 """
 
 from __future__ import annotations
@@ -25,32 +26,34 @@ _MASK = (1 << 64) - 1
 
 
 class State(NamedTuple):
-    """What a consumer has handed out and what was not answered."""
+    """The decoded state file of a consumer: what it has delivered, and what is still unacknowledged."""
 
     floor: tuple[int, int]  # consumer seq, stream seq
-    delivered: tuple[int, int]  # the same
-    pending: dict[int, tuple[int, int]]  # stream seq -> consumer seq of the first delivery, when stored
+    delivered: tuple[int, int]  # consumer seq, stream seq
+    pending: dict[int, tuple[int, int]]  # stream seq -> (consumer seq of first delivery, store time)
     redelivered: dict[int, int]  # stream seq -> deliveries - 1
 
 
 def decode(data: bytes) -> State:
-    """What the file says. Raises ValueError for anything else, e.g. half of it."""
+    """Decode the bytes of a consumer's state file. Raises ValueError if truncated or in another format."""
     if len(data) < 2 or data[0] != MAGIC or data[1] != VERSION:
         raise ValueError("not a consumer's state in the format that was measured")
-    at = 2
+    offset = 2
 
     def uv() -> int:
-        nonlocal at
+        """Read an unsigned LEB128 number and advance the offset."""
+        nonlocal offset
         value = shift = 0
         while True:
-            byte = data[at]
-            at += 1
+            byte = data[offset]
+            offset += 1
             value |= (byte & 0x7F) << shift
             if byte < 0x80:
                 return value
             shift += 7
 
     def sv() -> int:
+        """Read a signed (zig-zag) number and advance the offset."""
         value = uv()
         return (value >> 1) ^ -(value & 1)
 
@@ -60,30 +63,30 @@ def decode(data: bytes) -> State:
         if count := uv():
             base = sv()
             for _ in range(count):
-                seq, cseq, back = uv() + floor[1], uv() + floor[0], sv()
-                pending[seq] = (cseq, base - back)
+                seq, cseq, age = uv() + floor[1], uv() + floor[0], sv()
+                pending[seq] = (cseq, base - age)
         redelivered: dict[int, int] = {}
         for _ in range(uv()):
             seq = (uv() + floor[1]) & _MASK
             redelivered[seq] = uv()
     except IndexError:
         raise ValueError("half of a consumer's state") from None
-    if at != len(data):
+    if offset != len(data):
         raise ValueError("more than a consumer's state")
     return State(floor, delivered, pending, redelivered)
 
 
 class StateFile:
-    """One consumer's file, read again when it was written."""
+    """A reader for one consumer's state file (o.dat) that detects changes."""
 
     def __init__(self, folder: Path) -> None:
         self.path = folder / "o.dat"
         self._stamp = (0, 0, 0)
 
     def changed(self) -> State | None:
-        """The state, where it was written since the last time and could be read whole.
+        """Return the state if the file changed since the last read; None if unchanged, missing or partial.
 
-        Raises ValueError when the file has another format.
+        Raises ValueError if the file has an unknown format.
         """
         try:
             stat = self.path.stat()
@@ -103,5 +106,5 @@ class StateFile:
         return state
 
     def again(self) -> None:
-        """What was read is not taken: read it once more."""
+        """Forget the last read, so that `read_if_changed` reads the file again."""
         self._stamp = (0, 0, 0)

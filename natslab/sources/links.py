@@ -1,4 +1,4 @@
-"""The wires between servers: what becomes of them, and how much crosses them."""
+"""Event source for the proxied links between servers: their state and traffic counts."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from natslab.servers.proxy.relay import State
 from natslab.tape.event import Link, Snap
 from natslab.tape.tape import Tape
 
-EVERY = 1.0  # seconds between two looks at the counts
+EVERY = 1.0  # seconds between reads of the traffic counts
 
 
 class Links:
-    """Puts a Link on the tape at the start and at each change, and a Snap "wire" when counts have changed."""
+    """Event source that appends a Link on each state change, and a Snap "wire" when traffic counts change."""
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
         self._told: dict[tuple[str, str], tuple[WireType, State, float, bool, str]] = {}
@@ -32,7 +32,7 @@ class Links:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Begin, with the state of every wire as it is now."""
+        """Append the current state of every link, then watch for changes and poll the traffic counts."""
         for link in self._fleet.links.values():
             self._heard(link)
         self._ends = [self._fleet.listen_links(self._heard), self._fleet.listen(self._changed)]
@@ -41,9 +41,9 @@ class Links:
             self._task = asyncio.create_task(self._follow())
 
     async def stop(self) -> None:
-        """End."""
-        for end in self._ends:
-            end()
+        """Remove the listeners and stop polling."""
+        for cleanup in self._ends:
+            cleanup()
         self._ends = []
         if self._task is not None:
             self._task.cancel()
@@ -52,11 +52,14 @@ class Links:
             self._task = None
 
     async def poll(self) -> None:
-        """Put the counts on the tape now, where they have changed; what was counted has been heard."""
+        """Append a Snap "wire" for each link whose traffic counts changed.
+
+        The frames that were counted have already been passed to the link's listeners.
+        """
         for pair, link in tuple(self._fleet.links.items()):
             try:
                 counts = asdict(await link.counts())
-            except NatslabError:  # it is going
+            except NatslabError:  # the link is being removed
                 continue
             if counts != self._counts.get(pair):
                 self._counts[pair] = counts
@@ -66,22 +69,24 @@ class Links:
                 )
 
     async def _follow(self) -> None:
+        """Poll the traffic counts every POLL_INTERVAL seconds, until cancelled."""
         while True:
             await self.poll()
             await asyncio.sleep(EVERY)
 
     def _changed(self, change: Change) -> None:
-        """A server's state is a reason why its wires do not connect."""
+        """Append Link events for a server's links, if its new state changes why they are disconnected."""
         for pair, link in tuple(self._fleet.links.items()):
             if change.name in pair:
                 self._heard(link)
 
     def _heard(self, link: Wire) -> None:
-        said = (link.type, link.state, link.delay, link.connected, self._why(link))
-        if self._told.get(link.names) == said:
+        """Append a Link event with the link's current state, unless it equals the last one appended."""
+        status = (link.type, link.state, link.delay, link.connected, self._why(link))
+        if self._told.get(link.names) == status:
             return
-        self._told[link.names] = said
-        type, state, delay, connected, why = said
+        self._told[link.names] = status
+        type, state, delay, connected, why = status
         self._tape.append(
             Link(
                 t=self._tape.now(),
@@ -98,6 +103,7 @@ class Links:
         )
 
     def _why(self, link: Wire) -> str:
+        """Return e.g. "n2 is down" if a server's state explains why the link is not connected, else ""."""
         if link.connected or link.state in ("cut", "removed"):
             return ""
         for name in link.names:

@@ -1,6 +1,6 @@
-"""The load of each server over time, from the VARZ that is asked for anyway.
+"""The load of each server over time, taken from the VARZ reports that are polled anyway.
 
-These figures change with every report, so they stay off the tape until a view wants them.
+These figures change with every report, so they stay off the tape until a view needs them.
 """
 
 from __future__ import annotations
@@ -13,11 +13,11 @@ from natslab.tape.event import Snap
 from natslab.tape.measurements import Reading, keep
 from natslab.tape.tape import Tape
 
-_SERVERS = 500  # whose past is kept; where names are made up at each start, there is no end of them
+_SERVERS = 500  # with a history; names generated at each start would otherwise grow without bound
 
 
 class Load:
-    """Puts the Snap "load" on the tape, after `follow`."""
+    """Buffers server load readings; after `enable`, appends them to the tape as the Snap "load"."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
@@ -25,10 +25,10 @@ class Load:
         self._followed = False
 
     def heard(self, reports: dict[str, dict[str, Any]]) -> None:
-        """Take the VARZ that these servers have just given."""
+        """Take a reading from each {server: VARZ}; append it to the tape if enabled, else buffer it."""
         for server, varz in reports.items():
             if "mem" not in varz:
-                continue  # it answered with an error
+                continue  # an error reply
             reading = msgspec.convert({**varz, "t": self._tape.now()}, Reading)
             if self._followed:
                 self._tell(server, [reading])
@@ -36,12 +36,13 @@ class Load:
                 keep(self._past.setdefault(server, []), reading)
 
     def follow(self) -> None:
-        """Tell the recent past, and from now on each reading."""
+        """Append the buffered readings to the tape, and from now on every new reading."""
         self._followed = True
         while self._past:
             self._tell(*self._past.popitem())
 
     def _tell(self, server: str, readings: list[Reading]) -> None:
+        """Append one server's readings as a Snap "load", unless the tape is closed."""
         if not self._tape.over:
             data = {"readings": msgspec.to_builtins(readings)}
             self._tape.append(Snap(t=self._tape.now(), source="load", place=server, what="load", data=data))

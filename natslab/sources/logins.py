@@ -1,4 +1,4 @@
-"""Authentication: each login of this kernel's clients at a server of the lab, and why one was refused."""
+"""Event source for authentication: this kernel's logins to lab servers, and why any was refused."""
 
 from __future__ import annotations
 
@@ -31,31 +31,32 @@ from natslab.tape.tape import Tape
 if TYPE_CHECKING:
     from natslab.auth.logins.chain import Chain
 
-PACE = 0.5  # seconds between two looks at whom a server trusts, while a view is open
-REMEMBERED = 200  # JWTs that clients showed
+PACE = 0.5  # seconds between polls of a server's trusted users, while a view is open
+REMEMBERED = 200
 
 Data = dict[str, Any]
 
 
 class Logins:
-    """Judges attempts, and tells them as the Snap "login"; after `follow` also the Snap "trust"."""
+    """Explains login attempts and appends them as the Snap "login"; after `watch_trust`, also "trust"."""
 
     def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
         self._tape = tape
         self._monitor = monitor
-        self._presented: dict[str, Data] = {}  # a server keeps no users, and credentials outlive the store's
+        # User JWTs that clients presented: servers store none, and they outlive the store's copies.
+        self._presented: dict[str, Data] = {}
         self._told: dict[tuple[str, str], Data] = {}
         self._recent: deque[Attempt] = deque(maxlen=10)
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Begin to judge."""
+        """Register this source to diagnose the kernel's login attempts."""
         self._loop = asyncio.get_running_loop()
         refusal.judges.append(self._judge)
 
     async def stop(self) -> None:
-        """End."""
+        """Unregister from login attempts, and stop polling trusted users."""
         if self._judge in refusal.judges:
             refusal.judges.remove(self._judge)
         if self._task is not None:
@@ -63,13 +64,18 @@ class Logins:
             await asyncio.wait([self._task])
 
     def _judge(self, attempt: Attempt) -> Verdict | None:
+        """Return the verdict on a login attempt, and schedule its Snap "login"; None if not a lab server.
+
+        Repeated and internal successful logins get an empty verdict. Those, certificate logins and
+        unexplained timeouts or closes get no Snap.
+        """
         servers = self._fleet.processes
-        server = next((one for one in servers if one.id == attempt.info.get("server_id")), None)
+        server = next((process for process in servers if process.id == attempt.info.get("server_id")), None)
         if server is None:
             return None
-        again = bool(self._recent) and attempt.repeats(self._recent[-1])
+        repeated = bool(self._recent) and attempt.repeats(self._recent[-1])
         self._recent.append(attempt)
-        if again and not attempt.answer:
+        if repeated and not attempt.answer:
             return Verdict()  # a verdict takes milliseconds, and one user may have a thousand clients
         if (
             not attempt.answer
@@ -82,14 +88,15 @@ class Logins:
         verdict = self._verdict(attempt, server)
         reason = _cause(attempt, verdict.reason)
         if reason or attempt.answer not in (TIMEOUT, CLOSED):
-            said = {"user": verdict.user[:100], "account": verdict.account, "method": attempt.method}
+            data = {"user": verdict.user[:100], "account": verdict.account, "method": attempt.method}
             if server not in self._fleet.servers.values():
-                said["account"] += f" of {server.name}"
-            said |= {"answer": attempt.answer, **_fault(reason)}
-            self._loop.call_soon_threadsafe(self._attempted, server.name, attempt, said)
+                data["account"] += f" of {server.name}"
+            data |= {"answer": attempt.answer, **_fault(reason)}
+            self._loop.call_soon_threadsafe(self._attempted, server.name, attempt, data)
         return dataclasses.replace(verdict, reason=reason)
 
     def _verdict(self, attempt: Attempt, server: Server) -> Verdict:
+        """Return an attempt's user, account and refusal reason, from JWTs, configuration or auth callout."""
         if server.config.trust:
             from natslab.auth.logins import chain  # slow to import
 
@@ -97,7 +104,8 @@ class Logins:
         verdict = configured.judge(attempt, server.settings)
         if callout := self._fleet.callout:
             decision = callout.decision(server.id, attempt.info.get("client_id", 0))
-            # A configured user with a wrong password is asked about too: the password is the better reason.
+            # The callout is also consulted for a configured user's wrong password, which is the better
+            # reason.
             if not verdict.account or (decision and decision.outcome == "granted"):
                 return decision.verdict(attempt.answer) if decision else Verdict(reason=UNREACHED)
         name = self._name(verdict.user)
@@ -106,56 +114,66 @@ class Logins:
         return dataclasses.replace(verdict, user="" if name == attempt.sent.get("nkey") else name)
 
     def _name(self, identity: str) -> str:
+        """Return the lab's name for a public key, or `identity` itself if it has none."""
         return self._fleet.names.name(identity)
 
     def _chain(self, server: Server) -> Chain:
+        """Return the JWT trust chain (operator and accounts) of a server in operator mode."""
         from natslab.auth.logins.chain import Chain
 
         assert server.config.trust
         assert self._fleet.operator
         return Chain(server.config.trust.operator, server.folder / "accounts", self._fleet.operator.home)
 
-    def _attempted(self, place: str, attempt: Attempt, said: Data) -> None:
-        said["id"] = said["user"] or attempt.sent.get("nkey") or f"{place}/{attempt.method}"
+    def _attempted(self, server: str, attempt: Attempt, data: Data) -> None:
+        """Add an "id" to `data`, remember a presented JWT, and append the Snap "login" if it changed.
+
+        The lab's own successful logins are skipped, unless they follow a refusal.
+        """
+        data["id"] = data["user"] or attempt.sent.get("nkey") or f"{server}/{attempt.method}"
         if attempt.method == "JWT":
             from natslab.auth.logins import chain
 
             if user := chain.presented(attempt):
-                said["id"] = user["sub"]
+                data["id"] = user["sub"]
                 self._presented[user["sub"]] = user
                 if len(self._presented) > REMEMBERED:
                     del self._presented[next(iter(self._presented))]
-        own = self._is_own(said["user"]) and said["account"] in (LEARNER, SYS, LAB)
-        if attempt.answer or not own or self._refused(said["id"]):
-            self._tell(place, "login", said)
+        internal = self._is_own(data["user"]) and data["account"] in (LEARNER, SYS, LAB)
+        if attempt.answer or not internal or self._refused(data["id"]):
+            self._tell(server, "login", data)
 
     def _is_own(self, user: object) -> bool:
-        """Whether the lab itself logs in under this name now; its successful logins are not reported."""
+        """Return whether the lab itself currently logs in under this user name."""
         return any(user == self._fleet.accounts.login(role).get("user", role) for role in overlay.ALIASABLE)
 
     def _refused(self, user: str) -> bool:
-        """Whether the last that the tape has of a user is a refusal."""
+        """Return whether the user's latest login on the tape was refused."""
         return bool(self._told.get(("login", user), {}).get("answer"))
 
     def _tell(self, place: str, what: str, data: Data) -> None:
-        """Only what is new: a client that is refused tries again and again."""
+        """Append a Snap unless it equals the last one of this kind and id; refused clients keep retrying."""
         key = (what, data.get("id", ""))
         if self._told.get(key) != data and not self._tape.over:
             self._told[key] = data
             self._tape.append(Snap(t=self._tape.now(), source="logins", place=place, what=what, data=data))
 
     def follow(self) -> None:
-        """From now on tell whom the servers trust; on the loop."""
+        """Start polling trusted users for the Snap "trust", if not yet started. Call on the lab's loop."""
         self._task = self._task or asyncio.create_task(self._follow())
 
     async def _follow(self) -> None:
+        """Poll trusted users every POLL_INTERVAL seconds while a view is open, until cancelled."""
         while True:
             if self._monitor.watching:
                 await self.poll()
             await asyncio.sleep(PACE)
 
     async def poll(self) -> None:
-        """Tell now whom the first server that is up trusts, if that is followed."""
+        """Append a Snap "trust" with the users that the first running server accepts, if they changed.
+
+        Does nothing before `watch_trust`, or if no server is up.
+        """
         servers = [server for server in self._fleet.servers.values() if server.state == "up"]
         if self._task is None or not servers:
             return
@@ -163,15 +181,15 @@ class Logins:
             reports = [await self._fleet.ask(server.name, "connz", auth=True) for server in servers]
             # A server may still list a client that closed a moment ago.
             gone = {
-                (one.info["server_id"], one.info.get("client_id"))
-                for one in tuple(self._recent)
-                if one.closed()
+                (attempt.info["server_id"], attempt.info.get("client_id"))
+                for attempt in tuple(self._recent)
+                if attempt.closed()
             }
             connected = Counter(
-                (one.get("account", configured.GLOBAL), self._name(one.get("authorized_user", "")))
+                (conn.get("account", configured.GLOBAL), self._name(conn.get("authorized_user", "")))
                 for report in reports
-                for one in report.get("connections") or []
-                if (report["server_id"], one["cid"]) not in gone
+                for conn in report.get("connections") or []
+                if (report["server_id"], conn["cid"]) not in gone
             )
             first = servers[0]
             data = self._signed(first) if first.config.trust else self._configured(first)
@@ -183,6 +201,7 @@ class Logins:
             self._tell(first.name, "trust", data | {"server": first.name})
 
     def _configured(self, server: Server) -> Data:
+        """Return {"users": [...]} for the users in a server's configuration or known to the auth callout."""
         users, maps = [], _maps(server)
         for account, entry in configured.users(server.settings):
             name = self._name(configured.identity(entry))
@@ -190,42 +209,46 @@ class Logins:
             method = "certificate" if maps and "nkey" not in entry else configured.method(entry)
             users.append({"id": name, "user": user, "account": account, "method": method})
         decisions = self._fleet.callout.decisions if self._fleet.callout else ()
-        for user, account in {one.user: one.account for one in decisions if one.user}.items():
-            if all(one["id"] != user for one in users):
+        for user, account in {
+            decision.user: decision.account for decision in decisions if decision.user
+        }.items():
+            if all(row["id"] != user for row in users):
                 users.append({"id": user, "user": user, "account": account, "method": "callout"})
         return {"users": users}
 
     def _signed(self, server: Server) -> Data:
+        """Return the "operator", "accounts" and "users" of a server in operator mode, each with any fault."""
         from natslab.auth.logins.chain import account_key, role
 
         chain = self._chain(server)
-        stored = {user.subject: user.claims for one in chain.signed.values() for user in one.users()}
+        stored = {user.subject: user.claims for owner in chain.signed.values() for user in owner.users()}
         users = []
         for key, user in (stored | self._presented).items():
             account = chain.account(account_key(user)) or {}
-            said = {"id": key, "user": user.get("name", ""), "method": "JWT", "issuer": account_key(user)}
-            said |= {"account": account.get("name", ""), "role": role(user, account).get("role", "")}
+            row = {"id": key, "user": user.get("name", ""), "method": "JWT", "issuer": account_key(user)}
+            row |= {"account": account.get("name", ""), "role": role(user, account).get("role", "")}
             if user.get("exp"):
-                said["valid"] = [user.get(end, 0) - self._tape.started for end in ("iat", "exp")]
-            users.append(said | _fault(chain.user_fault(user)))
+                row["valid"] = [user.get(end, 0) - self._tape.started for end in ("iat", "exp")]
+            users.append(row | _fault(chain.user_fault(user)))
         accounts = []
         for key in dict.fromkeys([*chain.signed, *(user["issuer"] for user in users)]):
-            kept, signed = chain.kept(key), chain.signed.get(key)
+            pushed, signed = chain.kept(key), chain.signed.get(key)
             name = (chain.account(key) or {}).get("name", "")
-            stale = bool(kept and signed and kept["jti"] != signed.claims["jti"])
-            said = {"id": key, "name": name, "kept": bool(kept), "stale": stale, "own": name in (SYS, LAB)}
-            accounts.append(said | _fault(chain.account_fault(key)))
+            stale = bool(pushed and signed and pushed["jti"] != signed.claims["jti"])
+            row = {"id": key, "name": name, "kept": bool(pushed), "stale": stale, "own": name in (SYS, LAB)}
+            accounts.append(row | _fault(chain.account_fault(key)))
         operator = {"id": chain.operator["sub"], "name": chain.operator["name"]}
         return {"operator": operator, "accounts": accounts, "users": users}
 
 
 def _maps(server: Server, connection_type: str = "STANDARD") -> bool:
-    """Whether at that listener the certificate says who a client is, whatever it sends."""
+    """Return whether that listener identifies clients by their TLS certificate (verify_and_map)."""
     listener = server.settings.get("websocket", {}) if connection_type == "WEBSOCKET" else server.settings
     return bool(listener.get("tls", {}).get("verify_and_map"))
 
 
 def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
+    """Return the verdict on a login attempt at a listener that maps certificates to users."""
     if attempt.answer.lower() != "authorization violation":
         return Verdict(reason=refusal.limit(attempt))
     from natslab.auth.logins import mapped  # slow to import
@@ -233,16 +256,20 @@ def _by_certificate(attempt: Attempt, server: Server) -> Verdict:
     return mapped.judge(attempt, server.settings)
 
 
-def _cause(attempt: Attempt, found: Reason | None) -> Reason | None:
-    """What was found, if it can be why the server answered as it did."""
+def _cause(attempt: Attempt, reason: Reason | None) -> Reason | None:
+    """Return the exceeded limit or `reason` if it explains the server's response; else None.
+
+    A successful login always gives None.
+    """
     if attempt.answer != TIMEOUT:
-        return (refusal.limit(attempt) or found) if attempt.answer else None
-    if found and found.label in UNANSWERED:
-        return found
-    if found is None or found.label not in (NOT_PUSHED, UNKNOWN_ACCOUNT):
+        return (refusal.limit(attempt) or reason) if attempt.answer else None
+    if reason and reason.label in UNANSWERED:
+        return reason
+    if reason is None or reason.label not in (NOT_PUSHED, UNKNOWN_ACCOUNT):
         return None
-    return dataclasses.replace(found, why=f"{found.why}, and a server looks for such an account for 1.9 s")
+    return dataclasses.replace(reason, why=f"{reason.why}, and a server looks for such an account for 1.9 s")
 
 
 def _fault(reason: Reason | None) -> Data:
+    """Return {"fault": reason as a dict}, or {} if there is no reason."""
     return {"fault": dataclasses.asdict(reason)} if reason else {}

@@ -1,8 +1,8 @@
-"""What the servers' own counters say, and who else is connected to the learner's accounts.
+"""Poll the lab servers' monitoring reports, and track external clients in the learner's accounts.
 
-Asked over the system account, which leaves no trace in the learner's (measured: no advisory, no API
-count). What a client of ours does is told by the client itself; strangers, like the learner's own
-`nats.connect(**lab.login)`, are seen here only.
+Requests go over the system account, which leaves no trace in the learner's (measured: no advisory, no API
+count). The lab's own clients report their activity themselves; external ones, such as the learner's own
+`nats.connect(**lab.login)`, are seen only here.
 """
 
 from __future__ import annotations
@@ -37,8 +37,8 @@ from natslab.tape.subject import matches, overlaps
 from natslab.tape.tape import Tape
 
 SLOW, QUICK = 1.0, 0.25  # seconds between two polls: without and with a view open
-PATIENCE = 1.0  # seconds for one answer; a healthy server takes 1 ms
-LATE = 0.25  # seconds after which one server's silence does not keep what the others said
+PATIENCE = 1.0  # seconds for one reply; a healthy server takes 1 ms
+LATE = 0.25  # seconds after which the other servers' replies are processed without a slow one
 MOST = 1000  # subscriptions in one snap
 
 _VARZ = (
@@ -75,7 +75,7 @@ _STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "consume
 _TEMPLATE = re.compile(r"\{\{.*?\}\}|\$\d+")
 
 _OPTIONS = {"leafz": {"subscriptions": True}}
-# Where it is told that a client or a stream or a consumer came or went.
+# Subjects that announce the arrival or departure of a client, stream or consumer.
 _NEWS = (
     (SYS, "$SYS.ACCOUNT.{learner}.*"),
     (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.STREAM.*.*"),
@@ -87,7 +87,7 @@ _Cid = tuple[str, int]  # server, connection id
 
 
 class Heard(NamedTuple):
-    """What one server said last, in its own words."""
+    """The latest VARZ and client connections reported by one server."""
 
     at: float  # time.monotonic()
     varz: dict[str, Any]
@@ -95,7 +95,7 @@ class Heard(NamedTuple):
 
 
 class _Stranger:
-    """A connection of one of the learner's accounts that is not the hub's."""
+    """A connection in one of the learner's accounts that the lab's client registry did not create."""
 
     def __init__(self, label: str, account: str) -> None:
         self.label = label
@@ -104,67 +104,72 @@ class _Stranger:
 
 
 class Monitor:
-    """Puts a Snap on the tape when a server's report changed, and the strangers' Conn and Sub.
+    """Polls the lab's servers; appends a Snap when a report changes, and Conn and Sub for external clients.
 
-    Snap.what and the fields of Snap.data, which have the server's names:
-    connz: `connections` of all accounts but the lab's own, each with `client` (its label), `account` where
-    it is not A, and `subscriptions` ({subject, qgroup, sid, msgs, max}); at most 1000 subscriptions,
-    `left_out` counts the rest.
-    slow: `connections` that the server closed as slow consumers, with `client` and `reason`; each once.
-    varz: the few that do not change by being looked at, and of `cluster` the name.
-    accountz: `account_name`, `mappings`.
-    routez, gatewayz, leafz: see Between.
-    jsz: `streams` of which that server has a replica, each with name, subjects, leader, and its counts.
-    Who wants more of jsz reads what all servers say together: `read`.
+    The values of Snap.what, and the fields of Snap.data under the server's names:
+
+    - connz: `connections` of all accounts but the lab's internal ones, each with `client` (its label),
+        `account` unless it is A, and `subscriptions` ({subject, qgroup, sid, msgs, max}). At most 1000
+        subscriptions; `left_out` counts the rest.
+    - slow: `connections` that the server closed as slow consumers, with `client` and `reason`; each once.
+    - varz: the few fields that polling does not change, and the name of the `cluster`.
+    - accountz: `account_name`, `mappings`.
+    - routez, gatewayz, leafz: see ServerLinkReports.
+    - jsz: `streams` with a replica on that server, each with name, subjects, leader and counts.
+
+    For more JSZ detail, merged across servers, use `add_listener`.
     """
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._hub = registry
         self._tape = tape
         #: How many live views are open.
         self.watching = 0
-        #: The last words of each server that is not down.
+        #: The latest report of each server that is not down.
         self.heard: dict[str, Heard] = {}
-        #: When all servers were asked that have answered since, tape seconds, and the streams of all
-        #: accounts that they listed: what was there before and is in no list is gone.
+        #: Start (tape seconds) of the last poll that all servers replied to, and the streams of all accounts
+        #: that they listed. A stream that existed before then and is not listed is gone.
         self.listed: tuple[float, frozenset[str]] = 0.0, frozenset()
-        #: Told after each poll.
+        #: Notified after each poll.
         self.polled: Listeners[[]] = Listeners()
-        #: Told before new mappings, exports or imports go on the tape: what the old ones routed comes first.
+        #: Notified before new mappings, exports or imports go on the tape, so that messages routed by the old
+        #: ones come first.
         self.rerouting: Listeners[[]] = Listeners()
         self.load = Load(tape)
         self._told: dict[tuple[str, str], dict[str, Any]] = {}
         self._strangers: dict[_Cid, _Stranger] = {}
         self._slow: dict[str, tuple[int, int]] = {}  # server -> its slow_consumers at the last two polls
-        self._cut: dict[str, set[tuple[int, str]]] = {}  # server -> cid and end of those that were told
+        # server -> (cid, stop) of emitted slow consumers
+        self._cut: dict[str, set[tuple[int, str]]] = {}
         self._mappings: dict[str, dict[str, list[str]]] = {}  # server -> source -> targets
         self._shared: dict[str, Any] = {}  # the last Snap `accounts`
         self._streams: dict[str, set[str]] = {}  # server -> subjects of its streams
         self._details: dict[str, int] = {}  # server -> how many streams
         self._names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
         self._fresh: frozenset[str] = frozenset()  # subjects of streams that no report has shown yet
-        self._kept: tuple[str, ...] = ()  # patterns of what a stream would store
+        self._kept: tuple[str, ...] = ()  # subject patterns that a stream would store
         self._verdicts: dict[str, bool] = {}
         self._readers: Listeners[[Report]] = Listeners()
         self._merger = Domains(lambda server: fleet.topology.domain_of(server))
         self._between = Between(fleet, tape)
-        self._asked: dict[str, asyncio.Task[Answer | None]] = {}  # servers that have not answered yet
+        self._asked: dict[str, asyncio.Task[Answer | None]] = {}  # requests in flight, by server
         self._wake = asyncio.Event()
-        self._looking = False  # at what it was woken for
+        self._looking = False  # the background task is polling
         self._one = asyncio.Lock()
         self._task: asyncio.Task[None] | None = None
         self._ears = {
             SYS: ClusterSubscription(fleet, fleet.system),
             LAB: ClusterSubscription(fleet, fleet.watcher),
         }
-        self._news = 0  # of how many it is told when they come
+        self._news = 0  # how many of _WAKE_SUBJECTS are subscribed to
         self._stopped = False
 
     async def start(self) -> None:
-        """Begin. Where there may be streams already, with one poll: what they store is not traced.
+        """Install hooks in the client registry and start polling.
 
-        Raises ServerError when no server answers that poll; nobody waits for that of a new lab.
+        If the lab may already have streams, poll once first, so that their subjects are not traced; that
+        raises ServerError if no server responds. A new lab does not wait.
         """
         self._stopped = False
         self._hub.traceable = self._traceable
@@ -179,7 +184,7 @@ class Monitor:
         self._task = asyncio.create_task(self._follow())
 
     async def _listen(self) -> None:
-        """A stream or a stranger is noticed at once, not at the next poll."""
+        """Subscribe to connection, stream and consumer advisories, so that changes trigger a poll at once."""
         while self._news < len(_NEWS):
             account, subject = _NEWS[self._news]
             subject = subject.format(learner=self._fleet.names.key(LEARNER))
@@ -187,135 +192,139 @@ class Monitor:
             self._news += 1
 
     async def stop(self) -> None:
-        """End."""
+        """Stop polling, cancel requests in flight, and unsubscribe."""
         self._stopped = True
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
             self._task = None
-        for asked in tuple(self._asked.values()):
-            asked.cancel()
+        for task in tuple(self._asked.values()):
+            task.cancel()
         await asyncio.gather(*self._asked.values(), return_exceptions=True)
-        for ears in self._ears.values():
-            await ears.stop()
+        for subscriber in self._ears.values():
+            await subscriber.stop()
         self._news = 0
 
     @property
     def streaming(self) -> bool:
-        """Whether there are streams, or news that were not looked at yet."""
+        """Whether the learner has streams, or a poll that could reveal some is due or running."""
         return self._wake.is_set() or self._looking or any(self._details.values())
 
     def watch(self, by: int) -> None:
-        """So many live views more, or fewer: while one is open polls are four times as frequent."""
+        """Change the count of live views by `by`, and poll soon; any view quadruples the poll rate."""
         self.watching = max(0, self.watching + by)
         self._wake.set()
 
-    def read(self, heard: Callable[[Report], None]) -> Callable[[], None]:
-        """Call `heard` with what each poll says of the learner's streams and consumers, by their leaders.
-
-        Returns what ends that.
-        """
-        return self._readers.add(heard)
+    def read(self, callback: Callable[[Report], None]) -> Callable[[], None]:
+        """Call `callback` with each poll's merged JetStream report; return a function to remove it."""
+        return self._readers.add(callback)
 
     def leader(self, key: Key) -> str:
-        """The server that led that stream or consumer when it was heard last; "" when it is not known."""
+        """Return the last known leader of a stream or consumer; "" if unknown."""
         return self._merger.leader(key)
 
     def mute(self) -> list[Key]:
-        """Streams and consumers whose leader did not answer the last poll, or that have none."""
+        """Return the streams and consumers that have no leader, or whose leader missed the last poll."""
         return self._merger.mute()
 
     def silenced(self, key: Key) -> bool:
-        """Whether nobody can lead it, because too many of its servers are down or frozen."""
+        """Return whether at least half of an asset's servers are down or frozen, so it can have no leader."""
         peers = self._merger.peers(key)
         up = sum(self._runs(name) for name in peers)
         return 2 * up <= len(peers)
 
     def _runs(self, name: str) -> bool:
+        """Return whether the named server is up or in lame duck mode."""
         server = self._fleet.servers.get(name)
         return server is not None and server.state in ("up", "lame duck")
 
     def wake(self) -> None:
-        """Something changed that the servers' counters show: ask them soon."""
+        """Request a poll soon, without waiting for it."""
         self._wake.set()
 
     async def poll(self) -> bool:
-        """Ask every server now; one that is down or does not answer is passed over.
+        """Poll every server now, append what changed, notify listeners, and return whether any replied.
 
-        When others have answered, one that is slow is not waited for: it is heard when it answers.
-        Returns whether any has answered.
+        Servers that are down or silent are skipped. With several servers, a slow one is not waited for; its
+        reply is processed when it arrives.
         """
         async with self._one:
             self._hub.flush()
-            made, began = self._fresh, self._tape.now()
-            late = LATE if len(self._fleet.servers) > 1 else None
+            new_subjects, began = self._fresh, self._tape.now()
+            max_wait = LATE if len(self._fleet.servers) > 1 else None
             if self._asked:
-                await asyncio.wait(self._asked.values(), timeout=late)  # what they say may be from before
-            asked = {name: self._ask_all(name) for name in self._fleet.servers if name not in self._asked}
-            if not asked:
+                await asyncio.wait(self._asked.values(), timeout=max_wait)  # their replies may be outdated
+            tasks = {name: self._ask_all(name) for name in self._fleet.servers if name not in self._asked}
+            if not tasks:
                 return False
             try:
-                await asyncio.wait(asked.values(), timeout=late)
+                await asyncio.wait(tasks.values(), timeout=max_wait)
             except asyncio.CancelledError:
-                for one in asked.values():
-                    one.cancel()
+                for task in tasks.values():
+                    task.cancel()
                 raise
-            answers = {name: one.result() for name, one in asked.items() if one.done()}
-            if all(answers.get(name) is not None for name in self._fleet.servers if self._runs(name)):
-                self._fresh -= made  # these reports know them
+            replies = {name: task.result() for name, task in tasks.items() if task.done()}
+            if all(replies.get(name) is not None for name in self._fleet.servers if self._runs(name)):
+                self._fresh -= new_subjects  # these reports include them
                 self._learn()
-            if all(answers.get(name) is not None for name in self._fleet.servers):
+            if all(replies.get(name) is not None for name in self._fleet.servers):
                 self.listed = began, frozenset().union(*self._names.values())
-            self._merge(answers)
-            for name, one in asked.items():
-                if not one.done():
-                    one.add_done_callback(functools.partial(self._belated, name))
+            self._merge(replies)
+            for name, task in tasks.items():
+                if not task.done():
+                    task.add_done_callback(functools.partial(self._belated, name))
         self.polled.notify()
-        return any(answer is not None for answer in answers.values())
+        return any(reply is not None for reply in replies.values())
 
     def _ask_all(self, name: str) -> asyncio.Task[Answer | None]:
-        """Begin to ask that server; it is not asked again before it has answered, or not answered in time."""
-        asked = self._asked[name] = asyncio.create_task(self._poll(name))
-        asked.add_done_callback(lambda _: self._asked.pop(name, None))
-        return asked
+        """Start and return a task that polls one server; it stays in `_in_flight` until it ends."""
+        task = self._asked[name] = asyncio.create_task(self._poll(name))
+        task.add_done_callback(lambda _: self._asked.pop(name, None))
+        return task
 
-    def _belated(self, name: str, asked: asyncio.Task[Answer | None]) -> None:
-        if not asked.cancelled() and not self._stopped:
-            self._merge({name: asked.result()})
+    def _belated(self, name: str, task: asyncio.Task[Answer | None]) -> None:
+        """Merge the reply of a server that responded after `poll` had stopped waiting."""
+        if not task.cancelled() and not self._stopped:
+            self._merge({name: task.result()})
 
-    def _merge(self, answers: dict[str, Answer | None]) -> None:
-        """What servers said of streams goes to whoever reads it."""
-        said = {name: answer for name, answer in answers.items() if answer is not None}
-        if said:
-            report = self._merger.merge(said)
-            for heard in self._readers:
-                heard(report)
+    def _merge(self, replies: dict[str, Answer | None]) -> None:
+        """Merge the servers' JSZ replies and pass the report to the listeners; do nothing if all are None."""
+        received = {name: reply for name, reply in replies.items() if reply is not None}
+        if received:
+            report = self._merger.merge(received)
+            for listener in self._readers:
+                listener(report)
 
     async def _follow(self) -> None:
-        # In Python 3.11 wait_for (nats-py's requests use it) swallows a cancellation that comes
-        # together with the answer, so that stopping must also be seen here.
+        """Poll at the current interval, or sooner when woken, until stopped."""
+        # In Python 3.11, wait_for (used by nats-py's requests) swallows a cancellation that coincides with
+        # the reply, so also check the flag.
         cost = 0.0
         while not self._stopped:
-            # Many streams and consumers take their time: a fifth of it at most.
+            # Polling many streams and consumers is slow: spend at most a fifth of the time on it.
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(max(QUICK if self.watching else SLOW, 5 * cost)):
                     await self._wake.wait()
-                await asyncio.sleep(max(0.02, 2 * cost))  # several reasons to wake are one
+                await asyncio.sleep(max(0.02, 2 * cost))  # coalesce wake-ups
             self._looking = True
             self._wake.clear()
             began = time.monotonic()
-            with contextlib.suppress(NatslabError, nats.errors.Error):  # again with the next poll
+            with contextlib.suppress(NatslabError, nats.errors.Error):  # retried at the next poll
                 await self._listen()
             await self.poll()
             self._looking = False
             cost = min(PATIENCE, time.monotonic() - began)
 
     async def _woken(self, _: Msg) -> None:
+        """Request a poll soon; the message is ignored."""
         self._wake.set()
 
     async def _poll(self, server: str) -> Answer | None:
-        """Ask one server; gives back what it says of streams."""
+        """Request one server's reports, append what changed, and return its JSZ reply; None without one.
+
+        If the server is down, its external clients are reported as closed.
+        """
         state = self._fleet.servers[server].state
         if state in ("down", "starting"):
             self.heard.pop(server, None)
@@ -324,31 +333,31 @@ class Monitor:
         if state == "frozen":
             return None
         details: list[dict[str, Any]] = []
-        whats, requested = self._between.due(server), self._tape.now()
+        kinds, requested = self._between.due(server), self._tape.now()
         connz, varz, accountz, jsz, *links = await asyncio.gather(
             self._ask(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
             self._ask(server, "varz"),
             self._ask(server, "accountz", account=LEARNER),
             self._ask(server, "jsz", accounts=True, streams=True, consumer=True, config=True),
-            *(self._ask(server, what, **_OPTIONS.get(what, {})) for what in whats),
+            *(self._ask(server, kind, **_OPTIONS.get(kind, {})) for kind in kinds),
         )
-        for what, said in zip(whats, links, strict=True):
-            if said is not None:
-                self._between.heard(server, what, said, watched=self.watching > 0)
+        for kind, reply in zip(kinds, links, strict=True):
+            if reply is not None:
+                self._between.heard(server, kind, reply, watched=self.watching > 0)
         # A leafnode's connection binds the account like a client's; it is a server.
         clients = [
-            one
-            for one in (connz or {}).get("connections") or []
-            # Who has not logged in yet has no account.
-            if one.get("kind") != "Leafnode" and one.get("account", SYS) not in (SYS, LAB)
+            conn
+            for conn in (connz or {}).get("connections") or []
+            # A client that has not logged in yet has no account.
+            if conn.get("kind") != "Leafnode" and conn.get("account", SYS) not in (SYS, LAB)
         ]
         if varz is not None:
             self.heard[server] = Heard(time.monotonic(), varz, clients)
             self.load.heard({server: varz})
-            told = {key: varz[key] for key in _VARZ if key in varz}
+            summary = {key: varz[key] for key in _VARZ if key in varz}
             if name := str((varz.get("cluster") or {}).get("name", "")):
-                told["cluster"] = {"name": name}
-            self._snap(server, "varz", told)
+                summary["cluster"] = {"name": name}
+            self._snap(server, "varz", summary)
         if accountz is not None:
             self._accounts(server, accountz.get("account_detail") or {})
         if jsz is not None:
@@ -360,27 +369,30 @@ class Monitor:
                 await self._slow_consumers(server, int(varz.get("slow_consumers", 0)), before)
         if jsz is None:
             return None
-        if server == next((one for one in self._fleet.topology.home if self._is_up(one)), None):
-            seen = [one["account"] for heard in self.heard.values() for one in heard.connections]
+        if server == next((name for name in self._fleet.topology.home if self._is_up(name)), None):
+            seen = [conn["account"] for report in self.heard.values() for conn in report.connections]
             await self._sharing(server, seen)
-        # One that has just started does not know yet that it is in a cluster (measured).
+        # A server that has just started does not know yet that it is in a cluster (measured).
         clustered = bool(self._fleet.topology.cluster_of(server)) or "meta_cluster" in jsz
         return Answer(details, clustered, requested)
 
     async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
+        """Return a server's monitoring report of this kind (e.g. "varz"), or None on an error or timeout."""
         try:
             return await asyncio.wait_for(self._fleet.ask(server, what, **body), PATIENCE)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None  # going down, frozen, or without JetStream
 
-    def _snap(self, server: str, what: str, data: dict[str, Any]) -> None:
-        if self._told.get((server, what)) != data:
-            self._told[(server, what)] = data
-            self._tape.append(Snap(t=self._tape.now(), source="monitor", place=server, what=what, data=data))
+    def _snap(self, server: str, kind: str, data: dict[str, Any]) -> None:
+        """Append a Snap, unless `data` equals the last one of this kind for this server."""
+        if self._told.get((server, kind)) != data:
+            self._told[(server, kind)] = data
+            self._tape.append(Snap(t=self._tape.now(), source="monitor", place=server, what=kind, data=data))
 
     # --- streams and mappings ---------------------------------------------------------------
 
     def _accounts(self, server: str, detail: dict[str, Any]) -> None:
+        """Record the learner's subject mappings; on a change, notify `rerouting` and append a Snap."""
         mappings: dict[str, Any] = detail.get("mappings") or {}
         data = {"account_name": LEARNER, "mappings": mappings}
         if self._told.get((server, "accountz")) != data:
@@ -393,13 +405,17 @@ class Monitor:
         self._learn()
 
     def _is_up(self, server: str) -> bool:
+        """Return whether the named server exists and is up (not in lame duck mode)."""
         return server in self._fleet.servers and self._fleet.servers[server].state == "up"
 
     async def _sharing(self, server: str, seen: list[str]) -> None:
-        """`seen`: accounts with clients; so those of a person's own configuration or JWTs are found."""
+        """Request exports and imports; on a change, notify `rerouting` and append a Snap "accounts".
+
+        `seen` lists accounts that have clients, which reveals those from a user's own configuration or JWTs.
+        """
         names = [*self._fleet.accounts.tenants, *self._shared, *seen]
         shared = await sharing(names, lambda name: self._ask(server, "accountz", account=name))
-        # Where the answer about an account of the lab is missing, the server is going or too busy.
+        # If the reply for a lab account is missing, the server is shutting down or too busy.
         if shared != self._shared and all(
             name in shared for name in self._shared.keys() & self._fleet.accounts.tenants
         ):
@@ -411,13 +427,16 @@ class Monitor:
             self._learn()
 
     def _jetstream(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
-        every = [
+        """Record a server's streams from JSZ, append a Snap "jsz" if changed, and return the learner's,
+        sorted.
+        """
+        all_streams = [
             (account.get("name"), stream)
             for account in jsz.get("account_details") or []
             for stream in account.get("stream_detail") or []
         ]
-        self._names[server] = frozenset(str(stream.get("name", "")) for _, stream in every)
-        details = [stream for account, stream in every if account == LEARNER]
+        self._names[server] = frozenset(str(stream.get("name", "")) for _, stream in all_streams)
+        details = [stream for account, stream in all_streams if account == LEARNER]
         self._details[server] = len(details)
         details.sort(key=lambda stream: str(stream.get("name", "")))
         streams = [
@@ -431,111 +450,122 @@ class Monitor:
         ]
         self._snap(server, "jsz", {"streams": streams})
         self._streams[server] = {
-            subject for _, stream in every for subject in (stream.get("config") or {}).get("subjects") or []
+            subject
+            for _, stream in all_streams
+            for subject in (stream.get("config") or {}).get("subjects") or []
         }
         self._learn()
         return details
 
     def _learn(self) -> None:
-        """What a stream stores, directly or after a mapping or an import, must not carry a trace header."""
+        """Recompute the subjects that streams store, directly or through a mapping or import.
+
+        Messages on those must not carry a trace header.
+        """
         stored = set(self._fresh).union(*self._streams.values())
         for account in self._shared.values():
             for kind, _, exported, local in account["imports"]:
-                sent, came = (exported, local) if kind == "stream" else (local, exported)
-                if any(overlaps(came, subject) for subject in stored):
+                sent, received = (exported, local) if kind == "stream" else (local, exported)
+                if any(overlaps(received, subject) for subject in stored):
                     stored.add(sent)
-        led = {
+        mapped = {
             source
             for mappings in self._mappings.values()
             for source, targets in mappings.items()
             if any(overlaps(_TEMPLATE.sub("*", target), subject) for target in targets for subject in stored)
         }
-        kept = tuple(sorted(stored | led))
-        if kept != self._kept:
-            self._kept, self._verdicts = kept, {}
+        patterns = tuple(sorted(stored | mapped))
+        if patterns != self._kept:
+            self._kept, self._verdicts = patterns, {}
 
     def _captured(self, subjects: list[str]) -> None:
-        """A client has made a stream for these: known from now on, on any thread."""
+        """Exclude a newly created stream's subjects from tracing. Callable on any thread."""
         self._fresh |= frozenset(subjects)
         self._learn()
 
     def _traceable(self, subject: str) -> bool:
-        verdicts = self._verdicts
-        verdict = verdicts.get(subject)
-        if verdict is None:
-            verdict = not subject.startswith("$") and not any(matches(p, subject) for p in self._kept)
-            if len(verdicts) < 10_000:
-                verdicts[subject] = verdict
-        return verdict
+        """Return whether a subject may be traced: no "$" prefix, and no stream stores it (cached)."""
+        cache = self._verdicts
+        traceable = cache.get(subject)
+        if traceable is None:
+            traceable = not subject.startswith("$") and not any(matches(p, subject) for p in self._kept)
+            if len(cache) < 10_000:
+                cache[subject] = traceable
+        return traceable
 
     # --- connections ------------------------------------------------------------------------
 
-    async def _connections(self, server: str, found: list[dict[str, Any]]) -> None:
-        # Our own clients may have come or gone since; what they told is on the tape first.
+    async def _connections(self, server: str, connections: list[dict[str, Any]]) -> None:
+        """Append a server's Snap "connz" if it changed, and Conn and Sub events for its external clients."""
+        # The lab's own clients may have come or gone since; put their reports on the tape first.
         self._hub.flush()
-        there: set[_Cid] = set()
-        rows, left, out = [], MOST, 0
-        for one in sorted(found, key=lambda one: int(one["cid"])):
-            cid, name = int(one["cid"]), str(one.get("name") or one.get("mqtt_client", ""))
-            # The server lists them in no order; a snap is to differ only when something did.
-            subs = sorted(one.get("subscriptions_list_detail") or [], key=lambda sub: _sid(sub.get("sid", 0)))
+        present: set[_Cid] = set()
+        rows, remaining, omitted = [], MOST, 0
+        for conn in sorted(connections, key=lambda conn: int(conn["cid"])):
+            cid, name = int(conn["cid"]), str(conn.get("name") or conn.get("mqtt_client", ""))
+            # The server's order varies; sort so that a Snap differs only after a real change.
+            subs = sorted(
+                conn.get("subscriptions_list_detail") or [], key=lambda sub: _sid(sub.get("sid", 0))
+            )
             if not self._hub.is_own(server, cid):
-                there.add((server, cid))
-                self._stranger(server, cid, name, one, subs)
-            kept = [{key: sub[key] for key in _SUB if key in sub} for sub in subs[: max(left, 0)]]
-            left -= len(kept)
-            out += len(subs) - len(kept)
+                present.add((server, cid))
+                self._stranger(server, cid, name, conn, subs)
+            kept = [{key: sub[key] for key in _SUB if key in sub} for sub in subs[: max(remaining, 0)]]
+            remaining -= len(kept)
+            omitted += len(subs) - len(kept)
             rows.append(
-                {key: one[key] for key in _CONN if key in one}
-                | ({"account": one["account"]} if one["account"] != LEARNER else {})
+                {key: conn[key] for key in _CONN if key in conn}
+                | ({"account": conn["account"]} if conn["account"] != LEARNER else {})
                 | {"client": self._hub.name_of(server, cid, name), "subscriptions": kept}
             )
-        self._snap(server, "connz", {"connections": rows} | ({"left_out": out} if out else {}))
-        gone = [key for key in self._strangers if key[0] == server and key not in there]
+        self._snap(server, "connz", {"connections": rows} | ({"left_out": omitted} if omitted else {}))
+        gone = [key for key in self._strangers if key[0] == server and key not in present]
         reasons = await self._reasons(server) if gone else {}
         for key in gone:
             self._gone(key, reasons.get(key[1], ""), "observed")
         for cid in self._hub.strangers(server):
-            if (server, cid) not in there:
-                self._hub.forget(server, cid)  # a trace named it, and it was gone before we looked
+            if (server, cid) not in present:
+                self._hub.forget(server, cid)  # a trace named it, but it closed before this poll
 
     def _stranger(
-        self, server: str, cid: int, name: str, one: dict[str, Any], subs: list[dict[str, Any]]
+        self, server: str, cid: int, name: str, conn: dict[str, Any], subs: list[dict[str, Any]]
     ) -> None:
+        """Track an external client: append a Conn if it is new, and a Sub for each subscription change."""
         key = (server, cid)
         label = self._hub.name_of(server, cid, name)
-        known = self._strangers.get(key)
-        if known is not None and known.label != label:
-            self._gone(key, "", "inferred")  # the server started again and counts from one
+        client = self._strangers.get(key)
+        if client is not None and client.label != label:
+            self._gone(key, "", "inferred")  # the server restarted and reuses connection ids
             label = self._hub.name_of(server, cid, name)
-            known = None
-        if known is None:
-            known = self._strangers[key] = _Stranger(label, str(one["account"]))
+            client = None
+        if client is None:
+            client = self._strangers[key] = _Stranger(label, str(conn["account"]))
             self._tape.append(
                 Conn(
-                    t=self._since(one.get("start")),
+                    t=self._since(conn.get("start")),
                     source="monitor",
                     place=server,
                     client=label,
                     cid=cid,
-                    account=known.account,
+                    account=client.account,
                 )
             )
-        now: dict[int, tuple[str, str, int]] = {
+        current: dict[int, tuple[str, str, int]] = {
             _sid(sub.get("sid", 0)): (str(sub["subject"]), str(sub.get("qgroup", "")), int(sub.get("max", 0)))
             for sub in subs
         }
-        for sid in sorted(known.subs.keys() | now.keys()):
-            was, is_ = known.subs.get(sid), now.get(sid)
-            if was == is_:
+        for sid in sorted(client.subs.keys() | current.keys()):
+            old, new = client.subs.get(sid), current.get(sid)
+            if old == new:
                 continue
-            if is_ is None or (was is not None and was[:2] != is_[:2]):
-                self._sub(server, label, sid, was or ("", "", 0), closed=True)
-            if is_ is not None:
-                self._sub(server, label, sid, is_, closed=False)
-        known.subs = now
+            if new is None or (old is not None and old[:2] != new[:2]):
+                self._sub(server, label, sid, old or ("", "", 0), closed=True)
+            if new is not None:
+                self._sub(server, label, sid, new, closed=False)
+        client.subs = current
 
     def _sub(self, server: str, label: str, sid: int, sub: tuple[str, str, int], *, closed: bool) -> None:
+        """Append an open or closed Sub event; `sub` is (subject, queue, limit)."""
         subject, queue, limit = sub
         self._tape.append(
             Sub(
@@ -552,11 +582,13 @@ class Monitor:
         )
 
     def _lost(self, server: str, why: str) -> None:
+        """Forget all external clients of a server, and append an inferred closed Conn for each."""
         for key in [key for key in self._strangers if key[0] == server]:
             self._gone(key, why, "inferred")
 
     def _gone(self, key: _Cid, why: str, how: How) -> None:
-        stranger = self._strangers.pop(key)
+        """Forget an external client, and append its closed Conn event."""
+        client = self._strangers.pop(key)
         self._hub.forget(*key)
         self._tape.append(
             Conn(
@@ -564,50 +596,54 @@ class Monitor:
                 source="monitor",
                 place=key[0],
                 how=how,
-                client=stranger.label,
+                client=client.label,
                 cid=key[1],
-                account=stranger.account,
+                account=client.account,
                 state="closed",
                 why=why,
             )
         )
 
     async def _reasons(self, server: str) -> dict[int, str]:
-        """Why connections ended, by connection id, in the server's words."""
-        return {int(one["cid"]): str(one.get("reason", "")) for one in await self._closed(server)}
+        """Request a server's closed connections, and return {cid: close reason}."""
+        return {int(conn["cid"]): str(conn.get("reason", "")) for conn in await self._closed(server)}
 
     async def _closed(self, server: str) -> list[dict[str, Any]]:
+        """Request and return a server's closed connections (CONNZ rows); empty if it does not reply."""
         # The filter by account knows open connections only (measured).
         closed = await self._ask(server, "connz", state=1, auth=True, limit=10_000)
         return (closed or {}).get("connections") or []
 
     async def _slow_consumers(self, server: str, count: int, before: list[dict[str, Any]]) -> None:
-        """Tell whom the server has cut off; `before` are its connections at the poll before."""
-        # The counter only says when to look: it may rise twice for one, and before the list has it.
+        """Append a Snap "slow" for each new slow consumer, if the server's `count` changed recently.
+
+        `before` holds the connections of the previous poll, for their labels.
+        """
+        # The counter is only a trigger: it may rise twice for one client, and before the list includes it.
         last = self._slow.get(server, (0, 0))
         self._slow[server] = last[1], count
         if last == (count, count):
             return
         labels = {row["cid"]: row["client"] for row in (*before, *self._told[server, "connz"]["connections"])}
-        told = self._cut.setdefault(server, set())
-        for one in await self._closed(server):
-            cid, stop = int(one["cid"]), str(one.get("stop"))
-            slow = str(one.get("reason")).startswith("Slow Consumer")
-            if slow and one.get("account") not in (SYS, LAB) and (cid, stop) not in told:
-                told.add((cid, stop))
-                row = {key: one[key] for key in (*_CONN, "reason") if key in one}
+        emitted = self._cut.setdefault(server, set())
+        for conn in await self._closed(server):
+            cid, stop = int(conn["cid"]), str(conn.get("stop"))
+            slow = str(conn.get("reason")).startswith("Slow Consumer")
+            if slow and conn.get("account") not in (SYS, LAB) and (cid, stop) not in emitted:
+                emitted.add((cid, stop))
+                row = {key: conn[key] for key in (*_CONN, "reason") if key in conn}
                 data = {"connections": [row | ({"client": labels[cid]} if cid in labels else {})]}
                 self._tape.append(
                     Snap(t=self._since(stop), source="monitor", place=server, what="slow", data=data)
                 )
 
-    def _since(self, start: object) -> float:
-        """The server's stamp of a connection's beginning or end in tape seconds; now if it has none."""
-        at, now = unix_time(start), self._tape.now()
+    def _since(self, timestamp: object) -> float:
+        """Convert a server timestamp to tape seconds, clamped between 0 and now; now if it is missing."""
+        at, now = unix_time(timestamp), self._tape.now()
         return min(max(0.0, at - self._tape.started), now) if at else now
 
 
 def _sid(sid: object) -> int:
-    """A subscription's number; other clients than nats-py may use words."""
+    """Return a subscription id as an int; a non-numeric one, as some clients use, becomes its CRC-32."""
     text = str(sid)
     return int(text) if text.isdecimal() else zlib.crc32(text.encode())

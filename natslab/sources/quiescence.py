@@ -1,4 +1,4 @@
-"""Waiting until the tape says of JetStream what the servers report."""
+"""Wait until the tape has caught up with the servers' JetStream state."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from natslab.sources.advisories import Advisories
 from natslab.sources.monitor import Monitor
 from natslab.sources.streams import Streams
 
-STEP = 0.02  # seconds between two looks; a consumer's state file lags up to 0.1
+STEP = 0.02  # seconds; a consumer's state file lags by up to 0.1
 
 
 async def settled(
@@ -25,9 +25,10 @@ async def settled(
     advisories: Advisories,
     timeout: float,
 ) -> bool:
-    """Wait at most `timeout` seconds until the counters of every stream and consumer are those of the tape.
+    """Poll and flush the sources until the tape matches every stream's and consumer's counters.
 
-    What clients reported must be on the tape already. Returns whether they are.
+    Returns True once it does, and False after `timeout` seconds or if no server responds. The clients'
+    reports must already be on the tape.
     """
     end = time.monotonic() + timeout
     while True:
@@ -35,17 +36,17 @@ async def settled(
             return False
         try:
             async with asyncio.timeout(max(STEP, end - time.monotonic())):
-                await advisories.heard()  # what was announced so far
+                await advisories.heard()  # receive the advisories sent so far
                 if not monitor.streaming:
                     return True
                 advisories.flush()
                 acks.flush()
-                answered = await monitor.poll()
+                replied = await monitor.poll()
         except (NatslabError, nats.errors.Error, TimeoutError, OSError):
             return False
         acks.look()
         streams.catch_up(patience=0.0)
-        if answered and streams.settled() and acks.settled():
+        if replied and streams.settled() and acks.settled():
             return True
         if time.monotonic() >= end:
             return False

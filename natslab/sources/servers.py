@@ -1,4 +1,4 @@
-"""Servers that start, go down, freeze: as the lab's own process control sees it."""
+"""Event source for server state changes (up, down, frozen), as the lab's process control sees them."""
 
 from __future__ import annotations
 
@@ -13,26 +13,27 @@ from natslab.tape.tape import Tape
 
 
 class Servers:
-    """Puts each server's state on the tape, at the start and whenever it changes."""
+    """Event source that appends a Server event for each server at the start and on every state change."""
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
         self._tape = tape
         self._stop: Callable[[], None] | None = None
 
     async def start(self) -> None:
-        """Begin, with the state of every server as it is now."""
+        """Append the current state of every server, then listen for changes."""
         for server in self._fleet.servers.values():
             self._heard(Change(server.name, server.state, server.version, "", time.time()))
         self._stop = self._fleet.listen(self._heard)
 
     async def stop(self) -> None:
-        """End."""
+        """Stop listening for state changes."""
         if self._stop is not None:
             self._stop()
             self._stop = None
 
     def _heard(self, change: Change) -> None:
+        """Append a Server event for a state change."""
         self._tape.append(
             Server(
                 t=change.at - self._tape.started,

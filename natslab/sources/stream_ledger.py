@@ -1,8 +1,8 @@
-"""What is in one stream, as far as it is known, and why what is not any more has gone.
+"""Track which messages one stream holds, and work out why each removed message was removed.
 
-Fed with what came in, in order, and with the server's counters; gives back what went, with the reason.
-Where a limit alone decides (max_msgs, max_bytes, max_msgs_per_subject, discard old) and every message of
-the stream is known singly, it says so at once, before the counters do.
+The ledger is fed the stored messages, in order, and the server's counters, and returns removals with their
+reasons. If a limit alone decides (max_msgs, max_bytes, max_msgs_per_subject, discard old) and every message
+is tracked individually, it returns the removal at once, before the counters show it.
 """
 
 from __future__ import annotations
@@ -16,25 +16,25 @@ from typing import Any, NamedTuple
 from natslab.tape.event import How
 from natslab.tape.subject import matches
 
-KNOWN = 5_000  # messages that are known singly; of older ones the number only
-# Reasons that a request or an ack, which is still on its way, may correct.
+KNOWN = 5_000  # messages tracked individually; older ones are only counted
+# Reasons that a request or ack still in transit may correct.
 _UNTOLD = ("deleted", "acked", "terminated", "no interest", "consumer deleted", "")
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
-RECENT = 2.0  # seconds in which a request explains what went
+RECENT = 2.0  # seconds in which a request can explain a removal
 
 
 class Known(NamedTuple):
-    """What must be known of a message to say later why it went."""
+    """What the ledger keeps of a message in order to explain its removal later."""
 
     subject: str
     at: float  # unix seconds
     length: int = 0  # bytes on disk; 0: not known
-    ttl: float = 0.0  # seconds; 0: none of its own
-    marker: bool = False  # it says that another one went
+    ttl: float = 0.0  # per-message TTL in seconds; 0: none
+    marker: bool = False  # it is a delete marker
 
 
 class Gone(NamedTuple):
-    """Messages `seq` ... `last` went, `number` of them; seq 0: not known which."""
+    """The removal of `number` messages from `seq` to `last`, and its reason; `seq` 0: unknown which."""
 
     seq: int
     last: int
@@ -44,58 +44,58 @@ class Gone(NamedTuple):
 
 
 class Done(NamedTuple):
-    """That consumers are done with a message."""
+    """Which consumers have acked or terminated a message, and when and how the last one did."""
 
-    at: float = 0.0  # unix seconds of the last answer
-    why: str = "acked"  # or terminated: that answer
-    by: frozenset[str] = frozenset()  # whose answers were seen
+    at: float = 0.0  # unix seconds of the last ack or term
+    why: str = "acked"  # or "terminated"
+    by: frozenset[str] = frozenset()  # consumers whose acks were seen
 
 
 @dataclass(slots=True)
 class Purge:
-    """A purge that somebody asked for; 0 and "" say nothing."""
+    """An observed purge request; an empty `subject` or a `below` of 0 means no such restriction."""
 
     at: float  # unix seconds
     subject: str
     below: int
-    left: int  # messages that it took and that were not told
-    vague: bool = False  # what was asked for is not known
+    left: int  # purged messages not yet attributed to it
+    vague: bool = False  # the request's body is unknown
 
 
 class StreamLedger:
-    """One stream.
+    """The messages that one stream holds, and the evidence for why messages are removed.
 
     Parameters
     ----------
-    config: the stream's configuration in the server's words.
-    blind: nothing tells of single messages that are taken out; only the counters do.
+    config: the stream's configuration, as the server's JSON.
+    counters_only: individual removals cannot be observed; only the counters show them.
     """
 
     def __init__(self, config: dict[str, Any], *, blind: bool = False) -> None:
         self.config = config
         self.blind = blind
         self.known: dict[int, Known] = {}
-        self.messages = 0  # known or not
-        self.first = 0  # lowest sequence that may be there
-        self.last = 0  # highest sequence that came
-        self.bytes = 0  # of the known ones
-        self.acked: dict[int, Done] = {}  # what a consumer was done with, where that takes it out
+        self.messages = 0  # tracked or only counted
+        self.first = 0  # lowest sequence that may still exist
+        self.last = 0  # highest sequence stored
+        self.bytes = 0  # of the tracked messages
+        self.acked: dict[int, Done] = {}  # only with workqueue or interest retention
         self.rollup: tuple[int, str] = (0, "")  # the newest one: its sequence, its subject ("": all)
         self._subjects: dict[str, deque[int]] = {}
         self._deleted: dict[int, float] = {}
-        self._unnamed: deque[float] = deque(maxlen=100)  # deletions of which it is not known what went
+        self._unnamed: deque[float] = deque(maxlen=100)  # times of deletions with an unknown sequence
         self._purges: deque[Purge] = deque(maxlen=20)
-        self._unread: dict[int, float] = {}  # the same of what was never read
-        self._puzzling = 0  # missing in the last report, and not told
-        self._puzzled = 0.0  # since when it is so many
+        self._unread: dict[int, float] = {}  # removed before they were read: seq -> when noticed
+        self._puzzling = 0  # messages missing in the last report, without explanation
+        self._puzzled = 0.0  # when that count last changed
         self._left: dict[str, float] = {}  # consumers that were deleted: name -> when, unix seconds
         self._lowered: dict[str, float] = {}  # limits that were lowered: name -> when that was noticed
-        self._erased: dict[int, float] = {}  # taken out, the reason may still be told: seq -> when noticed
+        self._erased: dict[int, float] = {}  # removed, reason still pending: seq -> when noticed
 
-    # --- what is told ------------------------------------------------------------------------
+    # --- evidence ----------------------------------------------------------------------------
 
     def deleted(self, seq: int) -> None:
-        """Somebody deleted that message; 0: it is not known which."""
+        """Record a request to delete message `seq` (0 if unknown), as evidence for a later removal."""
         if not seq:
             self._unnamed.append(time.time())
             return
@@ -104,11 +104,11 @@ class StreamLedger:
             del self._deleted[next(iter(self._deleted))]
 
     def purged(self, purge: Purge) -> None:
-        """Somebody purged."""
+        """Record a purge request, as evidence for later removals."""
         self._purges.append(purge)
 
     def configure(self, config: dict[str, Any]) -> None:
-        """The stream's configuration is that now."""
+        """Replace the stream's configuration, and note the time of any limit that was lowered."""
         for name in _LIMITS:
             old, new = int(self.config.get(name) or 0), int(config.get(name) or 0)
             if new > 0 and (old <= 0 or new < old):
@@ -116,46 +116,52 @@ class StreamLedger:
         self.config = config
 
     def deserted(self, consumer: str, at: float) -> None:
-        """That consumer was deleted, at that unix time."""
-        if at - self._left.get(consumer, 0.0) > RECENT:  # else it is told a second time
+        """Record that a consumer was deleted at unix time `at`, as evidence for later removals."""
+        if at - self._left.get(consumer, 0.0) > RECENT:  # otherwise it is a duplicate notice
             self._left[consumer] = at
         while len(self._left) > 100:
             del self._left[next(iter(self._left))]
 
     def done(self, seq: int, consumer: str, at: float, *, term: bool = False, below: bool = False) -> None:
-        """A consumer acked or terminated that message, at that unix time; `below`: and all before it."""
+        """Record an ack or term of `seq` at unix time `at`; with `below`, also of all earlier messages.
+
+        Does nothing unless the stream has workqueue or interest retention.
+        """
         if self.config.get("retention") in ("workqueue", "interest"):
-            for one in [*(one for one in self.known if below and one < seq), seq]:
-                by = self.acked.get(one, Done()).by | {consumer}
-                self.acked[one] = Done(at, "terminated" if term else "acked", by)
+            for n in [*(n for n in self.known if below and n < seq), seq]:
+                by = self.acked.get(n, Done()).by | {consumer}
+                self.acked[n] = Done(at, "terminated" if term else "acked", by)
             while len(self.acked) > KNOWN:
                 del self.acked[next(iter(self.acked))]
 
-    # --- what came and went ------------------------------------------------------------------
+    # --- additions and removals --------------------------------------------------------------
 
-    def stored(self, seq: int, known: Known) -> list[Gone]:
-        """That message came; what went for it, by a limit."""
+    def stored(self, seq: int, info: Known) -> list[Gone]:
+        """Track a newly stored message, and return the removals that it causes through the stream's limits.
+
+        Returns [] if `seq` is already tracked.
+        """
         if seq in self.known:
             return []
         self.first = self.first or seq
         self.last = max(self.last, seq)
         self.messages += 1
-        self.known[seq] = known
-        self.bytes += known.length
-        self._subjects.setdefault(known.subject, deque()).append(seq)
-        out = self._limits(known)
+        self.known[seq] = info
+        self.bytes += info.length
+        self._subjects.setdefault(info.subject, deque()).append(seq)
+        removals = self._limits(info)
         if len(self.known) > KNOWN:
             self._forget(next(iter(self.known)))
-        return out
+        return removals
 
     def counted(self, last: int, count: int) -> None:
-        """So many came, up to `last`, of which no more is known."""
+        """Count `count` new messages ending at sequence `last`, without tracking them individually."""
         self.first = self.first or last - count + 1
         self.last = max(self.last, last)
         self.messages += count
 
     def missed(self, last: int) -> None:
-        """What came up to `last` had gone, or was not kept, before it was read; `settle` says why."""
+        """Record that new sequences up to `last` were gone before they were read; `settle` reports them."""
         first = max(self.last + 1, last - KNOWN)
         if last >= first:
             now = time.time()
@@ -163,107 +169,114 @@ class StreamLedger:
             self.first, self.last = self.first or first, last
 
     def erased(self, seq: int) -> None:
-        """The message was taken out; `settle` says why, when it is known or was waited for."""
+        """Record that message `seq` was removed, if the stream held it; `settle` reports it with a reason."""
         if seq in self.known or (len(self.known) < self.messages and self.first <= seq):
             self._erased.setdefault(seq, time.time())
 
-    def settle(self, patience: float = 0.0) -> list[Gone]:
-        """Why what was taken out is gone. One without a told reason waits `patience` seconds for it."""
-        out = []
+    def settle(self, grace: float = 0.0) -> list[Gone]:
+        """Remove the erased and missed messages from the ledger, and return them as merged removals.
+
+        One with only a tentative reason is held back for up to `grace` seconds.
+        """
+        removals = []
         now = time.time()
         for seq, at in tuple(self._erased.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why in _UNTOLD and now - at < patience:
+            if how == "inferred" and why in _UNTOLD and now - at < grace:
                 continue
             del self._erased[seq]
             self._take(seq, why)
-            out.append(Gone(seq, seq, 1, why, how))
+            removals.append(Gone(seq, seq, 1, why, how))
         for seq, at in tuple(self._unread.items()):
             why, how = self._reason(seq)
             if how == "inferred" and why == "deleted":
-                if now - at < patience:
+                if now - at < grace:
                     continue
                 if 0 < _seconds(self.config.get("max_age")) <= RECENT and self._evident(seq) is None:
                     why = "max_age"  # so short that a message can expire between two reads
             del self._unread[seq]
-            out.append(Gone(seq, seq, 1, why, how))
-        return merged(sorted(out))
+            removals.append(Gone(seq, seq, 1, why, how))
+        return merged(sorted(removals))
 
     def reconcile(
-        self, state: dict[str, Any], patience: float = 0.0, removed: Callable[[], list[range]] = list
+        self, state: dict[str, Any], grace: float = 0.0, removed: Callable[[], list[range]] = list
     ) -> list[Gone]:
-        """What went according to the server's counters, for everything up to their last_seq.
+        """Bring the ledger in line with the server's stream `state`, and return the removals that implies.
 
-        What nothing explains is told after `patience` seconds: the cause may be on its way.
-        `removed` gives sequences that are in no file any more.
+        Unexplained removals are returned only after `grace` seconds, since their cause may still arrive.
+        `removed` returns the sequence ranges of deleted block files.
         """
         last, first = int(state["last_seq"]), int(state["first_seq"])
         self.first = self.first or first
         newer = max(0, self.last - last)  # the files are read after the counters
-        untold = max(0, last - self.last)
-        out: list[Gone] = []
+        unseen = max(0, last - self.last)
+        removals: list[Gone] = []
         for seq in [seq for seq in self.known if seq < first and seq not in self._erased]:
             why, how = self._reason(seq, limits=True)
             if why in _UNTOLD and self._evident(seq) is None:
                 self._erased[seq] = time.time()
                 continue
             self._take(seq, why)
-            out.append(Gone(seq, seq, 1, why, how))
-        excess = self.messages - newer - (int(state["messages"]) - untold) - len(self._erased)
+            removals.append(Gone(seq, seq, 1, why, how))
+        excess = self.messages - newer - (int(state["messages"]) - unseen) - len(self._erased)
         if self.blind:
-            found = self._explained(excess)
-            excess, out = excess - len(found), out + found
-        # And not before the next report says so too: one may be from before the cause.
+            explained = self._explained(excess)
+            excess, removals = excess - len(explained), removals + explained
+        # Wait for the next report to confirm it: one report may predate the cause.
         before, self._puzzling = self._puzzling, excess
         if excess != before:
             self._puzzled = time.time()
-        if excess < 0 and before == excess and not newer and not untold:
-            self.messages -= excess  # more than was told: the counters are right
+        if excess < 0 and before == excess and not newer and not unseen:
+            self.messages -= excess  # more messages than were tracked: trust the counters
             self._puzzling = 0
-        excess = min(excess, before) if time.time() - self._puzzled >= patience else 0
+        excess = min(excess, before) if time.time() - self._puzzled >= grace else 0
         if excess > 0:
-            found = self._explained(excess, observed=True)
-            found += self._within(removed(), excess - len(found))
-            self._puzzling -= len(found)
-            excess, out = excess - len(found), out + found
-        out = merged(sorted(out))
+            explained = self._explained(excess, observed=True)
+            explained += self._within(removed(), excess - len(explained))
+            self._puzzling -= len(explained)
+            excess, removals = excess - len(explained), removals + explained
+        removals = merged(sorted(removals))
         if excess > 0:
             self._puzzling -= excess
             why, how = self._reason(0, limits=True)
             below = min(first, min(self.known, default=first))
             fits = below - self.first >= excess
             self.messages -= excess
-            out.append(Gone(self.first if fits else 0, below - 1 if fits else 0, excess, why, how))
+            removals.append(Gone(self.first if fits else 0, below - 1 if fits else 0, excess, why, how))
         self.first = max(self.first, first)
-        return out
+        return removals
 
-    def _explained(self, most: int, *, observed: bool = False) -> list[Gone]:
-        """At most so many known messages for whose end something speaks; `observed`: somebody's request."""
-        out: list[Gone] = []
-        for seq in list(self.known) if most > 0 else ():
-            evident = self._evident(seq) if len(out) < most and seq not in self._erased else None
-            if evident is not None and (evident[1] == "observed" or not observed):
-                self._take(seq, evident[0])
-                out.append(Gone(seq, seq, 1, *evident))
-        return out
+    def _explained(self, limit: int, *, observed: bool = False) -> list[Gone]:
+        """Remove up to `limit` tracked messages with evidence of removal, and return those removals.
 
-    def _within(self, spans: list[range], most: int) -> list[Gone]:
-        """At most so many known messages among these sequences."""
-        out = []
+        With `observed`, only an observed request counts as evidence.
+        """
+        removals: list[Gone] = []
+        for seq in list(self.known) if limit > 0 else ():
+            evidence = self._evident(seq) if len(removals) < limit and seq not in self._erased else None
+            if evidence is not None and (evidence[1] == "observed" or not observed):
+                self._take(seq, evidence[0])
+                removals.append(Gone(seq, seq, 1, *evidence))
+        return removals
+
+    def _within(self, spans: list[range], limit: int) -> list[Gone]:
+        """Remove up to `limit` tracked messages within these sequence ranges, and return those removals."""
+        removals = []
         seqs = [seq for seq in self.known if seq not in self._erased and any(seq in span for span in spans)]
-        for seq in seqs[:most]:
+        for seq in seqs[:limit]:
             why, how = self._reason(seq, limits=True)
             self._take(seq, why)
-            out.append(Gone(seq, seq, 1, why, how))
-        return out
+            removals.append(Gone(seq, seq, 1, why, how))
+        return removals
 
     def settles(self, messages: int, last: int) -> bool:
-        """Whether nothing that went is untold, by a report of so many messages up to `last`."""
+        """Return whether no removal is pending, and the ledger matches a report's count or is ahead of it."""
         return not self._erased and not self._unread and (self.last > last or self.messages == messages)
 
-    # --- how ---------------------------------------------------------------------------------
+    # --- bookkeeping and reasons -------------------------------------------------------------
 
     def _take(self, seq: int, why: str = "") -> None:
+        """Remove a message from the ledger and its count, and use up the request that explains `why`."""
         if why == "purged":
             purge = next((purge for purge in self._purges if self._purge(purge, seq)), None)
             if purge is not None:
@@ -276,150 +289,156 @@ class StreamLedger:
         self.messages -= 1
 
     def _forget(self, seq: int) -> None:
-        known = self.known.pop(seq, None)
-        if known is not None:
-            self.bytes -= known.length
-            same = self._subjects.get(known.subject)
-            if same is not None:
-                if same[0] == seq:
-                    same.popleft()
+        """Stop tracking a message individually, without changing the message count."""
+        info = self.known.pop(seq, None)
+        if info is not None:
+            self.bytes -= info.length
+            seqs = self._subjects.get(info.subject)
+            if seqs is not None:
+                if seqs[0] == seq:
+                    seqs.popleft()
                 else:
-                    same.remove(seq)
-                if not same:
-                    del self._subjects[known.subject]
+                    seqs.remove(seq)
+                if not seqs:
+                    del self._subjects[info.subject]
 
     def _limits(self, new: Known) -> list[Gone]:
+        """Remove the oldest messages that exceed a limit after `new`, and return those removals."""
         if self.config.get("discard") != "old" and self.config.get("discard_new_per_subject"):
             return []
-        out = []
+        removals = []
         # Measured: with discard new, too, a subject at its own limit replaces its oldest.
-        each = int(self.config.get("max_msgs_per_subject") or 0)
-        same = self._subjects[new.subject]
-        while 0 < each < len(same):
-            seq = same[0]
+        per_subject = int(self.config.get("max_msgs_per_subject") or 0)
+        seqs = self._subjects[new.subject]
+        while 0 < per_subject < len(seqs):
+            seq = seqs[0]
             self._erased.pop(seq, None)
             self._take(seq)
-            out.append(Gone(seq, seq, 1, self._fell("max_msgs_per_subject", new), "inferred"))
+            removals.append(Gone(seq, seq, 1, self._fell("max_msgs_per_subject", new), "inferred"))
         if self.config.get("discard") != "old":
-            return out
-        most, large = int(self.config.get("max_msgs") or 0), int(self.config.get("max_bytes") or 0)
-        while len(self.known) == self.messages > 1:  # all are known
-            if 0 < most < self.messages:
+            return removals
+        max_msgs, max_bytes = int(self.config.get("max_msgs") or 0), int(self.config.get("max_bytes") or 0)
+        while len(self.known) == self.messages > 1:  # all are tracked
+            if 0 < max_msgs < self.messages:
                 why = "max_msgs"
-            elif 0 < large < self.bytes and new.length:
+            elif 0 < max_bytes < self.bytes and new.length:
                 why = "max_bytes"
             else:
                 break
             seq = next(iter(self.known))
             self._erased.pop(seq, None)
             self._take(seq)
-            out.append(Gone(seq, seq, 1, self._fell(why, new), "inferred"))
-        return out
+            removals.append(Gone(seq, seq, 1, self._fell(why, new), "inferred"))
+        return removals
 
     def _fell(self, limit: str, new: Known) -> str:
-        """To what a message fell that is over a limit: to one that came, or to the limit's being lowered."""
+        """Return "new <limit>" if the limit was just lowered after `new` was stored, else `limit`."""
         at = self._lowered.get(limit, 0.0)
         return f"new {limit}" if new.at < at and time.time() - at < RECENT else limit
 
     def _reason(self, seq: int, limits: bool = False) -> tuple[str, How]:
-        """Why that message went; `limits`: whether it may have been a limit."""
-        evident = self._evident(seq)
-        if evident is not None:
-            return evident
+        """Return (why, "observed" or "inferred") for a removed message: its evidence, else a best guess.
+
+        `limits` allows a stream limit as the guess; `why` is "" if none fits.
+        """
+        evidence = self._evident(seq)
+        if evidence is not None:
+            return evidence
         if self.config.get("retention") == "workqueue":
             return "acked", "inferred"
         if self.config.get("retention") == "interest":
             if self._bereft(seq):
                 return "consumer deleted", "inferred"
-            # What was kept was kept for somebody.
+            # A message that was kept had an interested consumer.
             return ("no interest" if self.blind or seq not in self.known else "acked"), "inferred"
         if limits:
             if seq not in self.known and _seconds(self.config.get("max_age")):
                 return "max_age", "inferred"
-            whole = ("max_msgs", "max_bytes") if self.config.get("discard") == "old" else ()
-            for why in (*whole, "max_msgs_per_subject"):
+            stream_limits = ("max_msgs", "max_bytes") if self.config.get("discard") == "old" else ()
+            for why in (*stream_limits, "max_msgs_per_subject"):
                 if int(self.config.get(why) or 0) > 0:
                     return why, "inferred"
             return "", "inferred"
         return "deleted", "inferred"
 
     def _bereft(self, seq: int) -> bool:
-        """Whether that message may have gone with a consumer for which it was kept."""
-        known, done = self.known.get(seq), self.acked.get(seq, Done())
-        if known is None or self.config.get("retention") != "interest":
+        """Return whether an interest stream's message may have been removed with a deleted consumer."""
+        info, ack = self.known.get(seq), self.acked.get(seq, Done())
+        if info is None or self.config.get("retention") != "interest":
             return False
-        return any(at > max(known.at, done.at) and name not in done.by for name, at in self._left.items())
+        return any(at > max(info.at, ack.at) and name not in ack.by for name, at in self._left.items())
 
-    def _over(self, known: Known) -> str:
-        """The limit that was lowered just now and that takes that message out; "" when none does."""
+    def _over(self, info: Known) -> str:
+        """Return "new <limit>" if a limit that was just lowered removes this message, else ""."""
         now = time.time()
-        for name in [name for name, at in self._lowered.items() if known.at < at and now - at < RECENT]:
-            most = int(self.config.get(name) or 0)
-            each = name == "max_msgs_per_subject"
-            there = len(self._subjects.get(known.subject, ())) if each else self.messages
-            if (0 < most < there or (name == "max_bytes" and most)) and (
-                each or self.config.get("discard") == "old"
+        for name in [name for name, at in self._lowered.items() if info.at < at and now - at < RECENT]:
+            limit = int(self.config.get(name) or 0)
+            per_subject = name == "max_msgs_per_subject"
+            count = len(self._subjects.get(info.subject, ())) if per_subject else self.messages
+            if (0 < limit < count or (name == "max_bytes" and limit)) and (
+                per_subject or self.config.get("discard") == "old"
             ):
                 return f"new {name}"
         return ""
 
     def _purge(self, purge: Purge, seq: int) -> bool:
-        """Whether that purge may have taken that message."""
-        known = self.known.get(seq)
+        """Return whether a recent purge may have removed message `seq`."""
+        info = self.known.get(seq)
         return (
             purge.left > 0
             and time.time() - purge.at < RECENT
             and (not purge.below or seq < purge.below)
-            and (not purge.subject or (known is not None and matches(purge.subject, known.subject)))
-            and (known is None or known.at < purge.at)
+            and (not purge.subject or (info is not None and matches(purge.subject, info.subject)))
+            and (info is None or info.at < purge.at)
         )
 
     def _evident(self, seq: int) -> tuple[str, How] | None:
-        """Why that message went, if it went, as far as something speaks for it."""
+        """Return (why, how) if a request, ack, expiry or the like would explain removing `seq`; else None."""
         if seq in self._deleted:
             return "deleted", "observed"
-        known = self.known.get(seq)
+        info = self.known.get(seq)
         if any(self._purge(purge, seq) for purge in self._purges if not purge.vague):
             return "purged", "observed"
         if seq in self.acked:
             return "consumer deleted" if self._bereft(seq) else self.acked[seq].why, "inferred"
-        return (self._by_itself(seq, known) if known is not None else None) or self._somehow(seq)
+        return (self._by_itself(seq, info) if info is not None else None) or self._somehow(seq)
 
     def _somehow(self, seq: int) -> tuple[str, How] | None:
-        """Why that message may have gone: somebody took something out, it is not known what."""
+        """Return ("purged" or "deleted", "inferred") after a recent request of unknown scope; else None."""
         if any(self._purge(purge, seq) for purge in self._purges if purge.vague):
             return "purged", "inferred"
         if self._unnamed and time.time() - self._unnamed[0] < RECENT:
             return "deleted", "inferred"
         return None
 
-    def _by_itself(self, seq: int, known: Known) -> tuple[str, How] | None:
-        """Why a message may have gone without anybody's doing."""
+    def _by_itself(self, seq: int, info: Known) -> tuple[str, How] | None:
+        """Return (why, "inferred") if a marker, TTL, rollup, max_age or lowered limit applies; else None."""
         now = time.time()
-        if known.marker:
+        if info.marker:
             return "marker", "inferred"
-        if known.ttl and now >= known.at + known.ttl:
+        if info.ttl and now >= info.at + info.ttl:
             return "ttl", "inferred"
-        rolled, subject = self.rollup
-        if seq < rolled and subject in ("", known.subject):
+        rollup_seq, subject = self.rollup
+        if seq < rollup_seq and subject in ("", info.subject):
             return "rollup", "inferred"
         age = _seconds(self.config.get("max_age"))
-        if age and now >= known.at + age:
+        if age and now >= info.at + age:
             return "max_age", "inferred"
-        over = self._over(known)
-        return (over, "inferred") if over else None
+        reason = self._over(info)
+        return (reason, "inferred") if reason else None
 
 
-def merged(gone: Iterable[Gone]) -> list[Gone]:
-    """Neighbours that went for one reason as one."""
-    out: list[Gone] = []
-    for one in gone:
-        if out and out[-1].last + 1 == one.seq and out[-1][3:] == one[3:]:
-            out[-1] = out[-1]._replace(last=one.last, number=out[-1].number + one.number)
+def merged(removals: Iterable[Gone]) -> list[Gone]:
+    """Return the removals with adjacent sequence ranges of the same reason combined."""
+    merged: list[Gone] = []
+    for removal in removals:
+        if merged and merged[-1].last + 1 == removal.seq and merged[-1][3:] == removal[3:]:
+            merged[-1] = merged[-1]._replace(last=removal.last, number=merged[-1].number + removal.number)
         else:
-            out.append(one)
-    return out
+            merged.append(removal)
+    return merged
 
 
 def _seconds(ns: object) -> float:
+    """Convert nanoseconds to seconds; None counts as 0."""
     return int(str(ns or 0)) / 1e9

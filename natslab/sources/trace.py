@@ -1,7 +1,7 @@
-"""How the servers routed each traced message, in their own words (ADR-41, message tracing).
+"""Event source for message traces (ADR-41): how the lab's servers routed each traced message.
 
-Each server that a message visits publishes one report on the message's `_NATSLAB.<client no>.<n>`;
-an egress to another server names the `hop` under which that server's report follows.
+Each server that a message visits publishes one report on the message's `_NATSLAB.<client no>.<n>`. An egress
+to another server names the `hop` under which that server's report follows.
 """
 
 from __future__ import annotations
@@ -20,23 +20,23 @@ from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.trace_report import Journey, Names, Report
 from natslab.tape.tape import Tape
 
-DELAY = 0.01  # seconds that reports are collected before they are read
-PATIENCE = 1.0  # seconds after which a part of a trace is missing; it takes 0.2 ms in a healthy lab
-BELATED = 60.0  # seconds in which a part that was missing may still come: a wire was held, a server frozen
+DELAY = 0.01  # seconds for which reports are batched before they are decoded
+PATIENCE = 1.0  # seconds after which a report counts as missing; a healthy lab takes 0.2 ms
+BELATED = 60.0  # seconds in which a missing report may still arrive, e.g. after a link was held
 
 _decoder = msgspec.json.Decoder(Report)
 
 
 class Traces:
-    """Puts each step of each traced message on the tape, and an End when its way is complete.
+    """Event source that appends a Hop for each step of a traced message, and an End when it is complete.
 
-    Of a way of which a part is missing after 1 s, and what delayed wires add to that, the steps that are
-    known are told; the part may still come, and with it the End.
+    If a report is still missing after 1 s plus any link delay, the known steps are appended. That report, and
+    with it the End, may still follow.
     """
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._hub = registry
         self._tape = tape
         self._ears = ClusterSubscription(fleet, fleet.watcher)
         self._heard: list[Msg] = []
@@ -44,86 +44,92 @@ class Traces:
         self._ended = asyncio.Event()
 
     async def start(self) -> None:
-        """Begin. Raises ServerError when no server answers."""
+        """Subscribe to trace reports on every server. Raises ServerError if no server responds."""
         await self._ears.listen(f"{TRACE_PREFIX}>", self._hear)
 
     async def stop(self) -> None:
-        """End."""
+        """Unsubscribe from trace reports."""
         await self._ears.stop()
 
     async def settled(self, timeout: float = 1.0) -> bool:
-        """Wait until every traced publish of the last second has its End, at most `timeout` seconds.
+        """Wait up to `timeout` seconds for the traced publishes of the last second to end.
 
-        Returns whether all have.
+        Returns whether no traced publish is still awaited.
         """
         end = time.monotonic() + timeout
         while True:
             self._ended.clear()
             self._hub.flush()
             now = time.time()
-            open_ = [at for at in tuple(self._hub.awaited.values()) if 0 <= now - at < PATIENCE]
-            left = min(end - time.monotonic(), max((at + PATIENCE - now for at in open_), default=0.0))
-            if not open_ or left <= 0:
+            pending = [at for at in tuple(self._hub.awaited.values()) if 0 <= now - at < PATIENCE]
+            remaining = min(end - time.monotonic(), max((at + PATIENCE - now for at in pending), default=0.0))
+            if not pending or remaining <= 0:
                 return not self._hub.awaited
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(left):
+                async with asyncio.timeout(remaining):
                     await self._ended.wait()
 
     async def _hear(self, msg: Msg) -> None:
+        """Buffer a trace report, and schedule a flush if it is the first in the buffer."""
         if not self._heard:
-            # Later, once for all that came by then: the learner's thread may be waiting for an answer
-            # right now, and there is one interpreter for both (measured: half of a request's time).
+            # Decode later, in one batch: the learner's thread may be waiting for a reply right now, and both
+            # share the GIL (measured: half of a request's time).
             asyncio.get_running_loop().call_later(DELAY, self.flush)
         self._heard.append(msg)
 
     def flush(self) -> None:
-        """Put on the tape now what has been heard."""
-        heard, self._heard = self._heard, []
+        """Decode the buffered trace reports, and append their Hop and End events to the tape."""
+        messages, self._heard = self._heard, []
         self._hub.flush()  # the publish comes before its steps
-        for msg in heard:
+        for msg in messages:
             try:
-                said = _decoder.decode(msg.data)
+                report = _decoder.decode(msg.data)
             except (msgspec.DecodeError, UnicodeError, RecursionError):
-                continue  # anybody may publish here; a server's report has this form
+                continue  # any client can publish here, so ignore malformed messages
             message = "c/" + msg.subject.removeprefix(TRACE_PREFIX).replace(".", "/")
-            journey = self._journeys.setdefault(message, Journey())
-            journey.waiting[said.hop] = said
-            self._advance(message, journey)
+            trace = self._journeys.setdefault(message, Journey())
+            trace.waiting[report.hop] = report
+            self._advance(message, trace)
         self._give_up()
 
-    def _advance(self, message: str, journey: Journey) -> None:
+    def _advance(self, message: str, trace: Journey) -> None:
+        """Append the Hops of each waiting report whose cause is known, and finish the trace if it is
+        complete.
+        """
         names = Names(self._hub.name_of, self._fleet.names.name)
         progress = True
         while progress:
             progress = False
-            for hop in sorted(journey.waiting):
-                if hop in journey.expected or journey.torn:
-                    for step in journey.read(message, journey.waiting.pop(hop), self._tape.started, names):
+            for hop in sorted(trace.waiting):
+                if hop in trace.expected or trace.torn:
+                    for step in trace.read(message, trace.waiting.pop(hop), self._tape.started, names):
                         self._tape.append(step)
                     progress = True
-        if journey.complete:
+        if trace.complete:
             del self._journeys[message]
-            self._end(message, journey)
+            self._end(message, trace)
 
-    def _end(self, message: str, journey: Journey) -> None:
-        if (end := journey.end(message, self._tape.started)) is not None:
+    def _end(self, message: str, trace: Journey) -> None:
+        """Append a trace's End if its outcome is known, stop awaiting the message, and wake any waiter."""
+        if (end := trace.end(message, self._tape.started)) is not None:
             self._tape.append(end)
         self._hub.awaited.pop(message, None)
         self._ended.set()
 
     @property
     def _patience(self) -> float:
+        """Seconds to wait for a missing report: TIMEOUT plus twice the longest link delay."""
         return PATIENCE + 2 * max((link.delay for link in self._fleet.links.values()), default=0.0)
 
     def _give_up(self) -> None:
-        """Put on the tape what is known of ways that will not be complete soon."""
+        """Append the known steps of traces that have timed out, and forget those older than LATE_TIMEOUT."""
         now = time.monotonic()
-        late = now - self._patience
-        for message, journey in tuple(self._journeys.items()):
-            if journey.began > late:
+        cutoff = now - self._patience
+        for message, trace in tuple(self._journeys.items()):
+            if trace.began > cutoff:
                 break
-            if not journey.torn:
-                journey.torn = True
-                self._advance(message, journey)
-            if journey.began < now - BELATED:
+            if not trace.torn:
+                trace.torn = True
+                self._advance(message, trace)
+            if trace.began < now - BELATED:
                 self._journeys.pop(message, None)

@@ -1,4 +1,4 @@
-"""A server's report of a traced message (ADR-41), and the events that the reports of one message make."""
+"""Decode servers' trace reports (ADR-41), and turn those of one message into Hop and End events."""
 
 from __future__ import annotations
 
@@ -24,6 +24,8 @@ _STEPS: dict[str, Literal["in", "map", "export", "import", "store", "egress"]] =
 
 
 class _Step(msgspec.Struct, rename={"came_from": "from"}):
+    """One event in a trace report, with the server's field names."""
+
     type: str
     ts: datetime
     kind: int = 0
@@ -43,15 +45,19 @@ class _Step(msgspec.Struct, rename={"came_from": "from"}):
 
 
 class _Server(msgspec.Struct):
+    """The server that sent a trace report."""
+
     name: str
 
 
 class _Request(msgspec.Struct):
+    """The headers of the traced message."""
+
     header: dict[str, list[str]] = {}
 
 
 class Report(msgspec.Struct):
-    """What one server did with the message."""
+    """One server's trace report: what it did with a message, and to how many servers it forwarded it."""
 
     server: _Server
     request: _Request
@@ -60,26 +66,26 @@ class Report(msgspec.Struct):
 
     @property
     def hop(self) -> str:
-        """Which part of the message's way this is; empty where it was published."""
+        """The Nats-Trace-Hop id of this part of the path; "" on the server where it was published."""
         return next(iter(self.request.header.get("Nats-Trace-Hop", ())), "")
 
 
 class Names(NamedTuple):
-    """What the tape calls those that a report names."""
+    """Functions that map the clients and accounts in a trace report to their names on the tape."""
 
     client: Callable[[str, int, str], str]  # server, cid, connection name -> label
     account: Callable[[str], str]
 
 
 class Journey:
-    """What is known of one message's way so far."""
+    """The state of one message's trace, built up from the reports of the servers that it visited."""
 
     def __init__(self) -> None:
         self.began = time.monotonic()
         self.waiting: dict[str, Report] = {}  # parts whose cause was not seen yet, by hop
         self.expected = {""}  # hops announced, the root included, and not seen
         self.told: set[str] = set()  # hops seen
-        self.torn = False  # a part is missing: what comes is told as it comes
+        self.torn = False  # a report is missing, so others are emitted as they arrive
         self.promised = 1  # how many reports there must be
         self.seen = 0
         self.client = ""
@@ -87,21 +93,24 @@ class Journey:
         self.reached = 0
         self.stored = False
         self.refused = False
-        self.border = False  # crossed into another account, whose server may not tell more
+        self.border = False  # entered another account, where the trace may end
 
     @property
     def complete(self) -> bool:
         """Whether every server that had the message has reported."""
         return not self.expected and self.seen >= self.promised
 
-    def read(self, message: str, said: Report, zero: float, names: Names) -> Iterator[Hop]:
-        """The steps in one more report; `zero` is when the tape began, by the server's clock."""
+    def read(self, message: str, report: Report, zero: float, names: Names) -> Iterator[Hop]:
+        """Apply a report to the trace, and yield a Hop for each of its steps.
+
+        `message` is the message's id, and `zero` the tape's start in unix seconds on the server's clock.
+        """
         self.seen += 1
-        self.expected.discard(said.hop)
-        self.told.add(said.hop)
-        self.promised += said.hops
-        place, subject = said.server.name, ""
-        for step in said.events:
+        self.expected.discard(report.hop)
+        self.told.add(report.hop)
+        self.promised += report.hops
+        place, subject = report.server.name, ""
+        for step in report.events:
             kind = _STEPS.get(step.type)
             if kind is None:
                 continue
@@ -113,7 +122,7 @@ class Journey:
                 name = names.client(place, step.cid, step.name) if via == "client" else step.name
             if kind == "in":
                 subject = step.subj
-                if not said.hop:
+                if not report.hop:
                     self.client = name
                 self.refused |= bool(step.error)
             elif kind == "egress":
@@ -141,20 +150,20 @@ class Journey:
                 to=step.to,
                 stream=step.stream,
                 error=step.error or ("no interest" if step.nointerest else ""),
-                hop=step.hop or (said.hop if kind == "in" else ""),
+                hop=step.hop or (report.hop if kind == "in" else ""),
             )
             if kind == "map":
                 subject = step.to
 
     def end(self, message: str, zero: float) -> End | None:
-        """Its outcome, where that was told."""
+        """Return the trace's End event: refused, delivered or nobody; None if another account hides it."""
         outcome: Literal["delivered", "nobody", "refused"] = "nobody"
         if self.refused:
             outcome = "refused"
         elif self.reached or self.stored:
             outcome = "delivered"
         elif self.border:
-            return None  # what happened in the other account was not told
+            return None  # the other account's steps were not reported
         return End(
             t=self.last - zero,
             source="trace",

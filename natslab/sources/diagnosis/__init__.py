@@ -1,1 +1,1 @@
-"""Diagnosis: pure rules that turn a round of monitoring reports into findings. A rule is one function."""
+"""Diagnosis: pure functions (rules) that turn one poll of monitoring reports into findings."""

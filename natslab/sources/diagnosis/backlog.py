@@ -19,10 +19,10 @@ BACKLOG = 5000  # messages that may wait for a consumer; the alerting rules use 
 _BACKLOG_THRESHOLDS = ("unprocessed-critical", "last-delivery-critical")
 
 
-def consumers(now: Round) -> Iterator[Suspicion]:
-    """Yield the first reason why each consumer does not get its messages in time."""
-    for key, entry in now.consumers.items():
-        stream = now.streams.get(key._replace(consumer=""))
+def consumers(poll: Round) -> Iterator[Suspicion]:
+    """Yield, for each consumer, the reasons why it does not get its messages in time, most urgent first."""
+    for key, entry in poll.consumers.items():
+        stream = poll.streams.get(key._replace(consumer=""))
         if stream is None or not entry.config or not stream.config or _is_left_over(entry):
             continue
         if _is_stale(entry, stream):
@@ -36,45 +36,52 @@ def consumers(now: Round) -> Iterator[Suspicion]:
             _blocked,
             _falling_behind,
         )
-        yield from most_urgent(check(now, key, entry, stream) for check in checks)
+        yield from most_urgent(check(poll, key, entry, stream) for check in checks)
 
 
 def _is_stale(consumer: Entry, stream: Entry) -> bool:
-    """Whether the consumer was listed in an earlier round, and cannot be compared with its stream."""
+    """Return whether the consumer's report is from an earlier poll, too old to compare with its stream's."""
     return stream.before is not None and consumer.at < stream.at - min(SKEW, stream.span / 2)
 
 
 def _is_left_over(entry: Entry) -> bool:
-    """An ordered consumer or a watcher leaves one behind when it reconnects, and it goes by itself."""
+    """Return whether this is an idle ephemeral consumer without a reader, which will expire by itself.
+
+    Ordered consumers and watchers leave those behind when they reconnect.
+    """
     temporary = entry.get("config.inactive_threshold") and not entry.get("config.durable_name")
     return bool(temporary) and not _has_reader(entry) and not entry.delta("delivered.consumer_seq")
 
 
 def _has_reader(entry: Entry) -> bool:
+    """Return whether a consumer has waiting pull requests or a bound push subscriber."""
     return bool(entry.get("num_waiting") or entry.get("push_bound"))
 
 
-def _dead_filter(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """A filter that matches nothing has no backlog, so its consumer looks up to date."""
-    if not entry.filters or key.stream.startswith("$MQTT"):  # the server makes those itself
+def _dead_filter(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if the consumer's filter matches no subject or message, else None.
+
+    Such a consumer has no backlog, so it looks up to date.
+    """
+    if not entry.filters or key.stream.startswith("$MQTT"):  # the server creates these itself
         return None
     subjects, advice = stream.stored_patterns, "Correct the consumer's filter, or the stream's subjects."
     dead = [f for f in entry.filters if not any(overlaps(f, subject) for subject in subjects)]
     if dead:
         evidence = Evidence(dead[0], "is its filter", f"{key.stream} takes {', '.join(subjects)}"[:200])
         sentence = f"Its filter {dead[0]} can match no subject of the stream."
-        finding = about(now, key, entry, "filter matches nothing", sentence, evidence, advice)
+        finding = about(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
         # It may still be reading what the stream stored under its former subjects.
         finding.level = "note" if len(dead) < len(entry.filters) or entry.get("num_pending") else "trouble"
         return Suspicion(finding)
     if _has_had_messages(entry) or not stream.get("state.messages"):
         return None
-    counts = now.subject_counts.get(key._replace(consumer=""))
+    counts = poll.subject_counts.get(key._replace(consumer=""))
     stored = list(counts.get("state.subjects") or {}) if counts else []
     near = [s for s in stored for f in entry.filters if not matches(f, s) and _nearly_matches(f, s)]
     # A consumer for a rare event is normal, but not as the only kind on a stream that fills.
     arriving = entry.get("config.deliver_policy") == "all" or stream.delta("state.last_seq") > 0
-    all_idle = not any(_has_had_messages(other) for _, other in now.consumers_of(key))
+    all_idle = not any(_has_had_messages(peer) for _, peer in poll.consumers_of(key))
     if not (near or (arriving and all_idle and _has_reader(entry) and stream.get("state.messages") >= 10)):
         return None
     example = next(iter(near or stored), "")
@@ -82,17 +89,18 @@ def _dead_filter(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion
         f"0 of {amount(stream.get('state.messages'))}", "messages match", example and f"stored: {example}"
     )
     sentence = f"Its filter {entry.filters[0]} has matched none of the stream's messages."
-    finding = about(now, key, entry, "filter matches nothing", sentence, evidence, advice)
+    finding = about(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
     finding.level = "note"
     return Suspicion(finding)
 
 
 def _has_had_messages(entry: Entry) -> bool:
+    """Return whether a consumer has ever delivered a message, or has some pending."""
     return bool(entry.get("delivered.consumer_seq") or entry.get("num_pending"))
 
 
 def _nearly_matches(pattern: str, subject: str) -> bool:
-    """Whether they differ by case, by one letter of a word, or by `*` where `>` was meant."""
+    """Return whether pattern and subject differ only by case, one letter, or `*` where `>` was meant."""
     if matches(pattern.lower(), subject.lower()) or matches(pattern.removesuffix(".*") + ".>", subject):
         return True
     wanted, actual = pattern.split("."), subject.split(".")
@@ -100,8 +108,8 @@ def _nearly_matches(pattern: str, subject: str) -> bool:
     return len(pairs) == 1 and pairs[0][0].isalpha() and len(pairs[0][0]) > 3 and OSA.distance(*pairs[0]) == 1
 
 
-def _past_the_end(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """Positioned beyond the stream's last message: it skips new ones until the stream gets there."""
+def _past_the_end(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if the consumer is positioned beyond its stream's end, else None."""
     # The two are not read at the same instant: use the consumer's earlier report, or a stream at rest.
     position, end = (entry.before or entry).get("delivered.stream_seq"), stream.get("state.last_seq")
     if position <= end or (entry.before is None and stream.age("state.last_ts", "created") < SKEW):
@@ -110,14 +118,14 @@ def _past_the_end(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicio
     evidence = Evidence(f"sequence {amount(position)}", f"while the stream ends at {amount(end)}", bars=bars)
     sentence = "Is positioned beyond the end of its stream, and skips new messages until it gets there."
     advice = "Recreate the consumer at a sequence that the stream has."
-    finding = about(now, key, entry, "past the end", sentence, evidence, advice)
+    finding = about(poll, key, entry, "past the end", sentence, evidence, advice)
     if entry.get("config.opt_start_seq") > end and not stream.delta("state.last_seq"):
         finding.level = "note"
     return Suspicion(finding)
 
 
 def _evicting_limit(stream: Entry) -> str:
-    """The limit that is removing the stream's oldest messages, or ""."""
+    """Return the name of the limit that is removing the stream's messages (e.g. "max_age"), or ""."""
     config, count = stream.config, stream.get("state.messages")
     queue = config.get("retention") != "limits"
     if queue and config.get("max_msgs_per_subject", 0) > 1 and not config.get("discard_new_per_subject"):
@@ -132,8 +140,8 @@ def _evicting_limit(stream: Entry) -> str:
     return "max_age" if config.get("max_age", 0) > 0 else ""
 
 
-def _overtaken(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """The stream's limits remove messages before this consumer has had them."""
+def _overtaken(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if stream limits remove messages before delivery, else None."""
     first, position = stream.get("state.first_seq"), entry.get("delivered.stream_seq")
     limit = _evicting_limit(stream) if stream.get("state.last_seq") > stream.get("state.messages") else ""
     if not limit or entry.get("config.deliver_policy") == "last_per_subject":
@@ -165,35 +173,39 @@ def _overtaken(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion |
         return None
     sentence = f"Loses messages: {limit} removes them from {key.stream} before they are delivered."
     advice = f"Start or speed up its workers, or raise {limit}. Delete the consumer if nobody needs it."
-    return Suspicion(about(now, key, entry, "messages evicted", sentence, evidence, advice))
+    return Suspicion(about(poll, key, entry, "messages evicted", sentence, evidence, advice))
 
 
-def _wrong_group(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """A push consumer only delivers to an exact subscription in its own deliver group."""
+def _wrong_group(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if a push consumer's subscriber uses the wrong queue group, else None.
+
+    A push consumer only delivers to an exact subscription in its own deliver group.
+    """
     subject = entry.get("config.deliver_subject")
     if not subject or entry.get("push_bound") or not entry.get("num_pending"):
         return None
     group = entry.config.get("deliver_group", "")
-    for connection in now.connections.values():
+    for connection in poll.connections.values():
         for sub in connection.subscriptions if connection.get("account") == key.account else ():
-            theirs = sub.get("qgroup", "")
-            if sub["subject"] == subject and theirs != group:
+            queue = sub.get("qgroup", "")
+            if sub["subject"] == subject and queue != group:
                 evidence = Evidence(amount(entry.get("num_pending")), "messages wait", f"on {subject}")
                 sentence = (
                     f"Delivers to {_group(group)}, but {connection.get('name') or 'its client'} "
-                    f"subscribes in {_group(theirs)}."
+                    f"subscribes in {_group(queue)}."
                 )
                 advice = "Use the consumer's deliver_group as the subscription's queue group."
-                return Suspicion(about(now, key, entry, "not delivering", sentence, evidence, advice))
+                return Suspicion(about(poll, key, entry, "not delivering", sentence, evidence, advice))
     return None
 
 
 def _group(name: str) -> str:
+    """Return "the queue group NAME", or "no queue group" for an empty name."""
     return f"the queue group {name}" if name else "no queue group"
 
 
-def _not_delivering(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """Messages wait, a client waits for them, and nothing is delivered."""
+def _not_delivering(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if messages and a reader wait but nothing is delivered, else None."""
     if not (entry.before and entry.span >= LATELY) or entry.delta("delivered.consumer_seq"):
         return None
     if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
@@ -213,31 +225,37 @@ def _not_delivering(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspic
     advice = (
         "Check that the client answers flow control, and restart it. Then step down the consumer's leader."
     )
-    return Suspicion(about(now, key, entry, "not delivering", sentence, evidence, advice))
+    return Suspicion(about(poll, key, entry, "not delivering", sentence, evidence, advice))
 
 
-def _blocked(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """At max_ack_pending and not moving, while its backlog grows. Long jobs look like this too."""
-    out, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
-    if not 0 < entry.get("config.max_ack_pending") <= out or entry.span < LATELY or entry.get("paused"):
+def _blocked(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if the consumer is stuck at max_ack_pending as its backlog grows.
+
+    Returns None otherwise. Long jobs look the same.
+    """
+    unacked, failing = entry.get("num_ack_pending"), entry.get("num_redelivered") - given_up(entry)
+    if not 0 < entry.get("config.max_ack_pending") <= unacked or entry.span < LATELY or entry.get("paused"):
         return None
     if entry.delta("num_pending") < 5 or entry.age("ack_floor.last_active", "created") < entry.span:
         return None
     if not _has_reader(entry) or overruled(entry, "outstanding-ack-critical", *_BACKLOG_THRESHOLDS):
         return None
-    bars = [Bar([(out, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
+    bars = [Bar([(unacked, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
     evidence = Evidence(
-        amount(entry.get("num_pending")), f"wait behind {count_of(out, 'pending ack')}", bars=bars
+        amount(entry.get("num_pending")), f"wait behind {count_of(unacked, 'pending ack')}", bars=bars
     )
     sentence = "Is at max_ack_pending and gets no ack, while its backlog grows."
     advice = "Raise max_ack_pending. Messages that wait for a delayed retry count towards it."
-    finding = about(now, key, entry, "blocked", sentence, evidence, advice)
-    finding.level = "trouble" if failing >= out / 2 else "note"
+    finding = about(poll, key, entry, "blocked", sentence, evidence, advice)
+    finding.level = "trouble" if failing >= unacked / 2 else "note"
     return Suspicion(finding)
 
 
-def _falling_behind(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
-    """It is read, but its backlog grows or is large. A batch import looks the same at first."""
+def _falling_behind(poll: Round, key: Key, entry: Entry, stream: Entry) -> Suspicion | None:
+    """Return a candidate finding if messages arrive faster than they are delivered, else None.
+
+    It starts as a note, because a batch import looks the same at first.
+    """
     pending, delivered = entry.get("num_pending"), entry.delta("delivered.consumer_seq")
     if pending < 50 or overruled(entry, *_BACKLOG_THRESHOLDS):
         return None
@@ -253,14 +271,19 @@ def _falling_behind(now: Round, key: Key, entry: Entry, stream: Entry) -> Suspic
             "Add workers or make them faster." + " Raise max_ack_pending, which it has reached." * limited
         )
         sentence = "Falls behind: messages arrive faster than it takes them."
-        return Suspicion(about(now, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST)
+        return Suspicion(
+            about(poll, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST
+        )
     return None
 
 
-def unread(now: Round) -> Iterator[Suspicion]:
-    """Yield one note for all consumers with work that nobody takes. A nightly job looks the same."""
+def unread(poll: Round) -> Iterator[Suspicion]:
+    """Yield summary notes for consumers that are unread, paused, or have a large backlog.
+
+    These are only notes, because a nightly job looks the same.
+    """
     idle, large, paused = [], [], []
-    for key, entry in now.consumers.items():
+    for key, entry in poll.consumers.items():
         waiting = entry.get("num_pending") + entry.get("num_ack_pending")
         if not waiting or _is_left_over(entry) or overruled(entry, *_BACKLOG_THRESHOLDS):
             continue
@@ -275,29 +298,33 @@ def unread(now: Round) -> Iterator[Suspicion]:
                 f"Delivers nothing: nobody pulls, or the pull requests exceed {limits} and are refused."
             )
             advice = "Check the worker's log for status 409, and ask for less; or start the worker."
-            yield as_summary(about(now, key, entry, "unread", sentence, evidence, advice), 1)
+            yield as_summary(about(poll, key, entry, "unread", sentence, evidence, advice), 1)
         elif _is_unread(entry):
             idle.append((waiting, key))
         elif entry.get("num_pending") > BACKLOG:
             large.append((waiting, key))
     advice = "Start its worker, or delete the consumer if nobody needs it."
     if idle:
-        yield _one_note(now, idle, "unread", "Nobody reads, while messages come.", advice)
+        yield _one_note(poll, idle, "unread", "Nobody reads, while messages come.", advice)
     if paused:
         yield _one_note(
-            now, paused, "paused", "Is paused, while messages wait.", "Resume it when the work is done."
+            poll, paused, "paused", "Is paused, while messages wait.", "Resume it when the work is done."
         )
     if large:
-        yield _one_note(now, large, "backlog", "Has a large backlog.", "Check that it shrinks in time.")
+        yield _one_note(poll, large, "backlog", "Has a large backlog.", "Check that it shrinks in time.")
 
 
 def _request_limits(entry: Entry) -> str:
-    """The limits on pull requests of a consumer that has never delivered; a refused pull leaves no trace."""
+    """Return the names of a consumer's pull request limits joined by " or "; "" if it has ever delivered.
+
+    A pull request that exceeds them is refused without a trace.
+    """
     limits = [name for name in ("max_batch", "max_expires", "max_bytes") if entry.config.get(name)]
     return "" if entry.get("delivered.consumer_seq") else " or ".join(limits)
 
 
 def _is_unread(entry: Entry) -> bool:
+    """Return whether a consumer has no reader and no deliveries, while work grows or acks are overdue."""
     if entry.span < LATELY or entry.delta("delivered.consumer_seq") or _has_reader(entry):
         return False
     if entry.get("num_ack_pending"):  # a worker may be busy with them, until they are overdue
@@ -306,22 +333,23 @@ def _is_unread(entry: Entry) -> bool:
 
 
 def _one_note(
-    now: Round, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
+    poll: Round, backlogs: list[tuple[int, Key]], rule: str, sentence: str, advice: str
 ) -> Suspicion:
+    """Return one note for all (pending count, consumer) pairs, about the largest. Sorts `backlogs`."""
     backlogs.sort(reverse=True)
     bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
     others = listed(key.consumer for _, key in backlogs[1:6])
     total = sum(pending for pending, _ in backlogs)
     evidence = Evidence(amount(total), "messages wait", others and f"also {others}", bars)
     key = backlogs[0][1]
-    return as_summary(about(now, key, now.consumers[key], rule, sentence, evidence, advice), len(backlogs))
+    return as_summary(about(poll, key, poll.consumers[key], rule, sentence, evidence, advice), len(backlogs))
 
 
-def uncovered(now: Round) -> Iterator[Suspicion]:
-    """Yield work queues and interest streams with subjects for which there is no consumer."""
-    for key, entry in now.streams.items():
+def uncovered(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each work queue or interest stream with subjects that no consumer covers."""
+    for key, entry in poll.streams.items():
         retention = entry.config.get("retention")
-        readers = [reader for _, reader in now.consumers_of(key)]
+        readers = [reader for _, reader in poll.consumers_of(key)]
         if retention not in ("workqueue", "interest") or entry.get("config.sealed"):
             continue
         if len(readers) < entry.get("state.consumer_count") or not all(reader.config for reader in readers):
@@ -330,24 +358,25 @@ def uncovered(now: Round) -> Iterator[Suspicion]:
             continue
         filters = [f for reader in readers for f in reader.filters or [">"]]
         gaps = [s for s in entry.stored_patterns if not any(covers(f, s) for f in filters)]
-        if not gaps or now.is_copied(key):
+        if not gaps or poll.is_copied(key):
             continue
         check = _stranded if retention == "workqueue" else _dropped
-        if finding := check(now, key, entry, readers):
-            counts = now.subject_counts.get(key)
+        if finding := check(poll, key, entry, readers):
+            counts = poll.subject_counts.get(key)
             stored = [s for s in (counts and counts.get("state.subjects")) or {} if not _read(s, filters)]
-            taken = f"consumers take only {', '.join(filters)}" if filters else "it has no consumer"
-            finding.evidence.more = (f"on {', '.join(stored[:3])}" if stored else taken)[:200]
+            coverage = f"consumers take only {', '.join(filters)}" if filters else "it has no consumer"
+            finding.evidence.more = (f"on {', '.join(stored[:3])}" if stored else coverage)[:200]
             finding.advice = "Add a consumer for those subjects, or correct the publisher's subject."
             yield Suspicion(finding)
 
 
 def _read(subject: str, filters: list[str]) -> bool:
+    """Return whether `subject` matches any of the filters."""
     return any(matches(pattern, subject) for pattern in filters)
 
 
-def _is_asked_in_vain(now: Round, key: Key) -> bool:
-    """Whether a client of that account seems to pull from a consumer that is gone.
+def _is_asked_in_vain(poll: Round, key: Key) -> bool:
+    """Return whether a client in the stream's account seems to pull from a deleted consumer.
 
     It has an inbox and keeps sending, but receives nothing: *no responders* is not counted as a message.
     """
@@ -358,18 +387,19 @@ def _is_asked_in_vain(now: Round, key: Key) -> bool:
         and any(is_inbox(sub["subject"]) for sub in entry.subscriptions)
         # A pull request is short, and a publisher would have made the stream grow by as much.
         and entry.delta("in_bytes") < 200 * entry.delta("in_msgs")
-        and abs(entry.delta("in_msgs") - now.streams[key].delta("state.last_seq")) > 2
-        for entry in now.connections.values()
+        and abs(entry.delta("in_msgs") - poll.streams[key].delta("state.last_seq")) > 2
+        for entry in poll.connections.values()
     )
 
 
 def _unclaimed(stream: Entry, readers: list[Entry]) -> int:
+    """Return how many of a stream's messages are not pending, unacked or exhausted for any consumer."""
     claimed = sum(r.get("num_pending") + r.get("num_ack_pending") + given_up(r) for r in readers)
     return int(stream.get("state.messages") - claimed)
 
 
-def _stranded(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
-    """Messages of a work queue that no consumer counts as its own."""
+def _stranded(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+    """Return a finding if a work queue holds messages that no consumer will get, else None."""
     count = _unclaimed(entry, readers)
     # Stream and consumers are not read at the same instant, so an old message has to be among them.
     if count <= 0 or (
@@ -385,15 +415,15 @@ def _stranded(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findi
     bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
     evidence = Evidence(count_of(count, "message"), "without a consumer", bars=bars)
     sentence = "Holds jobs that no consumer will get."
-    finding = about(now, key, entry, "no consumer", sentence, evidence)
+    finding = about(poll, key, entry, "no consumer", sentence, evidence)
     # A queue without any consumer may be waiting for a batch job that creates its own.
-    if not (evicting or (growing and (readers or _is_asked_in_vain(now, key)))):
+    if not (evicting or (growing and (readers or _is_asked_in_vain(poll, key)))):
         finding.level = "note"
     return finding
 
 
-def _dropped(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
-    """An interest stream acknowledges a message that no consumer wants, and drops it."""
+def _dropped(poll: Round, key: Key, entry: Entry, readers: list[Entry]) -> Finding | None:
+    """Return a finding if an interest stream drops many new messages for lack of a consumer, else None."""
     arrived = entry.delta("state.last_seq") if entry.span >= LATELY else 0
     wanted = sum(reader.delta("delivered.consumer_seq") + reader.delta("num_pending") for reader in readers)
     if arrived - wanted < max(3, 0.2 * arrived) or not all(reader.before for reader in readers):
@@ -401,7 +431,7 @@ def _dropped(now: Round, key: Key, entry: Entry, readers: list[Entry]) -> Findin
     bars = [Bar([(arrived - wanted, "dead"), (wanted, "done")])]
     evidence = Evidence(f"{amount(arrived - wanted)} of {amount(arrived)}", "new messages dropped", bars=bars)
     sentence = "Has interest retention, and drops messages for which there is no consumer."
-    finding = about(now, key, entry, "no consumer", sentence, evidence)
-    if readers or not _is_asked_in_vain(now, key):  # dropping what nobody wants is what it is for
+    finding = about(poll, key, entry, "no consumer", sentence, evidence)
+    if readers or not _is_asked_in_vain(poll, key):  # dropping unwanted messages is its purpose
         finding.level = "note"
     return finding

@@ -1,4 +1,4 @@
-"""Rules about clients and services."""
+"""Diagnosis rules about clients and services."""
 
 from __future__ import annotations
 
@@ -17,68 +17,72 @@ from natslab.sources.diagnosis.suspicion import Suspicion, about_client
 from natslab.tape.overview import Bar, Evidence, Finding
 
 SCRIPT_INTERVAL = 2.0  # seconds between the connections of a script that is only worth a note
-READINGS = 6  # of a queue member before it is judged
+READINGS = 6  # of a queue group member before it is judged
 
 
 def _programs(entries: Iterable[Entry]) -> Iterable[list[Entry]]:
-    """Connections by account, name and address."""
-    found = defaultdict(list)
+    """Return the connections grouped by account, client name and IP address."""
+    groups = defaultdict(list)
     for entry in entries:
-        found[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
-    return found.values()
+        groups[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
+    return groups.values()
 
 
-def flapping(now: Round) -> Iterator[Suspicion]:
-    """Five short connections in a minute, one after the other; those of a redeploy end side by side."""
+def flapping(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each client with five or more consecutive short connections in the last minute.
+
+    Overlapping connections count once, so a redeploy does not trigger it.
+    """
     recent = (
         entry
-        for entry in now.closed.values()
-        if now.at - unix_time(entry.get("stop")) < 60
+        for entry in poll.closed.values()
+        if poll.at - unix_time(entry.get("stop")) < 60
         and unix_time(entry.get("stop")) - unix_time(entry.get("start")) < 30
         # A load balancer's probe never logs in.
         and (entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode)
-        and entry.get("name") not in ("you", "natslab")  # each line of a command line is a connection
+        and entry.get("name") not in ("you", "natslab")  # each CLI command opens a connection
         and not str(entry.get("name")).startswith("NATS CLI")
         and not is_error(entry)  # reported with its reason
     )
-    for lives in _programs(recent):
+    for sessions in _programs(recent):
         ends: list[float] = []
         for stop, start in sorted(
-            (unix_time(entry.get("stop")), unix_time(entry.get("start"))) for entry in lives
+            (unix_time(entry.get("stop")), unix_time(entry.get("start"))) for entry in sessions
         ):
             if not ends or start >= ends[-1]:
                 ends.append(stop)
         if len(ends) >= 5:
-            moments = [now.at - end for end in ends[:: len(ends) // 40 + 1]]
-            evidence = Evidence(amount(len(lives)), "connections in a minute", moments=moments, span=60)
-            reason = statistics.mode(str(entry.get("reason")) for entry in lives)
+            moments = [poll.at - end for end in ends[:: len(ends) // 40 + 1]]
+            evidence = Evidence(amount(len(sessions)), "connections in a minute", moments=moments, span=60)
+            reason = statistics.mode(str(entry.get("reason")) for entry in sessions)
             sentence = f"Connects again and again, and ends with: {reason}."
-            finding = about_client(now, lives[-1], "reconnects", sentence, evidence)
+            finding = about_client(poll, sessions[-1], "reconnects", sentence, evidence)
             finding.advice = (
                 "Keep one connection for the life of the process, and check that it does not crash."
             )
             # A script that connects, publishes and leaves every few seconds does no harm.
-            unhurried = ends[-1] - ends[0] >= SCRIPT_INTERVAL * (len(ends) - 1)
-            if unhurried and all(e.get("in_msgs") and e.get("reason") == "Client Closed" for e in lives):
+            infrequent = ends[-1] - ends[0] >= SCRIPT_INTERVAL * (len(ends) - 1)
+            if infrequent and all(e.get("in_msgs") and e.get("reason") == "Client Closed" for e in sessions):
                 finding.level = "note"
             yield Suspicion(finding)
 
 
-def unanswered(now: Round) -> Iterator[Suspicion]:
-    """It has asked, goes on sending, and no inbox of it has had a message: *no responders* counts as none.
+def unanswered(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each client that keeps sending but has never received a reply on any inbox.
 
-    One that was answered, has reconnected and now only publishes looks the same. So this is a note until a
-    sample has seen it ask.
+    *No responders* does not count as a reply. A client that reconnected and now only publishes looks the
+    same, so this is a note until a traffic sample shows it sending requests.
     """
 
-    def waits(entry: Entry) -> bool:
+    def is_waiting(entry: Entry) -> bool:
+        """Return whether a connection has a request inbox and keeps sending, but never got a reply."""
         inboxes = [sub for sub in entry.subscriptions if is_inbox(sub["subject"])]
         if not any(sub["subject"].endswith(".*") for sub in inboxes) or any(
-            sub.get("msgs") or sub["subject"] in now.answered for sub in inboxes
+            sub.get("msgs") or sub["subject"] in poll.answered for sub in inboxes
         ):
             return False
-        if now.sample and any(sub["subject"] in now.sample.askers for sub in inboxes):
-            return False  # its cause has a row: the subject that nobody hears
+        if poll.sample and any(sub["subject"] in poll.sample.askers for sub in inboxes):
+            return False  # already reported as a subject without a subscriber
         if entry.before and entry.before.get("in_msgs"):
             return entry.delta("in_msgs") >= 3
         return bool(
@@ -86,77 +90,88 @@ def unanswered(now: Round) -> Iterator[Suspicion]:
         )
 
     # The publishers of a stream that is out of reach look the same.
-    explained = {key.account for key in now.missing}
-    explained |= {suspicion.finding.account for suspicion in unacknowledged(now)}
-    for same in _programs(
-        e for e in now.connections.values() if waits(e) and e.get("account") not in explained
+    explained = {key.account for key in poll.missing}
+    explained |= {candidate.finding.account for candidate in unacknowledged(poll)}
+    for group in _programs(
+        e for e in poll.connections.values() if is_waiting(e) and e.get("account") not in explained
     ):
-        sent = sum(entry.get("in_msgs") for entry in same)
+        sent = sum(entry.get("in_msgs") for entry in group)
         bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
         evidence = Evidence(amount(sent), "messages sent, no answer ever", bars=bars)
-        found = about_client(now, same[0], "never answered", "Asks, and has never got an answer.", evidence)
-        found.advice = "Compare its subject with the responder's, and check imports and permissions."
-        asking = now.sample.inboxes if now.sample else set()
-        if not any(sub["subject"] in asking for entry in same for sub in entry.subscriptions):
-            found.level, found.sentence = "note", "Sends, and has got no answer since it connected."
-        if found.account == now.account and now.sample is None:
-            found.line = "%natslab sample"
-        yield Suspicion(found)
+        finding = about_client(
+            poll, group[0], "never answered", "Asks, and has never got an answer.", evidence
+        )
+        finding.advice = "Compare its subject with the responder's, and check imports and permissions."
+        requesters = poll.sample.inboxes if poll.sample else set()
+        if not any(sub["subject"] in requesters for entry in group for sub in entry.subscriptions):
+            finding.level, finding.sentence = "note", "Sends, and has got no answer since it connected."
+        if finding.account == poll.account and poll.sample is None:
+            finding.line = "%natslab sample"
+        yield Suspicion(finding)
 
 
-def slow_member(now: Round) -> Iterator[Suspicion]:
-    """A member of a queue group that owes answers while the others owe none; its time by Little's law."""
+def slow_member(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each queue group member with outstanding requests while its peers have none.
+
+    Its response time is estimated by Little's law.
+    """
     groups: dict[tuple[str, str, str], list[tuple[float, float, Entry]]] = defaultdict(list)
-    for key, readings in now.members.items():
-        entry = now.connections[key]
+    for key, readings in poll.members.items():
+        entry = poll.connections[key]
         if (measured := _owed(readings)) is not None:
             sub = max((s for s in entry.subscriptions if s.get("qgroup")), key=lambda s: s.get("msgs", 0))
             groups[entry.get("account"), sub["subject"], sub["qgroup"]].append((*measured, entry))
     for (_, subject, _), members in groups.items():
-        (owed, took, entry), *others = sorted(members, key=lambda member: -member[0])
-        usual = statistics.median(other[0] for other in others) if others else owed
-        # Two readings of six can catch any member at work; three, with the others idle, hardly.
-        if owed >= 0.5 and usual <= owed / 10:
-            bars = [Bar([(owed, "flight")], "it"), Bar([(usual, "flight")], "others")]
+        (backlog, latency, entry), *others = sorted(members, key=lambda member: -member[0])
+        usual = statistics.median(peer[0] for peer in others) if others else backlog
+        # Two readings of six can catch any member at work; three, with the others idle, rarely do.
+        if backlog >= 0.5 and usual <= backlog / 10:
+            bars = [Bar([(backlog, "flight")], "it"), Bar([(usual, "flight")], "others")]
             evidence = Evidence(
-                f"about {lasting(took)}", "for an answer", "requests that wait, on average", bars
+                f"about {lasting(latency)}", "for an answer", "requests that wait, on average", bars
             )
             sentence = f"Answers {subject} far slower than the rest of its queue group."
-            finding = about_client(now, entry, "slow member", sentence, evidence)
+            finding = about_client(poll, entry, "slow member", sentence, evidence)
             finding.advice = "Restart or drain that instance: the server keeps giving it an equal share."
             yield Suspicion(finding)
 
 
 def _owed(readings: Sequence[tuple[float, int, int]]) -> tuple[float, float] | None:
-    """Mean answers owed, and seconds for one; None unless it answers what it gets and does little else."""
-    span, got, sent = (last - first for first, last in zip(readings[0], readings[-1], strict=True))
-    if len(readings) < READINGS or not 0 < sent <= 1.1 * got:
+    """Return (mean outstanding requests, seconds per request) from (time, received, sent) readings.
+
+    Returns None if there are too few readings, or the client sends nothing or more than replies.
+    """
+    span, received, sent = (last - first for first, last in zip(readings[0], readings[-1], strict=True))
+    if len(readings) < READINGS or not 0 < sent <= 1.1 * received:
         return None
-    owed = [to_it - from_it for _, to_it, from_it in readings]
-    mean = statistics.mean(owed) - min(owed)
-    return mean, mean * span / got
+    backlogs = [msgs_in - msgs_out for _, msgs_in, msgs_out in readings]
+    mean = statistics.mean(backlogs) - min(backlogs)
+    return mean, mean * span / received
 
 
-def failing(now: Round) -> Iterator[Suspicion]:
-    """More than one error in twenty requests. None proves nothing: nats-py counts only exceptions."""
+def failing(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each service that fails more than one request in twenty.
+
+    A count of zero proves nothing, because nats-py counts only exceptions.
+    """
     services = defaultdict(list)
-    for entry in now.services.values():
+    for entry in poll.services.values():
         services[entry.info["name"]].append(entry)
     for name, instances in services.items():
-        lately = sum(entry.delta("num_requests") for entry in instances) >= 20
-        read = Entry.delta if lately else Entry.get
-        asked, failed = (
+        recent = sum(entry.delta("num_requests") for entry in instances) >= 20
+        read = Entry.delta if recent else Entry.get
+        total, failed = (
             sum(read(e, counter) for e in instances) for counter in ("num_requests", "num_errors")
         )
-        if asked >= 20 and failed > 0.05 * asked:
-            last = next((str(e.get("last_error"))[:200] for e in instances if e.get("last_error")), "")
-            bars = [Bar([(failed, "dead"), (max(0, asked - failed), "done")])]
-            evidence = Evidence(f"{amount(failed)} of {amount(asked)}", "requests failed", last, bars)
+        if total >= 20 and failed > 0.05 * total:
+            last_error = next((str(e.get("last_error"))[:200] for e in instances if e.get("last_error")), "")
+            bars = [Bar([(failed, "dead"), (max(0, total - failed), "done")])]
+            evidence = Evidence(f"{amount(failed)} of {amount(total)}", "requests failed", last_error, bars)
             line = command("%nats service stats", name)
-            found = Finding(
-                "service errors", name, "service", "Answers with errors.", line, evidence, "", now.account
+            finding = Finding(
+                "service errors", name, "service", "Answers with errors.", line, evidence, "", poll.account
             )
-            found.advice = "Start with the last error in its statistics."
+            finding.advice = "Start with the last error in its statistics."
             if all(e.span >= LATELY and not e.delta("num_errors") for e in instances if e.get("num_errors")):
-                found.level, found.sentence = "note", "Has answered with errors, but not lately."
-            yield Suspicion(found)
+                finding.level, finding.sentence = "note", "Has answered with errors, but not lately."
+            yield Suspicion(finding)

@@ -19,7 +19,7 @@ RECENT = 120.0  # seconds within which closed connections count as an ongoing pr
 
 
 class Reason(NamedTuple):
-    """Advice on a reason for closing, and how many recent closes make it a trouble (0: none do)."""
+    """Advice for a close reason, and how many recent closes make it a problem (0: always just a note)."""
 
     advice: str
     trouble_from: int = 3
@@ -53,10 +53,13 @@ def is_error(connection: Entry) -> bool:
     return connection.get("reason") not in _ORDINARY
 
 
-def closed_connections(now: Round) -> Iterator[Suspicion]:
-    """Yield one finding for each client, MQTT client or leafnode, and each reason for which it was closed."""
+def closed_connections(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each client or leafnode and each error for which the server closed it.
+
+    More than three clients with the same reason are merged into one finding.
+    """
     groups = defaultdict(list)
-    for entry in filter(is_error, now.closed.values()):
+    for entry in filter(is_error, poll.closed.values()):
         reason = str(entry.get("reason")).partition(" (")[0]
         groups[reason, entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
     by_reason = defaultdict(list)
@@ -66,13 +69,14 @@ def closed_connections(now: Round) -> Iterator[Suspicion]:
         # Many clients that are each closed once are one problem.
         many = len(clients) > 3
         for closes in [[entry for group in clients for entry in group]] if many else clients:
-            suspicion = _closed(now, reason, closes)
-            suspicion.finding.kind += f", and {amount(len(clients) - 1)} more" if many else ""
-            yield suspicion
+            candidate = _closed(poll, reason, closes)
+            candidate.finding.kind += f", and {amount(len(clients) - 1)} more" if many else ""
+            yield candidate
 
 
-def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
-    moments = [now.at - unix_time(entry.get("stop")) for entry in closes]
+def _closed(poll: Round, reason: str, closes: list[Entry]) -> Suspicion:
+    """Return the candidate finding for connections closed for `reason`; a note unless it keeps happening."""
+    moments = [poll.at - unix_time(entry.get("stop")) for entry in closes]
     times = count_of(len(closes), "time")
     evidence = Evidence(times, f"closed: {reason}", moments=moments[:40], span=600)
     if reason == "Slow Consumer":
@@ -86,38 +90,41 @@ def _closed(now: Round, reason: str, closes: list[Entry]) -> Suspicion:
         servers_named = {entry.server for entry in closes}
         if closes[-1].get("type") == "mqtt" and reason == "Protocol Violation":
             advice = "Check that its account has JetStream, which MQTT needs; the server's log has the cause."
-        elif reason == "Authentication Failure" and len(servers_named) == 1 < len(now.varz):
+        elif reason == "Authentication Failure" and len(servers_named) == 1 < len(poll.varz):
             advice += (
                 f" Only {closes[-1].server} refuses it: compare its users or account JWTs with the others'."
             )
-        # What speaks no NATS at all, such as a scanner or an HTTP probe, harms nobody.
-        known = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
+        # A peer that does not speak NATS, such as a scanner or an HTTP probe, is harmless.
+        is_nats = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
         recent = sum(seconds < RECENT for seconds in moments)
-        serious = 0 < threshold <= recent and (known or reason.startswith(("Maximum", "Authentication")))
-    finding = about_client(now, closes[-1], rule, sentence, evidence)
+        serious = 0 < threshold <= recent and (is_nats or reason.startswith(("Maximum", "Authentication")))
+    finding = about_client(poll, closes[-1], rule, sentence, evidence)
     finding.advice, finding.level = advice, "trouble" if serious else "note"
     return Suspicion(finding)
 
 
-def api_errors(now: Round) -> Iterator[Suspicion]:
-    """Yield accounts whose JetStream API requests fail. Asking for a thing before creating it fails too."""
-    if any(servers.leaderless(now)):
+def api_errors(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each account in which many JetStream API requests fail.
+
+    It is a note unless most fail, because looking up an asset before creating it also counts as an error.
+    """
+    if any(servers.leaderless(poll)):
         return  # that explains them
-    for (account, _, tier), entry in now.accounts.items():
-        failed, asked = entry.delta("api.errors"), entry.delta("api.total")
-        if tier or entry.span < LATELY or failed < max(5, 0.2 * asked):
+    for (account, _, tier), entry in poll.accounts.items():
+        failed, total = entry.delta("api.errors"), entry.delta("api.total")
+        if tier or entry.span < LATELY or failed < max(5, 0.2 * total):
             continue
-        bars = [Bar([(failed, "dead"), (max(0, asked - failed), "done")])]
+        bars = [Bar([(failed, "dead"), (max(0, total - failed), "done")])]
         evidence = Evidence(
-            f"{amount(failed)} of {amount(asked)}", "API requests failed", f"in {lasting(entry.span)}", bars
+            f"{amount(failed)} of {amount(total)}", "API requests failed", f"in {lasting(entry.span)}", bars
         )
-        finding = about_account(now, account, "API errors", "Its JetStream API requests fail.", evidence)
+        finding = about_account(poll, account, "API errors", "Its JetStream API requests fail.", evidence)
         finding.advice = "The advisories name each request and its error: nats events --js-advisory"
-        finding.level = "trouble" if failed > 0.6 * asked else "note"
+        finding.level = "trouble" if failed > 0.6 * total else "note"
         # Without direct get, a lookup of a missing key counts as an error, and a hit is not counted at all.
         lookups = [
             key.stream
-            for key, stream in now.streams.items()
+            for key, stream in poll.streams.items()
             if key.account == account
             and stream.config.get("max_msgs_per_subject", 0) > 0
             and not stream.config.get("allow_direct")
@@ -129,7 +136,7 @@ def api_errors(now: Round) -> Iterator[Suspicion]:
 
 
 class Counter(NamedTuple):
-    """A counter in VARZ that stands still in a healthy system."""
+    """A VARZ counter that stays constant in a healthy system, with the texts of its finding."""
 
     path: str
     words: str
@@ -141,8 +148,8 @@ class Counter(NamedTuple):
 _NETWORK = "Check the network between the servers, and the other server's load."
 _COUNTERS = (
     *(
-        Counter(f"{stats}.{field}", f"{kind} {words}", f"{sentence} {kind}.", _NETWORK)
-        for stats, words, sentence in (
+        Counter(f"{stats}.{field}", f"{kind} {label}", f"{sentence} {kind}.", _NETWORK)
+        for stats, label, sentence in (
             ("slow_consumer_stats", "were slow consumers", "Cannot send fast enough over its"),
             ("stale_connection_stats", "went stale", "Gets no answer to pings on its"),
         )
@@ -164,9 +171,9 @@ _COUNTERS = (
 )
 
 
-def server_counters(now: Round) -> Iterator[Suspicion]:
-    """Yield the first growing error counter of each server."""
-    for name, entry in now.server_stats.items():
+def server_counters(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for the first growing error counter of each server."""
+    for name, entry in poll.server_stats.items():
         if counter := next((counter for counter in _COUNTERS if entry.delta(counter.path) > 0), None):
             grown = amount(entry.delta(counter.path))
             evidence = Evidence(grown, counter.words, f"in {lasting(entry.span)}")
@@ -175,16 +182,19 @@ def server_counters(now: Round) -> Iterator[Suspicion]:
             yield Suspicion(finding)
 
 
-def unnamed_slow_consumers(now: Round) -> Iterator[Suspicion]:
-    """Yield slow consumers that are only counted, where closed connections cannot be listed."""
-    for entry in now.account_stats.values():
+def unnamed_slow_consumers(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each server whose account statistics count slow consumers.
+
+    This covers accounts whose closed connections cannot be listed.
+    """
+    for entry in poll.account_stats.values():
         if total := entry.get("slow_consumers"):
             grown = entry.delta("slow_consumers")
             evidence = Evidence(
                 amount(total), f"slow consumers on {entry.server}", f"{amount(grown)} just now"
             )
             sentence = "Has had clients that read too slowly, and lost messages."
-            finding = about_account(now, now.account, "slow consumer", sentence, evidence)
+            finding = about_account(poll, poll.account, "slow consumer", sentence, evidence)
             finding.line = "%nats account report statistics"
             finding.advice = "The server's log names them, as does a login of the system account."
             finding.level = "trouble" if grown > 0 else "note"

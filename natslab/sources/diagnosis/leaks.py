@@ -1,4 +1,4 @@
-"""Invariant: what has no limit does not pile up. Covers messages, consumers, connections and inboxes."""
+"""Invariant: unlimited resources do not pile up. Covers messages, consumers, connections and inboxes."""
 
 from __future__ import annotations
 
@@ -11,17 +11,18 @@ from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client, 
 from natslab.tape.overview import Bar, Evidence
 
 MANY = 200  # subscriptions of a connection, consumers of a stream, or connections of a client
-_GROWTH = 3  # the least by which one of them has to have grown
+_GROWTH = 3  # increase of such a count since the previous report
 
 
-def _evidence(total: int, grown: int, words: str, seconds: float) -> Evidence:
+def _evidence(total: int, grown: int, label: str, seconds: float) -> Evidence:
+    """Return Evidence that a count is at `total` after growing by `grown` within `seconds`."""
     bars = [Bar([(total - grown, "stored"), (grown, "used")])]
-    return Evidence(amount(total), words, f"{amount(grown)} more in {lasting(seconds)}", bars)
+    return Evidence(amount(total), label, f"{amount(grown)} more in {lasting(seconds)}", bars)
 
 
-def subscriptions(now: Round) -> Iterator[Suspicion]:
-    """Yield connections with more and more inboxes. Many subscriptions to real subjects are normal."""
-    for entry in now.connections.values():
+def subscriptions(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each connection that keeps adding inboxes; other subscriptions are ignored."""
+    for entry in poll.connections.values():
         total, grown = entry.get("subscriptions"), entry.delta("subscriptions")
         if total < MANY or grown < _GROWTH or entry.span < LATELY or entry.before is None:
             continue
@@ -32,29 +33,29 @@ def subscriptions(now: Round) -> Iterator[Suspicion]:
             continue
         evidence = _evidence(total, grown, "subscriptions", entry.span)
         finding = about_client(
-            now, entry, "subscription leak", "Keeps adding inboxes, and ends none.", evidence
+            poll, entry, "subscription leak", "Keeps adding inboxes, and ends none.", evidence
         )
         finding.advice = "Unsubscribe after each request, and stop each watcher or consumer that it starts."
         yield Suspicion(finding)
 
 
-def consumers(now: Round) -> Iterator[Suspicion]:
-    """Yield streams with more and more consumers. A rollout looks the same at first."""
-    for key, entry in now.streams.items():
+def consumers(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each stream that keeps gaining consumers; a note at first, as in a rollout."""
+    for key, entry in poll.streams.items():
         total, grown = entry.get("state.consumer_count"), entry.delta("state.consumer_count")
         if total >= MANY and grown >= _GROWTH and entry.span >= LATELY:
             evidence = _evidence(total, grown, "consumers", entry.span)
             advice = "Reuse consumers and watchers, or delete them; set an inactive_threshold."
             finding = about(
-                now, key, entry, "consumer leak", "Gets more and more consumers.", evidence, advice
+                poll, key, entry, "consumer leak", "Gets more and more consumers.", evidence, advice
             )
             yield Suspicion(finding, note_for=BURST)
 
 
-def connections(now: Round) -> Iterator[Suspicion]:
-    """Yield clients with more and more connections from one address."""
+def connections(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each client that keeps opening connections from one address and closes none."""
     programs = defaultdict(list)
-    for entry in now.connections.values():
+    for entry in poll.connections.values():
         programs[entry.get("account"), entry.client_name, entry.get("ip")].append(entry)
     for entries in programs.values():
         span = max(entry.span for entry in entries)
@@ -63,31 +64,36 @@ def connections(now: Round) -> Iterator[Suspicion]:
         key = (entries[0].get("account"), entries[0].client_name, entries[0].get("ip"))
         ended = sum(
             (e.get("account"), e.client_name, e.get("ip")) == key and e.age("stop") < span
-            for e in now.closed.values()
+            for e in poll.closed.values()
         )
         if (grown := sum(entry.before is None for entry in entries)) >= _GROWTH and not ended:
             evidence = _evidence(len(entries), grown, "open connections", span)
             sentence = "Keeps opening connections, and closes none."
-            finding = about_client(now, entries[0], "connection leak", sentence, evidence)
+            finding = about_client(poll, entries[0], "connection leak", sentence, evidence)
             finding.advice = "Share one connection in each process, or close each after use."
             yield Suspicion(finding, note_for=BURST)
 
 
-def messages(now: Round) -> Iterator[Suspicion]:
-    """Yield one note for all streams that grow without a limit. One for each subject does not bound them."""
+def messages(poll: Round) -> Iterator[Suspicion]:
+    """Yield one note for all growing streams without a size, count or age limit.
+
+    A per-subject limit does not count, because it does not bound the stream.
+    """
     growing = [
         (entry.get("state.bytes"), key)
-        for key, entry in now.streams.items()
+        for key, entry in poll.streams.items()
         if entry.config.get("retention") == "limits"
         and all(entry.config.get(limit, 0) <= 0 for limit in ("max_bytes", "max_msgs", "max_age"))
         and entry.delta("state.messages") > 0
     ]
     if growing:
-        kept, key = max(growing)
-        entry = now.streams[key]
+        stored, key = max(growing)
+        entry = poll.streams[key]
         grown = max(0, entry.delta("state.bytes"))
-        more = f"{size(grown)} more in {lasting(entry.span)}"
-        evidence = Evidence(size(kept), "kept", more, [Bar([(kept - grown, "stored"), (grown, "used")])])
+        detail = f"{size(grown)} more in {lasting(entry.span)}"
+        evidence = Evidence(
+            size(stored), "kept", detail, [Bar([(stored - grown, "stored"), (grown, "used")])]
+        )
         sentence = "Grows, and has no limit of size, count or age."
         advice = "Set max_age or max_bytes, unless it has to keep everything."
-        yield as_summary(about(now, key, entry, "no limits", sentence, evidence, advice), len(growing))
+        yield as_summary(about(poll, key, entry, "no limits", sentence, evidence, advice), len(growing))

@@ -42,7 +42,7 @@ class Resource(NamedTuple):
 
 
 class Limit(NamedTuple):
-    """One limit. `used` and `allowed` are paths into the report of a resource."""
+    """One limit. `used` and `allowed` are dotted paths into the report of a resource."""
 
     scope: Scope
     setting: str
@@ -50,22 +50,24 @@ class Limit(NamedTuple):
     allowed: str
     refused: str  # what is refused at the limit
     #: Whether reaching the limit is part of the resource's normal operation.
-    by_design: Callable[[Round, Resource, Limit], bool] = lambda now, resource, limit: False
-    storage: Literal["", "file", "memory", "own"] = ""  # for limits in bytes: which messages fill it
-    #: It only stops new streams or consumers, and is often sized exactly. A problem once requests fail.
+    by_design: Callable[[Round, Resource, Limit], bool] = lambda poll, resource, limit: False
+    storage: Literal["", "file", "memory", "own"] = ""  # for byte limits: which messages count
+    #: The limit only blocks new streams or consumers, and is often sized exactly. It is a problem only once
+    #: requests fail.
     creation: bool = False
 
 
-def _discards_old_or_sealed(now: Round, resource: Resource, limit: Limit) -> bool:
+def _discards_old_or_sealed(poll: Round, resource: Resource, limit: Limit) -> bool:
+    """Return whether a stream discards old messages or is sealed, so that being full is normal."""
     return resource.entry.config.get("discard") != "new" or bool(resource.entry.config.get("sealed"))
 
 
-def _fully_reserved(now: Round, resource: Resource, limit: Limit) -> bool:
-    """Whether every stream has a max_bytes, so that together they cannot outgrow the limit."""
+def _fully_reserved(poll: Round, resource: Resource, limit: Limit) -> bool:
+    """Return whether every stream has a max_bytes, and together they cannot outgrow the limit."""
     entry = resource.entry
     # An account checks its quota before a stream discards old messages, and a server afterwards.
-    headroom = _step(now, resource, limit) if resource.scope == "account" else 0
-    streams = _streams_in(now, resource, limit)
+    headroom = _step(poll, resource, limit) if resource.scope == "account" else 0
+    streams = _streams_in(poll, resource, limit)
     return (
         bool(streams)
         and all(stream.config.get("max_bytes", 0) > 0 for stream in streams)
@@ -74,18 +76,20 @@ def _fully_reserved(now: Round, resource: Resource, limit: Limit) -> bool:
 
 
 def _reserved(stream: Entry, resource: Resource) -> int:
-    copies = stream.get("config.num_replicas") if resource.scope == "account" else 1
-    return int(stream.get("config.max_bytes") * max(1, copies))
+    """Return the bytes a stream reserves: its max_bytes, times its replicas if `resource` is an account."""
+    replicas = stream.get("config.num_replicas") if resource.scope == "account" else 1
+    return int(stream.get("config.max_bytes") * max(1, replicas))
 
 
-def _single_puller(now: Round, resource: Resource, limit: Limit) -> bool:
+def _single_puller(poll: Round, resource: Resource, limit: Limit) -> bool:
+    """Return whether the consumer's max_waiting is 1, so that being at the limit is normal."""
     return bool(resource.entry.get(limit.allowed) == 1)
 
 
 _PUBLISHES, _NEW_STREAMS = "what is published", "new streams with max_bytes"
 _STATS, _CONFIG = "jetstream.stats", "jetstream.config"
 
-# max_ack_pending is not here: a healthy consumer often runs at it. `consumers` judges it by the acks.
+# max_ack_pending is not here: a healthy consumer often runs at it. `consumers.check_acks` covers it.
 # fmt: off
 LIMITS = (
     Limit("server", "max_file_store", f"{_STATS}.storage", f"{_CONFIG}.max_storage",
@@ -126,90 +130,95 @@ LIMITS = (
 # fmt: on
 
 
-def headroom(now: Round) -> Iterator[Suspicion]:
-    """Yield the most urgent limit of each resource that is at one, or close to it."""
+def headroom(poll: Round) -> Iterator[Suspicion]:
+    """Yield findings for each resource that is at or near a limit, up to its first certain problem."""
     by_scope: dict[str, list[Limit]] = {}
     for limit in LIMITS:
         by_scope.setdefault(limit.scope, []).append(limit)
-    for resource in _resources(now):
-        yield from most_urgent(_judge(now, resource, limit) for limit in by_scope[resource.scope])
+    for resource in _resources(poll):
+        yield from most_urgent(_judge(poll, resource, limit) for limit in by_scope[resource.scope])
 
 
-def _resources(now: Round) -> Iterator[Resource]:
-    yield from (Resource("server", Key("", "", ""), entry) for entry in now.server_stats.values())
-    for (account, domain, _), entry in now.accounts.items():
+def _resources(poll: Round) -> Iterator[Resource]:
+    """Yield every server, account, stream, consumer with waiting pulls, and connection in the poll."""
+    yield from (Resource("server", Key("", "", ""), entry) for entry in poll.server_stats.values())
+    for (account, domain, _), entry in poll.accounts.items():
         yield Resource("account", Key(account, domain, ""), entry)
-    yield from (Resource("stream", key, entry) for key, entry in now.streams.items())
-    yield from (Resource("consumer", key, e) for key, e in now.consumers.items() if e.get("num_waiting"))
-    for entry in now.connections.values():
-        yield Resource("client", Key(entry.get("account"), now.domain, ""), entry)
+    yield from (Resource("stream", key, entry) for key, entry in poll.streams.items())
+    yield from (Resource("consumer", key, e) for key, e in poll.consumers.items() if e.get("num_waiting"))
+    for entry in poll.connections.values():
+        yield Resource("client", Key(entry.get("account"), poll.domain, ""), entry)
 
 
-def _allowed(now: Round, resource: Resource, limit: Limit) -> int:
-    """The value of a limit, which the resource's account or server may hold; 0 if there is none."""
+def _allowed(poll: Round, resource: Resource, limit: Limit) -> int:
+    """Return a limit's value from the resource, its account or its server; 0 if unlimited or unknown."""
     owner, _, path = limit.allowed.partition(".")
     entry: Entry | None = resource.entry
     if owner == "account":
-        entry = now.accounts.get((resource.key.account, resource.key.domain, ""))
+        entry = poll.accounts.get((resource.key.account, resource.key.domain, ""))
     elif owner == "server":
-        entry = now.server_stats.get(resource.entry.server)
+        entry = poll.server_stats.get(resource.entry.server)
     else:
         path = limit.allowed
     value = entry.get(path) if entry else 0
     return int(value) if 0 < value < _UNLIMITED else 0
 
 
-def _judge(now: Round, resource: Resource, limit: Limit) -> Suspicion | None:
-    entry, allowed = resource.entry, _allowed(now, resource, limit)
+def _judge(poll: Round, resource: Resource, limit: Limit) -> Suspicion | None:
+    """Return a candidate finding if the resource is at, near or heading for the limit, else None."""
+    entry, allowed = resource.entry, _allowed(poll, resource, limit)
     used = entry.get(limit.used)
     if not allowed or not used or (resource.scope != "stream" and used < allowed / 2):
         return None
-    if limit.by_design(now, resource, limit):
+    if limit.by_design(poll, resource, limit):
         return None
-    written = size if limit.storage else amount
+    fmt = size if limit.storage else amount
     unit = "kept" if resource.scope == "stream" and not limit.creation else "used"
     bars = [Bar([(used, "used"), (max(0, allowed - used), "free")])]
-    evidence = Evidence(f"{written(used)} of {written(allowed)}", unit, limit.setting, bars)
+    evidence = Evidence(f"{fmt(used)} of {fmt(allowed)}", unit, limit.setting, bars)
     free = allowed - used
 
-    def finding(rule: str, sentence: str, level: Literal["trouble", "note"] = "trouble") -> Finding:
-        result = _about(now, resource, rule, sentence, evidence)
+    def make_finding(rule: str, sentence: str, level: Literal["trouble", "note"] = "trouble") -> Finding:
+        """Return a finding about this resource and limit, with advice to raise the limit."""
+        result = _about(poll, resource, rule, sentence, evidence)
         result.level, result.advice = level, f"Raise {limit.setting.partition(',')[0]}, or use less of it."
-        if limit.used == "connections" and (busiest := _most_connections(now, resource)):
+        if limit.used == "connections" and (busiest := _most_connections(poll, resource)):
             result.advice = f"{result.advice} {busiest}"
         return result
 
     if limit.creation:
         sentence = f"Is at {limit.setting}, so {limit.refused} are refused."
-        level: Literal["trouble", "note"] = "trouble" if _requests_fail(now, resource) else "note"
-        return Suspicion(finding("at limit", sentence, level)) if free <= 0 else None
-    if free < _step(now, resource, limit):
-        if resource.scope == "stream" and _is_drained(now, resource):
-            return Suspicion(finding("full", "Is full, and accepts only as much as is consumed.", "note"))
+        level: Literal["trouble", "note"] = "trouble" if _requests_fail(poll, resource) else "note"
+        return Suspicion(make_finding("at limit", sentence, level)) if free <= 0 else None
+    if free < _step(poll, resource, limit):
+        if resource.scope == "stream" and _is_drained(poll, resource):
+            return Suspicion(
+                make_finding("full", "Is full, and accepts only as much as is consumed.", "note")
+            )
         if resource.scope == "stream":
-            return Suspicion(finding("full", f"Is full, and refuses {limit.refused}."))
+            return Suspicion(make_finding("full", f"Is full, and refuses {limit.refused}."))
         return Suspicion(
-            finding("full", f"Is at {limit.setting}, and {limit.refused} {_are(limit)} refused.")
+            make_finding("full", f"Is at {limit.setting}, and {limit.refused} {_are(limit)} refused.")
         )
     nearly = used > NEARLY_FULL * allowed
     rate = entry.delta(limit.used) / entry.span if entry.span >= RATE else 0
     # Acks and expiry free space again, so there only the last fifth is a warning.
     only_grows = entry.get("config.retention") == "limits" and not entry.get("config.max_age")
-    if rate > 0 and free / rate < SOON and (nearly or only_grows) and not _is_drained(now, resource):
+    if rate > 0 and free / rate < SOON and (nearly or only_grows) and not _is_drained(poll, resource):
         evidence.more = f"{limit.setting} in about {lasting(free / rate)}"
         sentence = f"Full within the hour. Then it refuses {limit.refused}."
-        return Suspicion(finding("filling", sentence), 0.0 if nearly else BURST)
+        return Suspicion(make_finding("filling", sentence), 0.0 if nearly else BURST)
     if nearly and resource.scope != "consumer":
         sentence = f"Is close to {limit.setting}, at which {limit.refused} {_are(limit)} refused."
-        return Suspicion(finding("nearly full", sentence, "note"))
+        return Suspicion(make_finding("nearly full", sentence, "note"))
     return None
 
 
-def _most_connections(now: Round, resource: Resource) -> str:
-    """A sentence that names the client with the most connections to a server or in an account, or ""."""
+def _most_connections(poll: Round, resource: Resource) -> str:
+    """Return "NAME has N of them." for the client with most connections there; "" if none has several."""
     names = Counter(
         entry.client_name or entry.get("ip")
-        for entry in now.connections.values()
+        for entry in poll.connections.values()
         if entry.server == resource.entry.server or resource.scope == "account"
         if resource.key.account in ("", entry.get("account"))
     )
@@ -219,25 +228,27 @@ def _most_connections(now: Round, resource: Resource) -> str:
 
 
 def _are(limit: Limit) -> str:
+    """Return "is" or "are", whichever agrees with `limit.refused`."""
     return "is" if limit.refused.startswith("what") else "are"
 
 
-def _about(now: Round, resource: Resource, rule: str, sentence: str, evidence: Evidence) -> Finding:
+def _about(poll: Round, resource: Resource, rule: str, sentence: str, evidence: Evidence) -> Finding:
+    """Return a finding about a resource, built by the constructor for its scope."""
     if resource.scope == "server":
         return about_server(resource.entry.server, rule, sentence, evidence)
     if resource.scope == "account":
-        return about_account(now, resource.key.account, rule, sentence, evidence, resource.entry.get("tier"))
+        return about_account(poll, resource.key.account, rule, sentence, evidence, resource.entry.get("tier"))
     if resource.scope == "client":
-        return about_client(now, resource.entry, rule, sentence, evidence)
-    return about(now, resource.key, resource.entry, rule, sentence, evidence)
+        return about_client(poll, resource.entry, rule, sentence, evidence)
+    return about(poll, resource.key, resource.entry, rule, sentence, evidence)
 
 
-def _streams_in(now: Round, resource: Resource, limit: Limit) -> list[Entry]:
-    """The streams whose messages count towards a limit in bytes."""
+def _streams_in(poll: Round, resource: Resource, limit: Limit) -> list[Entry]:
+    """Return the streams whose messages count towards a resource's byte limit."""
     if limit.storage == "own":
         return [resource.entry]
     streams = [
-        (key, entry) for key, entry in now.streams.items() if entry.get("config.storage") == limit.storage
+        (key, entry) for key, entry in poll.streams.items() if entry.get("config.storage") == limit.storage
     ]
     if resource.scope == "server":
         return [entry for _, entry in streams if resource.entry.server in entry.members]
@@ -249,35 +260,35 @@ def _streams_in(now: Round, resource: Resource, limit: Limit) -> list[Entry]:
     ]
 
 
-def _step(now: Round, resource: Resource, limit: Limit) -> float:
-    """How much of a limit one more message, connection or subscription takes."""
+def _step(poll: Round, resource: Resource, limit: Limit) -> float:
+    """Return how much of a limit one more item takes: 1, or the largest average message size in bytes."""
     if not limit.storage:
         return 1
     sizes = [
         stream.get("state.bytes")
         / max(1, stream.get("state.messages"))
         * (max(1, stream.get("config.num_replicas")) if resource.scope == "account" else 1)
-        for stream in _streams_in(now, resource, limit)
+        for stream in _streams_in(poll, resource, limit)
     ]
     return float(max([1, *sizes]))
 
 
-def _is_drained(now: Round, resource: Resource) -> bool:
-    """Whether acks keep making room in a bounded queue: its limit is then backpressure."""
+def _is_drained(poll: Round, resource: Resource) -> bool:
+    """Return whether acks keep freeing space in a work queue or interest stream (normal backpressure)."""
     if resource.entry.get("config.retention") not in ("workqueue", "interest"):
         return False
-    consumers = [entry for _, entry in now.consumers_of(resource.key) if entry.get("num_pending")]
+    consumers = [entry for _, entry in poll.consumers_of(resource.key) if entry.get("num_pending")]
     return bool(consumers) and all(
         entry.get("ack_floor.last_active") and entry.age("ack_floor.last_active") < LATELY
         for entry in consumers
     )
 
 
-def _requests_fail(now: Round, resource: Resource) -> bool:
-    """Whether JetStream API requests of the resource's account, or to its server, have just failed."""
+def _requests_fail(poll: Round, resource: Resource) -> bool:
+    """Return whether JetStream API requests of the resource's account, or to its server, just failed."""
     if resource.scope == "server":
         return resource.entry.delta(f"{_STATS}.api.errors") > 1
-    account = now.accounts.get((resource.key.account, resource.key.domain, ""))
+    account = poll.accounts.get((resource.key.account, resource.key.domain, ""))
     return account is not None and account.delta("api.errors") > 1
 
 
@@ -291,9 +302,9 @@ _LISTENERS = {
 }
 
 
-def expiry(now: Round) -> Iterator[Suspicion]:
-    """Yield TLS certificates and account JWTs that have expired, or will within a week."""
-    for entry in now.server_stats.values():
+def expiry(poll: Round) -> Iterator[Suspicion]:
+    """Yield findings for TLS certificates and account JWTs that have expired, or will within a week."""
+    for entry in poll.server_stats.values():
         ends = [
             (unix_time(entry.get(f"{path}tls_cert_not_after")), peers) for path, peers in _LISTENERS.items()
         ]
@@ -301,15 +312,16 @@ def expiry(now: Round) -> Iterator[Suspicion]:
             end, peers = min(pair for pair in ends if pair[0])
             finding = about_server(entry.server, "expiry", "", Evidence("", ""))
             finding.advice = "Renew the certificate, and reload the server."
-            yield from _expiring(finding, f"Its TLS certificate for {peers}", end - now.at)
-    for (account, _, _), entry in now.accounts.items():
+            yield from _expiring(finding, f"Its TLS certificate for {peers}", end - poll.at)
+    for (account, _, _), entry in poll.accounts.items():
         if end := entry.get("expires"):
-            finding = about_account(now, account, "expiry", "", Evidence("", ""))
+            finding = about_account(poll, account, "expiry", "", Evidence("", ""))
             finding.advice = "Issue the account's JWT with a later expiry, and push it."
-            yield from _expiring(finding, "Its JWT", end - now.at)
+            yield from _expiring(finding, "Its JWT", end - poll.at)
 
 
 def _expiring(finding: Finding, subject: str, seconds_left: float) -> Iterator[Suspicion]:
+    """Fill in `finding` and yield it if `subject` has expired or does within a week; else yield nothing."""
     if seconds_left >= EXPIRY_NOTICE:
         return
     finding.evidence = Evidence(lasting(abs(seconds_left), hours=True), "left" if seconds_left > 0 else "ago")

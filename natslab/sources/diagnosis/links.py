@@ -17,18 +17,18 @@ from natslab.tape.overview import Bar, Evidence, Finding
 _LOOPBACK = ("localhost", "127.0.0.1", "[::1]", "0.0.0.0")
 
 
-def routes(now: Round) -> Iterator[Suspicion]:
-    """Yield one finding for each cluster in which a server has fewer peers than it should have."""
-    away = servers.absent(now)
+def routes(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each cluster in which a server has fewer route peers than it should."""
+    away = servers.absent(poll)
     clusters: dict[str, list[str]] = {}
-    for name in sorted(now.varz, key=natural):
-        if (now.varz[name].get("cluster") or {}).get("cluster_port"):
-            clusters.setdefault(now.servers[name].get("cluster", ""), []).append(name)
+    for name in sorted(poll.varz, key=natural):
+        if (poll.varz[name].get("cluster") or {}).get("cluster_port"):
+            clusters.setdefault(poll.servers[name].get("cluster", ""), []).append(name)
     for cluster, members in clusters.items():
         # A server that is down has a finding of its own, which explains its missing routes.
         down = sum(absence.cluster == cluster for absence in away.values())
         counts = {
-            name: (now.varz[name].get("remotes", 0), max(len(members) - 1, _peers(now.varz[name]) - down))
+            name: (poll.varz[name].get("remotes", 0), max(len(members) - 1, _peers(poll.varz[name]) - down))
             for name in members
         }
         short = [name for name, (connected, expected) in counts.items() if connected < expected]
@@ -36,15 +36,15 @@ def routes(now: Round) -> Iterator[Suspicion]:
             continue
         name = min(short, key=lambda name: counts[name][0])
         connected, expected = counts[name]
-        urls = now.varz[name]["cluster"].get("urls") or []
+        urls = poll.varz[name]["cluster"].get("urls") or []
         evidence = _evidence(connected, expected, "peers are connected", f"routes: {', '.join(urls)}")
-        peers = {link.peer for link in now.links if link.server == name and link.kind == "route"}
-        apart = (
+        peers = {link.peer for link in poll.links if link.server == name and link.kind == "route"}
+        unreached = (
             [m for m in members if m != name and m not in peers]
-            if (name, "route") in now.link_reports
+            if (name, "route") in poll.link_reports
             else []
         )
-        far_end = listed(apart[:3]) if apart else "a server that its configuration names"
+        far_end = listed(unreached[:3]) if unreached else "a server that its configuration names"
         sentence = f"Has no route to {far_end}, so some clients and streams of {cluster} are out of reach."
         finding = about_server(name, "route down", sentence, evidence, "%nats server report routes")
         finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
@@ -52,7 +52,7 @@ def routes(now: Round) -> Iterator[Suspicion]:
 
 
 def _peers(varz: Json) -> int:
-    """The least number of other servers that a server's route URLs name. One of them may be its own."""
+    """Return the minimum number of other servers that a server's route URLs name; one may be its own."""
     cluster = varz["cluster"]
     addresses = set()
     for url in cluster.get("urls") or []:
@@ -62,15 +62,15 @@ def _peers(varz: Json) -> int:
 
 
 def gateways(now: Round) -> Iterator[Suspicion]:
-    """Yield each configured gateway to which a server has no outbound connection."""
-    answering = {server.get("cluster") for server in now.servers.values()}
-    down = {absence.cluster for absence in servers.absent(now).values()} - answering
+    """Yield a finding for each configured gateway to which a server has no outbound connection."""
+    responding = {server.get("cluster") for server in now.servers.values()}
+    down = {absence.cluster for absence in servers.absent(now).values()} - responding
     lacking: dict[tuple[str, str], list[str]] = {}
     urls: dict[str, list[str]] = {}
     for name, varz in now.varz.items():
         gateway = varz.get("gateway") or {}
         # Without GATEWAYZ: the servers of a cluster can only have answered over its gateway.
-        reached = answering
+        reached = responding
         if (name, "gateway") in now.link_reports:
             reached = {link.cluster for link in now.links if link.server == name and link.kind == "gateway"}
         for remote in gateway.get("gateways") or []:
@@ -79,8 +79,8 @@ def gateways(now: Round) -> Iterator[Suspicion]:
                 urls[remote["name"]] = remote.get("urls") or []
     for (cluster, remote), names in lacking.items():
         members = sum(server.get("cluster") == cluster for server in now.servers.values())
-        more = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
-        evidence = _evidence(members - len(names), members, f"servers of {cluster} reach it", more)
+        detail = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
+        evidence = _evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
         sentence = f"No gateway connection from {listed(sorted(names, key=natural)[:3])}: "
         sentence += "its servers have stopped answering." if remote in down else "messages do not get there."
         line = "%nats server report gateways"
@@ -91,11 +91,14 @@ def gateways(now: Round) -> Iterator[Suspicion]:
         yield Suspicion(finding, servers.RESTART)
 
 
-def gateway_members(now: Round) -> Iterator[Suspicion]:
-    """Yield servers without a gateway in a cluster that has one. A message crosses only one link."""
-    joined = {(varz.get("gateway") or {}).get("name") for varz in now.varz.values()} - {None}
-    for name, varz in now.varz.items():
-        cluster = now.servers[name].get("cluster")
+def gateway_members(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each server without a gateway in a cluster that has one.
+
+    Its clients cannot reach other clusters, because a message crosses only one link.
+    """
+    joined = {(varz.get("gateway") or {}).get("name") for varz in poll.varz.values()} - {None}
+    for name, varz in poll.varz.items():
+        cluster = poll.servers[name].get("cluster")
         if cluster in joined and not (varz.get("gateway") or {}).get("name"):
             evidence = Evidence("No gateway", "in its configuration", f"other servers of {cluster} have one")
             sentence = "Is not part of the supercluster: its clients do not reach the other clusters."
@@ -104,22 +107,22 @@ def gateway_members(now: Round) -> Iterator[Suspicion]:
             yield Suspicion(finding, servers.RESTART)  # during a rollout some have it and some do not
 
 
-def duplicate_leafnodes(now: Round) -> Iterator[Suspicion]:
-    """Yield leafnodes with two links for one account, which deliver each message twice into one cluster."""
+def duplicate_leafnodes(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each leafnode with several links for one account, which may duplicate messages."""
     hubs: dict[tuple[str, str, bool], list[str]] = {}
-    for link in now.links:
+    for link in poll.links:
         if link.kind == "leafnode":
             leaf, hub = (link.server, link.peer) if link.dials else (link.peer, link.server)
             hubs.setdefault((leaf, link.account, link.dials), []).append(hub)
     reported = set()
     for (leaf, account, _), names in hubs.items():
-        clusters = [now.servers.get(name, {}).get("cluster") for name in names]
+        clusters = [poll.servers.get(name, {}).get("cluster") for name in names]
         certain = len(set(names)) > 1 and all(clusters) and len(set(clusters)) < len(set(names))
-        # Links to two separate hubs are normal, and a leafnode is not told their clusters.
+        # Links to two separate hubs are normal, and a leafnode does not know their clusters.
         if leaf not in reported and (certain or (len(set(names)) > 1 and not any(clusters))):
             reported.add(leaf)
             evidence = Evidence(
-                str(len(names)), f"links of {now.name_of(account)}", f"to {listed(sorted(names))}"
+                str(len(names)), f"links of {poll.name_of(account)}", f"to {listed(sorted(names))}"
             )
             sentence = (
                 "Has several links for one account. Into one cluster, they deliver every message twice."
@@ -131,7 +134,7 @@ def duplicate_leafnodes(now: Round) -> Iterator[Suspicion]:
 
 
 def leafnodes(now: Round) -> Iterator[Suspicion]:
-    """Yield each server with a leafnode remote that is not connected."""
+    """Yield a finding for each server with a leafnode remote that is not connected."""
     for name, varz in now.varz.items():
         remotes = (varz.get("leaf") or {}).get("remotes") or []
         connected, suspects = varz.get("leafnodes", 0), remotes
@@ -151,27 +154,27 @@ def leafnodes(now: Round) -> Iterator[Suspicion]:
         yield Suspicion(finding, servers.RESTART)
 
 
-def imports(now: Round) -> Iterator[Suspicion]:
-    """Yield accounts whose JWT has an import that a server could not set up."""
-    for account, claims in now.claims.items():
+def imports(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each account whose JWT has an import that a server could not set up."""
+    for account, claims in poll.claims.items():
         if claims.get("missing_imports"):
             subjects = claims["missing_imports"]
             evidence = Evidence(count_of(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200])
             sentence = f"Its import of {subjects[0]} does not work, so those messages do not arrive."
-            finding = about_account(now, account, "import broken", sentence, evidence)
+            finding = about_account(poll, account, "import broken", sentence, evidence)
             finding.advice = (
                 "Check that the other account exports it, and the activation token of a private one."
             )
             yield Suspicion(finding, servers.RESTART)
 
 
-def stalled(now: Round) -> Iterator[Suspicion]:
-    """Yield connections of leafnodes and clients on which data has been waiting for a whole interval."""
-    for entry in (*now.leafnodes.values(), *now.connections.values()):
+def stalled(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each client or leafnode whose pending data waited for a whole interval."""
+    for entry in (*poll.leafnodes.values(), *poll.connections.values()):
         pending = entry.get("pending_bytes")
         if not (pending and entry.before and entry.span >= LATELY and entry.before.get("pending_bytes")):
             continue
-        limit = now.varz.get(entry.server, {}).get("max_pending", 0)
+        limit = poll.varz.get(entry.server, {}).get("max_pending", 0)
         # out_bytes counts what was queued, so the difference is what the peer has read.
         read = entry.delta("out_bytes") - entry.delta("pending_bytes")
         if read > entry.before.get("pending_bytes") or pending < 65536:
@@ -180,11 +183,12 @@ def stalled(now: Round) -> Iterator[Suspicion]:
             size(pending), "wait in the server", f"max_pending is {size(limit)}" * bool(limit)
         )
         sentence = "Does not keep up with what it is sent. The server will close it as a slow consumer."
-        finding = about_client(now, entry, "not reading", sentence, evidence)
+        finding = about_client(poll, entry, "not reading", sentence, evidence)
         finding.advice = "Check its process and the network path, or let it subscribe to less."
         yield Suspicion(finding)
 
 
-def _evidence(connected: int, expected: int, words: str, more: str) -> Evidence:
+def _evidence(connected: int, expected: int, label: str, detail: str) -> Evidence:
+    """Return Evidence that `connected` of `expected` links are up, with a bar."""
     bars = [Bar([(connected, "done"), (expected - connected, "missing")])]
-    return Evidence(f"{connected} of {expected}", words, more[:200], bars)
+    return Evidence(f"{connected} of {expected}", label, detail[:200], bars)

@@ -17,26 +17,27 @@ from natslab.tape.overview import Bar, Evidence
 
 SKEW = 5.0  # seconds by which the clocks of two servers may differ
 LAG = 1000  # entries of the RAFT log; one may hold many messages
-CATCH_UP = 25.0  # seconds that a copy gets after a restart
+CATCH_UP = 25.0  # seconds allowed for a copy to catch up after a restart
 CONTACT = 30.0  # seconds after which an origin counts as silent: it sends a heartbeat every second
 
 
-def origins(now: Round) -> Iterator[Suspicion]:
+def origins(poll: Round) -> Iterator[Suspicion]:
     """Yield the first problem of each stream that mirrors or sources another."""
-    for key, entry in now.streams.items():
+    for key, entry in poll.streams.items():
         copied = entry.origins
         if not copied or overruled(entry, "lag-critical", "seen-critical") or entry.get("config.sealed"):
             continue
         problems = (
-            check(now, key, entry, origin)
+            check(poll, key, entry, origin)
             for check in (_lost, _dead_filter, _stored_twice, _stuck, _behind)
             for origin in copied
         )
-        if suspicion := next(filter(None, problems), None):
-            yield suspicion
+        if candidate := next(filter(None, problems), None):
+            yield candidate
 
 
-def _lost(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+def _lost(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Return a candidate finding if a mirror or source's origin is failing, silent or missing, else None."""
     name, active = origin["name"], origin.get("active", 0) / 1e9
     hold = CATCH_UP
     if origin.get("error"):
@@ -45,19 +46,20 @@ def _lost(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
         evidence = Evidence(name, "has never answered", (origin.get("external") or {}).get("api", ""))
     elif active > CONTACT:
         evidence, hold = Evidence(name, f"has been silent for {lasting(active, hours=True)}"), 0.0
-    elif now.complete and not origin.get("external") and not now.has_stream(key._replace(stream=name)):
+    elif poll.complete and not origin.get("external") and not poll.has_stream(key._replace(stream=name)):
         evidence = Evidence(name, "does not exist")
     else:
         return None
-    finding = about(now, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
+    finding = about(poll, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
     finding.advice = "Check the origin's name and domain, and the leafnode or imports that lead to it."
     if origin.get("external"):
         finding.advice += " Across accounts, the API, the deliver prefix and $JS.FC.> need an export each."
     return Suspicion(finding, hold)
 
 
-def _dead_filter(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
-    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+def _dead_filter(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Return a candidate finding if a mirror or source's filter matches no origin subject, else None."""
+    upstream = poll.streams.get(origin_key(key, origin) or Key("", "", ""))
     named = [origin.get("filter_subject"), *(t.get("src") for t in origin.get("subject_transforms") or [])]
     filters: list[str] = [subject for subject in named if subject]
     if not (upstream and filters) or any(overlaps(f, s) for f in filters for s in upstream.stored_patterns):
@@ -67,29 +69,35 @@ def _dead_filter(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion 
     )
     sentence = f"Its filter {filters[0]} can match no subject of {origin['name']}."
     advice = "Correct the filter of the mirror or source."
-    return Suspicion(about(now, key, entry, "filter matches nothing", sentence, evidence, advice))
+    return Suspicion(about(poll, key, entry, "filter matches nothing", sentence, evidence, advice))
 
 
-def _stored_twice(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
-    """Streams of two domains may share subjects. One that also sources the other gets each message twice."""
-    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+def _stored_twice(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Return a candidate finding if a stream stores messages both directly and from a source, else None.
+
+    That happens when streams in two domains share subjects and one also sources the other.
+    """
+    upstream = poll.streams.get(origin_key(key, origin) or Key("", "", ""))
     if upstream is None or not _takes_everything(entry, origin) or upstream.delta("state.last_seq") < 5:
         return None
-    theirs = upstream.get("config.subjects") or []
-    shared = [s for s in entry.get("config.subjects") or [] if any(overlaps(s, t) for t in theirs)]
+    upstream_subjects = upstream.get("config.subjects") or []
+    shared = [s for s in entry.get("config.subjects") or [] if any(overlaps(s, t) for t in upstream_subjects)]
     stored, copied = entry.delta("state.last_seq"), upstream.delta("state.last_seq")
     if not shared or stored < 1.8 * copied:
         return None
     evidence = Evidence(amount(stored), f"stored, for {amount(copied)} in {origin['name']}", shared[0])
     sentence = f"Stores messages twice: from its subject {shared[0]}, and from its source {origin['name']}."
     advice = "Remove that subject from this stream, or keep it off the leafnode link."
-    return Suspicion(about(now, key, entry, "stored twice", sentence, evidence, advice))
+    return Suspicion(about(poll, key, entry, "stored twice", sentence, evidence, advice))
 
 
-def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
-    """In contact with its origin, often with a lag of 0, and yet copying nothing."""
+def _stuck(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Return a candidate finding if a mirror or source copies nothing or is ahead of its origin.
+
+    Returns None otherwise. Such a copy is in contact with its origin, and often reports a lag of 0.
+    """
     name, copied = origin["name"], entry.get("state.last_seq")
-    upstream = now.streams.get(origin_key(key, origin) or Key("", "", ""))
+    upstream = poll.streams.get(origin_key(key, origin) or Key("", "", ""))
     # The two may be reported by different servers, so compare the origin with the earlier report.
     if (
         upstream
@@ -100,7 +108,7 @@ def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None
         bars = [Bar([(copied, "stored")], key.stream), Bar([(end, "stored")], name)]
         evidence = Evidence(f"sequence {amount(copied)}", f"while {name} is at {amount(end)}", bars=bars)
         sentence = f"Is ahead of {name}, which was recreated or restored. It misses the new messages."
-        finding = about(now, key, entry, "mirror ahead", sentence, evidence)
+        finding = about(poll, key, entry, "mirror ahead", sentence, evidence)
         finding.advice = "Save what the mirror holds, then delete and recreate it."
         return Suspicion(finding, 0.0 if entry.before else RESTART)
     if entry.span < LATELY or entry.delta("state.last_seq") or entry.before is None:
@@ -114,33 +122,38 @@ def _stuck(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None
     if missed <= 0:
         return None
     evidence = Evidence(count_of(missed, "message"), f"of {name} not copied", f"for {lasting(entry.span)}")
-    finding = about(now, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
+    finding = about(poll, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
     finding.advice = "Check this stream's limits, and whether the origin was recreated since it was added."
     return Suspicion(finding)
 
 
 def _was_busy(stream: Entry) -> bool:
-    """Whether it was already storing messages at the earlier report, and not only in a last burst."""
+    """Return whether a stream was already storing messages at its previous report, not only since."""
     return bool(
         stream.before and stream.before.get("state.last_seq") and stream.before.age("state.last_ts") < SKEW
     )
 
 
 def _lag(entry: Entry, origin: Json) -> int:
+    """Return the lag, in messages, that a stream's report gives for the origin of that name; 0 if none."""
     return max(
-        (int(other.get("lag", 0)) for other in entry.origins if other["name"] == origin["name"]), default=0
+        (int(source.get("lag", 0)) for source in entry.origins if source["name"] == origin["name"]), default=0
     )
 
 
 def _takes_everything(entry: Entry, origin: Json) -> bool:
+    """Return whether the stream copies all of `origin`: no filter, transform or start position."""
     configured = [*filter(None, [entry.get("config.mirror")]), *(entry.get("config.sources") or [])]
-    narrowed = ("filter_subject", "subject_transforms", "opt_start_seq", "opt_start_time")
-    same = [config for config in configured if config["name"] == origin["name"]]
-    return bool(same) and not any(config.get(field) for config in same for field in narrowed)
+    restrictions = ("filter_subject", "subject_transforms", "opt_start_seq", "opt_start_time")
+    configs = [config for config in configured if config["name"] == origin["name"]]
+    return bool(configs) and not any(config.get(field) for config in configs for field in restrictions)
 
 
-def _behind(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
-    """A mirror's `lag` is 0 behind a slow link; but what arrived after a report was written before it."""
+def _behind(poll: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | None:
+    """Return a candidate finding if a mirror or source is copying but lags behind, else None.
+
+    Behind a slow link a mirror's `lag` is 0, so the timestamp of its newest message is checked too.
+    """
     if entry.before is None or entry.delta("state.last_seq") <= 0:
         return None
     name, written = origin["name"], unix_time(entry.get("state.last_ts"))
@@ -156,24 +169,26 @@ def _behind(now: Round, key: Key, entry: Entry, origin: Json) -> Suspicion | Non
         sentence = f"Falls further behind {name}."
     else:
         return None
-    finding = about(now, key, entry, "mirror behind", sentence, evidence)
+    finding = about(poll, key, entry, "mirror behind", sentence, evidence)
     finding.advice = "Check the bandwidth to the origin, and this server's disk."
     return Suspicion(finding)
 
 
-def replicas(now: Round) -> Iterator[Suspicion]:
-    """Yield streams with a replica that is missing, lags, or holds other messages than the leader."""
-    away = absent(now)
-    for key, entry in now.streams.items():
+def replicas(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each stream with a replica that is missing, lags, or differs from the leader."""
+    away = absent(poll)
+    for key, entry in poll.streams.items():
         peers = entry.get("cluster.replicas") or []
-        late = [p for p in peers if not p.get("current") and p.get("lag", 0) >= LAG and p["name"] not in away]
+        lagging = [
+            p for p in peers if not p.get("current") and p.get("lag", 0) >= LAG and p["name"] not in away
+        ]
         wanted = entry.get("config.num_replicas")
-        if late and not overruled(entry, "peer-lag-critical"):
-            name, lag = late[0]["name"], late[0]["lag"]
-            whole = max(lag, entry.get("state.last_seq"))
+        if lagging and not overruled(entry, "peer-lag-critical"):
+            name, lag = lagging[0]["name"], lagging[0]["lag"]
+            total = max(lag, entry.get("state.last_seq"))
             bars = [
-                Bar([(whole, "done")], entry.server),
-                Bar([(whole - lag, "done"), (lag, "missing")], name),
+                Bar([(total, "done")], entry.server),
+                Bar([(total - lag, "done"), (lag, "missing")], name),
             ]
             rule, evidence = "replica lags", Evidence(amount(lag), "operations are missing", bars=bars)
             sentence = f"{name} lags. If another server stops, writing may wait for it."
@@ -183,10 +198,15 @@ def replicas(now: Round) -> Iterator[Suspicion]:
             evidence = Evidence(f"{len(peers) + 1} of {wanted}", "replicas are assigned", bars=bars)
             rule, sentence = "replica missing", "Has fewer replicas than its configuration asks for."
             advice = "Add a server that matches its placement, or lower its number of replicas."
-        elif follower := _diverged(now, key, entry):
-            ours, theirs = entry.get("state.messages"), follower.get("state.messages")
-            bars = [Bar([(ours, "stored")], entry.server), Bar([(theirs, "stored")], follower.server)]
-            evidence = Evidence(amount(theirs), f"messages there, {amount(ours)} on the leader", bars=bars)
+        elif follower := _diverged(poll, key, entry):
+            on_leader, on_follower = entry.get("state.messages"), follower.get("state.messages")
+            bars = [
+                Bar([(on_leader, "stored")], entry.server),
+                Bar([(on_follower, "stored")], follower.server),
+            ]
+            evidence = Evidence(
+                amount(on_follower), f"messages there, {amount(on_leader)} on the leader", bars=bars
+            )
             rule, sentence = (
                 "replica differs",
                 f"{follower.server} counts as current, but holds other messages.",
@@ -194,35 +214,39 @@ def replicas(now: Round) -> Iterator[Suspicion]:
             advice = "Find the complete replica, make it the leader, and replace the other (peer-remove)."
         else:
             continue
-        finding = about(now, key, entry, rule, sentence, evidence)
+        finding = about(poll, key, entry, rule, sentence, evidence)
         finding.advice = advice
         yield Suspicion(finding, CATCH_UP)
 
 
-def _diverged(now: Round, key: Key, leader: Entry) -> Entry | None:
-    """A current follower that holds other messages. Reports differ in time, so compare what stands still."""
+def _diverged(poll: Round, key: Key, leader: Entry) -> Entry | None:
+    """Return a follower that counts as current but holds other messages than the leader, or None.
+
+    Reports are taken at different times, so only values that are not changing are compared.
+    """
 
     def removed(entry: Entry) -> int:
+        """Return how many messages a replica has removed: its last sequence minus its message count."""
         return int(entry.get("state.last_seq") - entry.get("state.messages"))
 
     if leader.before is None or removed(leader) != removed(leader.before):
         return None
     at_rest = not leader.delta("state.last_seq")
     current = {peer["name"] for peer in leader.get("cluster.replicas") or [] if peer.get("current")}
-    for follower in now.followers.get(key, ()):
+    for follower in poll.followers.get(key, ()):
         ends_elsewhere = at_rest and follower.get("state.last_seq") != leader.get("state.last_seq")
         if follower.server in current and (ends_elsewhere or removed(follower) != removed(leader)):
             return follower
     return None
 
 
-def elections(now: Round) -> Iterator[Suspicion]:
+def elections(poll: Round) -> Iterator[Suspicion]:
     """Yield one finding for all streams that have had an election although every server kept running."""
-    if absent(now) or not all(entry.before for entry in now.server_stats.values()):
+    if absent(poll) or not all(entry.before for entry in poll.server_stats.values()):
         return
     elected = [
         (key, entry)
-        for key, entry in sorted(now.streams.items())
+        for key, entry in sorted(poll.streams.items())
         if entry.before
         and entry.before.get("cluster.leader_since")
         and entry.get("cluster.replicas")
@@ -234,18 +258,18 @@ def elections(now: Round) -> Iterator[Suspicion]:
         sentence = "Has had an election, during which it stored nothing."
         advice = "Unless a leader was asked to step down, look for CPU starvation, pauses or packet loss."
         yield Suspicion(
-            about(now, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
+            about(poll, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
         )
 
 
-def unresponsive_peers(now: Round) -> Iterator[Suspicion]:
-    """Yield servers that answer monitoring requests, but no longer take part in JetStream."""
+def unresponsive_peers(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each server that responds to monitoring but is silent in its RAFT groups."""
     quiet: dict[str, float] = {}
-    for entry in (*now.meta, *now.streams.values()):
+    for entry in (*poll.meta, *poll.streams.values()):
         if entry.get("cluster.leader") == entry.server:
             for peer in entry.get("cluster.replicas") or []:
                 seconds = peer.get("active", 0) / 1e9
-                if peer["name"] in now.varz and not peer.get("current") and ELECTION < seconds < 1e9:
+                if peer["name"] in poll.varz and not peer.get("current") and ELECTION < seconds < 1e9:
                     quiet[peer["name"]] = max(seconds, quiet.get(peer["name"], 0))
     for name, seconds in quiet.items():
         evidence = Evidence(lasting(seconds, hours=True), "since a leader heard from it")
@@ -255,11 +279,11 @@ def unresponsive_peers(now: Round) -> Iterator[Suspicion]:
         yield Suspicion(finding, RESTART)
 
 
-def leaderless_consumers(now: Round) -> Iterator[Suspicion]:
-    """Yield consumers that only followers report, although their stream has a leader."""
-    for key, entry in now.leaderless.items():
-        if key not in now.consumers and key._replace(consumer="") in now.streams and now.complete:
+def leaderless_consumers(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each consumer that only followers report, although its stream has a leader."""
+    for key, entry in poll.leaderless.items():
+        if key not in poll.consumers and key._replace(consumer="") in poll.streams and poll.complete:
             evidence = Evidence(count_of(len(entry.members), "replica"), "without a leader")
-            finding = about(now, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
+            finding = about(poll, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence)
             finding.advice = "Bring back a majority of its servers, or recreate the consumer."
             yield Suspicion(finding, ELECTION)

@@ -1,4 +1,4 @@
-"""One round of monitoring reports, as one table for all rules; fields have the server's own names."""
+"""The monitoring reports of one poll, as input for all diagnosis rules; fields keep the server's names."""
 
 from __future__ import annotations
 
@@ -12,9 +12,9 @@ from natslab._util.times import (
     unix_time,
 )
 
-WINDOW = 10.0  # seconds over which differences are taken at least, once so many have passed
+WINDOW = 10.0  # minimum seconds over which deltas are taken, once that much history exists
 BURST = 60.0  # seconds after which one burst, of a redeploy or a batch, has left the window
-LATELY = 9.0  # seconds over which differences say more than a whole life does
+LATELY = 9.0  # seconds of history from which deltas are more useful than lifetime counters
 
 Json = dict[str, Any]
 
@@ -23,7 +23,7 @@ _CAPITALS = re.compile(r"[A-Z](?![a-z]{2})|(?<=[0-9])[a-z]")
 
 
 class Key(NamedTuple):
-    """Which stream, or which of its consumers."""
+    """Identifies a stream, or one of its consumers if `consumer` is set."""
 
     account: str
     domain: str
@@ -33,23 +33,30 @@ class Key(NamedTuple):
 
 @dataclass(slots=True)
 class Entry:
-    """What `server` said of one stream, consumer or connection, at `at` on its own clock."""
+    """One server's report (`info`) of a stream, consumer, connection or the like, with its history.
+
+    `at` is the report's unix time on that server's clock.
+    """
 
     server: str
     at: float
     info: Json
-    before: Entry | None = None  # what differences are taken against
-    _next: Entry | None = None  # takes its place once it is old enough; None: this one
+    before: Entry | None = None  # the earlier report that deltas are taken against
+    _next: Entry | None = None  # replaces `before` once it is old enough; None: this entry does
 
     def follows(self, last: Entry | None) -> None:
-        """Take the entry of the round before as history, unless the thing was made anew since."""
+        """Set `before` from `last`, the previous poll's entry, and inherit its config if this has none.
+
+        Does nothing if `last` is None or the resource was recreated. While `last` is less than WINDOW seconds
+        old, an older baseline is kept.
+        """
         if (
             last is None
             or last is self
             or any(last.info.get(k) != self.info.get(k) for k in ("created", "start"))
         ):
             return
-        if "config" in last.info:  # not asked for in every round
+        if "config" in last.info:  # not requested in every poll
             self.info.setdefault("config", last.info["config"])
         self.before = last._next or last
         if self.span < WINDOW:
@@ -58,32 +65,32 @@ class Entry:
 
     @property
     def config(self) -> Json:
-        """Empty while it is not known."""
+        """The report's "config" dict; empty if unknown."""
         return self.info.get("config") or {}
 
     @property
     def span(self) -> float:
-        """Seconds since `before`; 0 at first sight."""
+        """Seconds between this report and `before`; 0 if there is no earlier report."""
         return self.at - self.before.at if self.before else 0.0
 
     def get(self, path: str) -> Any:
-        """A field, e.g. "state.bytes"; 0 where the server leaves it out."""
-        found: Any = self.info
+        """Return the value at a dotted path such as "state.bytes"; 0 if it is missing or empty."""
+        value: Any = self.info
         for name in path.split("."):
-            found = found.get(name) if found else None
-        return found or 0
+            value = value.get(name) if value else None
+        return value or 0
 
     def delta(self, path: str) -> int:
-        """By how much a counter has grown within `span`."""
+        """Return how much the counter at a dotted path changed since `before`; 0 without history."""
         return int(self.get(path) - self.before.get(path)) if self.before else 0
 
     def age(self, *paths: str) -> float:
-        """Seconds since the first of these timestamps that is there; 0 without any."""
+        """Return the age in seconds of the first timestamp present at these dotted paths; 0 if none is."""
         return next((max(0.0, self.at - unix_time(self.get(p))) for p in paths if self.get(p)), 0.0)
 
     @property
     def subscriptions(self) -> list[Json]:
-        """Of a connection: subject, qgroup, sid, msgs."""
+        """A connection's subscriptions, as dicts with subject, qgroup, sid and msgs."""
         return self.info.get("subscriptions_list_detail") or []
 
     @property
@@ -127,7 +134,7 @@ class Entry:
 
     @property
     def members(self) -> list[str]:
-        """The servers that hold a stream or consumer."""
+        """The names of the servers that hold a stream or consumer, the reporting server first."""
         return [self.server, *(peer["name"] for peer in self.get("cluster.replicas") or [])]
 
 
@@ -144,72 +151,77 @@ class ServerLink(NamedTuple):
 
 @dataclass
 class Sample:
-    """Subjects that were published while natslab listened."""
+    """A traffic sample: message counts by subject, and which subjects had no subscriber."""
 
     at: float
     account: str
     patterns: list[str]
     counts: dict[str, int]
-    unheard: list[str]  # nobody in the account listened, before or after
-    #: The inbox of each client whose requests nobody heard, as it subscribes -> subject.
+    unheard: list[str]  # subjects without a subscriber, before and after the sample
+    #: Inbox subscription -> request subject, for clients whose requests had no subscriber.
     askers: dict[str, str]
-    inboxes: set[str]  # of all clients that asked
+    inboxes: set[str]  # of all clients that sent requests
 
 
 @dataclass
 class Round:
-    """All that is known of a NATS at one time."""
+    """The monitoring reports collected from a NATS system in one poll, linked to earlier ones."""
 
     at: float = 0.0  # by the servers' clocks
-    servers: dict[str, Json] = field(default_factory=dict)  # who answered: name, cluster, domain, ver
-    silent: dict[str, Json] = field(default_factory=dict)  # who answered once, and not now; `time`: when
-    lame_ducks: dict[str, float] = field(default_factory=dict)  # server id -> seconds since it said so
+    # responding servers: name, cluster, domain, ver
+    servers: dict[str, Json] = field(default_factory=dict)
+    # servers that stopped responding; `time`: last reply
+    silent: dict[str, Json] = field(default_factory=dict)
+    lame_ducks: dict[str, float] = field(default_factory=dict)  # server id -> seconds since it began
     varz: dict[str, Json] = field(default_factory=dict)
     server_stats: dict[str, Entry] = field(default_factory=dict)  # VARZ again, with its history
     links: list[ServerLink] = field(default_factory=list)
-    link_reports: set[tuple[str, str]] = field(default_factory=set)  # server and kind of which all are known
-    leafnodes: dict[tuple[str, int], Entry] = field(default_factory=dict)  # their connections, as below
+    # (server, kind) with all links known
+    link_reports: set[tuple[str, str]] = field(default_factory=set)
+    # connections, by server and cid
+    leafnodes: dict[tuple[str, int], Entry] = field(default_factory=dict)
     #: Usage and limits by account, domain and tier, in the shape of $JS.API.INFO. The tier "" is the whole.
     accounts: dict[tuple[str, str, str], Entry] = field(default_factory=dict)
     claims: dict[str, Json] = field(default_factory=dict)  # of the JWTs of accounts
     account_stats: dict[str, Entry] = field(default_factory=dict)  # STATZ of the login's account, by server
-    meta: list[Entry] = field(default_factory=list)  # each server's word on its meta group
-    #: Only a leader tells the truth: a follower says that nothing is pending and no replica is current.
+    meta: list[Entry] = field(default_factory=list)  # each server's report of its meta group
+    #: Leaders' reports only: a follower reports nothing pending and no replica current.
     streams: dict[Key, Entry] = field(default_factory=dict)
     consumers: dict[Key, Entry] = field(default_factory=dict)
     followers: dict[Key, list[Entry]] = field(default_factory=dict)  # the state of each stream's replicas
     leaderless: dict[Key, Entry] = field(default_factory=dict)  # consumers whose follower knows no leader
     subject_counts: dict[Key, Entry] = field(default_factory=dict)  # STREAM.INFO with all subjects
     partial: set[tuple[str, str]] = field(default_factory=set)  # accounts and domains with unseen streams
-    missing: dict[Key, str] = field(default_factory=dict)  # streams without a leader's word -> last leader
+    missing: dict[Key, str] = field(default_factory=dict)  # streams no leader reported -> last leader
     connections: dict[tuple[str, int], Entry] = field(default_factory=dict)  # by server and cid
-    listed: dict[str, float] = field(default_factory=dict)  # servers that told of these -> when
+    listed: dict[str, float] = field(default_factory=dict)  # server -> time of its CONNZ report
     closed: dict[tuple[str, int, str], Entry] = field(default_factory=dict)  # in the last ten minutes
-    #: Of members of queue groups, some seconds apart: time, messages to it, messages from it.
+    #: Readings of queue group members, some seconds apart: time, messages received, messages sent.
     members: dict[tuple[str, int], deque[tuple[float, int, int]]] = field(default_factory=dict)
-    services: dict[str, Entry] = field(default_factory=dict)  # answers to $SRV.STATS, by id
+    services: dict[str, Entry] = field(default_factory=dict)  # replies to $SRV.STATS, by id
     services_asked: bool = False
-    consumers_hidden: bool = False  # the logins may not list all of them
+    consumers_hidden: bool = False  # the credentials may not list all consumers
     closed_listed: bool = False
     answered: dict[str, float] = field(default_factory=dict)  # inboxes that had a message -> when last seen
     sample: Sample | None = None
-    account: str = ""  # in which lines run; "" with only the system account
-    domain: str = ""  # the JetStream domain that lines mean
-    seen: set[str] = field(default_factory=set)  # streams, consumers, connections: of what there are reports
+    account: str = ""  # the account that commands run in; "" with only the system account
+    domain: str = ""  # the JetStream domain that commands use
+    # which of "streams", "consumers", "connections" were read
+    seen: set[str] = field(default_factory=set)
     gaps: list[str] = field(default_factory=list)
-    unchecked: list[str] = field(default_factory=list)  # what these logins cannot see, and why
-    watched: float = 0.0  # seconds since the first round
+    unchecked: list[str] = field(default_factory=list)  # what the credentials cannot see, and why
+    watched: float = 0.0  # seconds since the first poll
     complete: bool = True
-    names: dict[str, str] = field(default_factory=dict)  # of accounts that go by a public key
+    names: dict[str, str] = field(default_factory=dict)  # account public key -> name
 
     def name_of(self, account: str) -> str:
-        """What a person calls that account."""
+        """Return an account's readable name, or `account` itself if none is known."""
         return self.names.get(account) or account
 
-    # The rest is for rules, which run once the round is complete.
+    # The rest is for rules, which run once the poll is complete.
 
     def consumers_of(self, key: Key) -> list[tuple[Key, Entry]]:
-        """Return the consumers of a stream, or of a consumer's stream."""
+        """Return (key, entry) for all consumers of the stream that `key` names or belongs to."""
         return self._consumers_by_stream.get(key[:3], [])
 
     def has_stream(self, key: Key) -> bool:
@@ -222,6 +234,7 @@ class Round:
 
     @cached_property
     def _consumers_by_stream(self) -> dict[tuple[str, ...], list[tuple[Key, Entry]]]:
+        """The consumers' (key, entry) pairs, grouped by (account, domain, stream)."""
         streams: dict[tuple[str, ...], list[tuple[Key, Entry]]] = {}
         for key, entry in self.consumers.items():
             streams.setdefault(key[:3], []).append((key, entry))
@@ -229,23 +242,27 @@ class Round:
 
     @cached_property
     def _origins(self) -> set[str]:
+        """The names of all streams that a known stream mirrors or sources."""
         return {origin["name"] for entry in self.streams.values() for origin in entry.origins}
 
 
 def origin_key(copy: Key, origin: Json) -> Key | None:
-    """Return the key of the stream that a mirror or source copies; None if it lies in another account."""
+    """Return the key of the stream that a mirror or source copies; None if it is in another account."""
     api = (origin.get("external") or {}).get("api") or f"$JS.{copy.domain}.API"
     domain = re.fullmatch(r"\$JS\.([^.]*)\.API", api)
     return Key(copy.account, domain[1], origin["name"]) if domain else None
 
 
 def is_inbox(subject: str) -> bool:
-    """Return whether replies come there: under the usual prefixes, or under a library's random token."""
+    """Return whether a subject looks like a reply inbox: it starts with "_" or has a NUID token."""
     return subject.startswith("_") or any(map(_is_nuid, subject.split(".")[1:]))
 
 
 def _is_nuid(token: str) -> bool:
-    """A NUID has 22 random letters and digits. A name has more vowels, and its capitals begin words."""
+    """Return whether a token looks like a random 22-character NUID rather than a name.
+
+    A name has more vowels, and its capitals begin words.
+    """
     if not _NUID.fullmatch(token) or token.upper() == token or token.lower() == token:
         return False
     return len(_CAPITALS.findall(token)) > 3 or sum(letter in "aeiou" for letter in token.lower()) < 5

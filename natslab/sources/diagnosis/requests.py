@@ -1,4 +1,4 @@
-"""Invariant: a request gets one reply, and from whom it is meant for.
+"""Invariant: a request gets one reply, from the intended responder.
 
 A stream replies to every request on its subjects with a PubAck, unless it has `no_ack`.
 """
@@ -13,35 +13,36 @@ from natslab.sources.diagnosis.reports import LATELY, Entry, Key, Round, is_inbo
 from natslab.sources.diagnosis.suspicion import Suspicion, about, about_client
 from natslab.tape.overview import Bar, Evidence
 
-_LEAST = 5  # requests
-_PUB_ACK = 200  # bytes that one has at most, with an error
+_LEAST = 5  # since the previous report
+_PUB_ACK = 200  # bytes, including an error
 
 
-def _growing_streams(now: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
-    """Streams that have stored messages lately, each with the clients of its account that have sent some."""
-    least = 3 if no_ack else _LEAST  # a publisher that waits for each timeout sends few
+def _growing_streams(poll: Round, *, no_ack: bool) -> Iterator[tuple[Key, Entry, list[Entry]]]:
+    """Yield (key, stream, sending clients of its account) for growing streams with this `no_ack` setting."""
+    minimum = 3 if no_ack else _LEAST  # a publisher that waits for each timeout sends few
     senders: dict[str, list[Entry]] = {}
-    for client in now.connections.values():
-        if client.span >= LATELY and client.delta("in_msgs") >= least:
+    for client in poll.connections.values():
+        if client.span >= LATELY and client.delta("in_msgs") >= minimum:
             senders.setdefault(client.get("account"), []).append(client)
-    for key, stream in now.streams.items() if senders else ():
-        if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= least:
+    for key, stream in poll.streams.items() if senders else ():
+        if bool(stream.get("config.no_ack")) == no_ack and stream.delta("state.last_seq") >= minimum:
             yield key, stream, senders.get(key.account, [])
 
 
 def _is_about(count: float, expected: float) -> bool:
+    """Return whether `count` is within 10 % plus one of `expected`."""
     return abs(count - expected) <= 1 + 0.1 * expected
 
 
 def _only_asks(client: Entry) -> bool:
-    """Whether all that it subscribes to is the wildcard inbox of a client library's requests."""
+    """Return whether a client has subscriptions, and all are wildcard inboxes for request replies."""
     subjects = [sub["subject"] for sub in client.subscriptions]
     return bool(subjects) and all(is_inbox(subject) and subject.endswith(".*") for subject in subjects)
 
 
-def captured(now: Round) -> Iterator[Suspicion]:
-    """Yield streams that store a service's requests: a responder answers, and a caller gets two replies."""
-    for key, stream, clients in _growing_streams(now, no_ack=False):
+def captured(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each stream that stores a service's requests, so callers get two replies."""
+    for key, stream, clients in _growing_streams(poll, no_ack=False):
         callers = [
             c for c in clients if _is_about(c.delta("out_msgs"), 2 * c.delta("in_msgs")) and _only_asks(c)
         ]
@@ -53,58 +54,59 @@ def captured(now: Round) -> Iterator[Suspicion]:
             if subject:
                 sent, replies = callers[0].delta("in_msgs"), callers[0].delta("out_msgs")
                 bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
-                who = callers[0].client_name or "a client"
+                caller_name = callers[0].client_name or "a client"
                 evidence = Evidence(
-                    amount(replies), f"replies to {amount(sent)} requests of {who}", bars=bars
+                    amount(replies), f"replies to {amount(sent)} requests of {caller_name}", bars=bars
                 )
                 sentence = f"Stores the requests on {subject}, so callers get its PubAck as the reply."
                 advice = "Take that subject out of the stream, or set no_ack if it has to record them."
-                yield Suspicion(about(now, key, stream, "requests captured", sentence, evidence, advice))
+                yield Suspicion(about(poll, key, stream, "requests captured", sentence, evidence, advice))
                 break
 
 
-def unacknowledged(now: Round) -> Iterator[Suspicion]:
-    """Yield `no_ack` streams that grow in step with a client that has never had a reply."""
-    for key, stream, clients in _growing_streams(now, no_ack=True):
+def unacknowledged(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each `no_ack` stream that grows in step with clients that never got a reply."""
+    for key, stream, clients in _growing_streams(poll, no_ack=True):
         stored = stream.delta("state.last_seq")
         waiting = [c for c in clients if _only_asks(c) and not c.get("out_msgs")]
         if waiting and _is_about(sum(client.delta("in_msgs") for client in waiting), stored):
-            who = waiting[0].client_name or "a client"
-            evidence = Evidence(amount(stored), "messages stored", f"{who} has had no reply")
+            name = waiting[0].client_name or "a client"
+            evidence = Evidence(amount(stored), "messages stored", f"{name} has had no reply")
             sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
             advice = "Turn no_ack off, or publish without waiting for a PubAck."
-            yield Suspicion(about(now, key, stream, "no PubAck", sentence, evidence, advice))
+            yield Suspicion(about(poll, key, stream, "no PubAck", sentence, evidence, advice))
 
 
-def without_effect(now: Round) -> Iterator[Suspicion]:
-    """Yield clients whose requests nothing in their account accounts for: no stream, service or API call.
+def without_effect(poll: Round) -> Iterator[Suspicion]:
+    """Yield a note for each client whose requests no stream, service or API call in its account explains.
 
     No report counts refused or duplicate publishes, so this is the only trace that they leave.
     """
     accounts: dict[str, list[Entry]] = {}
-    for client in now.connections.values():
+    for client in poll.connections.values():
         accounts.setdefault(client.get("account"), []).append(client)
     for account, clients in accounts.items():
         callers = [c for c in clients if c.span >= LATELY and c.delta("in_msgs") >= _LEAST and _only_asks(c)]
-        streams = [entry for key, entry in now.streams.items() if key.account == account]
-        if not callers or not streams or now.missing or now.leafnodes or not now.complete:
+        streams = [entry for key, entry in poll.streams.items() if key.account == account]
+        if not callers or not streams or poll.missing or poll.leafnodes or not poll.complete:
             continue
         handled = sum(stream.delta("state.last_seq") for stream in streams)
         handled += sum(client.delta("out_msgs") for client in clients if not _only_asks(client))
-        handled += sum(entry.delta("api.total") for key, entry in now.accounts.items() if key[0] == account)
+        handled += sum(entry.delta("api.total") for key, entry in poll.accounts.items() if key[0] == account)
         for caller in callers:
             # natslab's own requests to the API count too.
-            if handled - _LEAST < 0.2 * caller.delta("in_msgs") and (suspicion := _ineffective(now, caller)):
-                yield suspicion
+            if handled - _LEAST < 0.2 * caller.delta("in_msgs") and (candidate := _ineffective(poll, caller)):
+                yield candidate
 
 
-def _ineffective(now: Round, caller: Entry) -> Suspicion | None:
+def _ineffective(poll: Round, caller: Entry) -> Suspicion | None:
+    """Return a note if a caller's replies have stopped, or look like PubAcks without storage; else None."""
     sent, replies = caller.delta("in_msgs"), caller.delta("out_msgs")
     bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
     evidence = Evidence(amount(sent), f"requests, {amount(replies)} replies", "no stream has grown", bars)
     if not replies and caller.get("out_msgs") >= max(10, 0.3 * caller.get("in_msgs")):
         sentence = "Its requests used to be answered, and no longer are."
-        finding = about_client(now, caller, "no longer answered", sentence, evidence)
+        finding = about_client(poll, caller, "no longer answered", sentence, evidence)
         finding.advice = (
             "Check that its responder runs; for a stream, read the server's log for storage errors."
         )
@@ -112,10 +114,10 @@ def _ineffective(now: Round, caller: Entry) -> Suspicion | None:
         sentence = (
             "Gets short replies while nothing is stored: a stream may refuse or deduplicate its messages."
         )
-        finding = about_client(now, caller, "not stored", sentence, evidence)
+        finding = about_client(poll, caller, "not stored", sentence, evidence)
         finding.advice = "Log its PubAcks: look for an error, or for a repeated Nats-Msg-Id."
     else:
         return None
-    # It may have gone over to plain publishing, or use a service of another account.
+    # It may have switched to plain publishing, or use a service of another account.
     finding.level = "note"
     return Suspicion(finding)

@@ -1,4 +1,7 @@
-"""Rules about servers. A dead one is in no health check, and `offline` comes late: its peers tell of it."""
+"""Diagnosis rules about servers.
+
+A dead server appears in no health check and is marked `offline` late, so its peers' reports are used.
+"""
 
 from __future__ import annotations
 
@@ -13,87 +16,104 @@ from natslab.sources.diagnosis.reports import Round
 from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Bar, Evidence, Finding
 
-RESTART = 10.0  # seconds that a server may be away
-LAME_DUCK = 150.0  # the same for one that said it leaves: two minutes by default, and its restart
+RESTART = 10.0  # seconds that a server may be absent
+LAME_DUCK = 150.0  # seconds, in lame duck mode: two minutes by default, plus a restart
 ELECTION = 20.0  # seconds that a group may be without a leader; one election takes up to 11
-_HEARTBEATS = 3.0  # seconds; they come every second
+_HEARTBEATS = 3.0  # seconds; heartbeats are sent every second
 
 
 @dataclass
 class Absence:
-    """A server that does not answer."""
+    """What is known about a server that does not respond."""
 
     cluster: str = ""
-    seconds: float = 0.0  # for at least so long
-    peer: bool = False  # JetStream counts on it
+    seconds: float = 0.0  # lower bound on its absence
+    peer: bool = False  # it is a JetStream peer
     copies: int = 0  # streams that have a replica there
 
 
-def absent(now: Round) -> dict[str, Absence]:
-    """Servers that answered once, or that others count on, and that are silent."""
-    found = {name: Absence(said.get("cluster", "")) for name, said in now.silent.items()}
-    for entry in (*now.meta, *now.streams.values()):
+def absent(poll: Round) -> dict[str, Absence]:
+    """Return {name: Absence} for silent servers that responded before or that RAFT leaders list as peers."""
+    absences = {name: Absence(info.get("cluster", "")) for name, info in poll.silent.items()}
+    for entry in (*poll.meta, *poll.streams.values()):
         leads = entry.get("cluster.leader") == entry.server
         for peer in (leads and entry.get("cluster.replicas")) or []:
-            # A leader that has never heard of it says 0.
+            # A leader that never had contact with the peer reports 0.
             quiet = peer.get("active", 0) / 1e9 or entry.age("cluster.leader_since")
-            unheard = not peer.get("current") and (quiet > _HEARTBEATS or not peer.get("active"))
-            if peer["name"] in now.silent or (unheard and peer["name"] not in now.servers):
-                away = found.setdefault(peer["name"], Absence(entry.get("cluster.name") or ""))
+            no_contact = not peer.get("current") and (quiet > _HEARTBEATS or not peer.get("active"))
+            if peer["name"] in poll.silent or (no_contact and peer["name"] not in poll.servers):
+                absence = absences.setdefault(peer["name"], Absence(entry.get("cluster.name") or ""))
                 # 2.10 counts from the year 1970 instead.
-                away.seconds, away.peer = max(away.seconds, quiet if quiet < 1e9 else 0), True
-                away.copies += "state" in entry.info
-    for name, said in now.silent.items():
-        found[name].peer |= bool(said.get("jetstream"))
-    return found
+                absence.seconds, absence.peer = max(absence.seconds, quiet if quiet < 1e9 else 0), True
+                absence.copies += "state" in entry.info
+    for name, info in poll.silent.items():
+        absences[name].peer |= bool(info.get("jetstream"))
+    return absences
 
 
-def down(now: Round) -> Iterator[Suspicion]:
-    """One finding for a server with all that follows from it, and one for streams that no server explains."""
-    away = absent(now)
-    left = dict(now.missing)
-    for name, one in away.items():
-        own = [key for key, server in left.items() if server == name or (one.peer and server not in away)]
-        for key in own:
-            del left[key]
+def down(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each absent server, and one for missing streams that no such server explains."""
+    away = absent(poll)
+    unexplained = dict(poll.missing)
+    for name, absence in away.items():
+        streams = [
+            key
+            for key, server in unexplained.items()
+            if server == name or (absence.peer and server not in away)
+        ]
+        for key in streams:
+            del unexplained[key]
         sentence = "Does not answer."
-        if own:
-            sentence += (
-                f" {_some([key.stream for key in own])} {'is' if len(own) == 1 else 'are'} out of reach."
-            )
-        if one.copies:
-            sentence += f" {count_of(one.copies, 'stream has', 'streams have')} one copy less."
-        parts = [(len(own), "dead"), (one.copies, "retry"), (len(now.streams) - one.copies, "done")]
-        since = one.seconds or (now.at - unix_time(now.silent[name].get("time")) if name in now.silent else 0)
+        if streams:
+            names = _some([key.stream for key in streams])
+            sentence += f" {names} {'is' if len(streams) == 1 else 'are'} out of reach."
+        if absence.copies:
+            sentence += f" {count_of(absence.copies, 'stream has', 'streams have')} one copy less."
+        parts = [
+            (len(streams), "dead"),
+            (absence.copies, "retry"),
+            (len(poll.streams) - absence.copies, "done"),
+        ]
+        since = absence.seconds or (
+            poll.at - unix_time(poll.silent[name].get("time")) if name in poll.silent else 0
+        )
         evidence = Evidence(
             lasting(since, hours=True) if since else "No word",
             "since it was heard" if since else "to its leader",
         )
-        if own or one.copies:
+        if streams or absence.copies:
             evidence.bars = [Bar([(float(n), state) for n, state in parts])]
             evidence.more = "streams: {} away, {} short, {} whole".format(*(amount(n) for n, _ in parts))
-        line = "%nats server list" if now.varz else "%js stream report"
-        found = Finding("server down", name, "server", sentence, line, evidence, name)
-        found.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
-        if not own and now.lame_ducks.get(now.silent.get(name, {}).get("id", ""), LAME_DUCK) < LAME_DUCK:
-            found.level, found.sentence = "note", "Was told to leave, and hands over its clients (lame duck)."
-        yield Suspicion(found, 0.0 if one.seconds > RESTART else RESTART)
-    if left:
-        evidence = Evidence(amount(len(left)), f"of {count_of(len(left) + len(now.streams), 'stream')}")
-        evidence.bars = [Bar([(len(left), "dead"), (len(now.streams), "done")])]
-        sentence = "No server answers for it: nothing is stored or delivered."
-        line = "%js stream report" if now.account else "%nats server report jetstream"
-        found = Finding(
-            "stream missing", _some([key.stream for key in left]), "stream", sentence, line, evidence
+        line = "%nats server list" if poll.varz else "%js stream report"
+        finding = Finding("server down", name, "server", sentence, line, evidence, name)
+        finding.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
+        if (
+            not streams
+            and poll.lame_ducks.get(poll.silent.get(name, {}).get("id", ""), LAME_DUCK) < LAME_DUCK
+        ):
+            finding.level, finding.sentence = (
+                "note",
+                "Was told to leave, and hands over its clients (lame duck).",
+            )
+        yield Suspicion(finding, 0.0 if absence.seconds > RESTART else RESTART)
+    if unexplained:
+        evidence = Evidence(
+            amount(len(unexplained)), f"of {count_of(len(unexplained) + len(poll.streams), 'stream')}"
         )
-        found.advice = "Bring back a majority of its servers, or restore it from a backup."
-        yield Suspicion(found, ELECTION)
+        evidence.bars = [Bar([(len(unexplained), "dead"), (len(poll.streams), "done")])]
+        sentence = "No server answers for it: nothing is stored or delivered."
+        line = "%js stream report" if poll.account else "%nats server report jetstream"
+        finding = Finding(
+            "stream missing", _some([key.stream for key in unexplained]), "stream", sentence, line, evidence
+        )
+        finding.advice = "Bring back a majority of its servers, or restore it from a backup."
+        yield Suspicion(finding, ELECTION)
 
 
-def leaderless(now: Round) -> Iterator[Suspicion]:
-    """JetStream's meta group without a leader, for longer than an election."""
-    for domain in sorted({entry.info["domain"] for entry in now.meta}):
-        group = [entry for entry in now.meta if entry.info["domain"] == domain]
+def leaderless(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each JetStream domain whose meta group has no leader."""
+    for domain in sorted({entry.info["domain"] for entry in poll.meta}):
+        group = [entry for entry in poll.meta if entry.info["domain"] == domain]
         if not any(entry.get("cluster.leader") == entry.server for entry in group):
             size = max(len(group), group[0].get("cluster.cluster_size"))
             bars = [Bar([(len(group), "done"), (size - len(group), "missing")])]
@@ -102,13 +122,14 @@ def leaderless(now: Round) -> Iterator[Suspicion]:
             )
             sentence = "Has no leader: no stream or consumer can be made or changed."
             kind = f"domain {domain}" if domain else "meta group"
-            found = Finding(
+            finding = Finding(
                 "no meta leader", "JetStream", kind, sentence, "%nats server report jetstream", evidence
             )
-            found.advice = "Bring back a majority of the JetStream servers, and check their routes."
-            yield Suspicion(found, ELECTION if len(group) > size // 2 else RESTART)
+            finding.advice = "Bring back a majority of the JetStream servers, and check their routes."
+            yield Suspicion(finding, ELECTION if len(group) > size // 2 else RESTART)
 
 
 def _some(names: list[str]) -> str:
+    """Return one or two sorted names as a phrase; for three or more, "FIRST and N more"."""
     names = sorted(names)
     return listed(names if len(names) < 3 else [names[0], f"{amount(len(names) - 1)} more"])

@@ -1,4 +1,4 @@
-"""Rules about a sample of traffic: subjects that nobody hears, and the subscription that was nearly meant."""
+"""Diagnosis of a traffic sample: subjects without a subscriber, and subscriptions that nearly match."""
 
 from __future__ import annotations
 
@@ -13,45 +13,56 @@ from natslab.sources.diagnosis.suspicion import Suspicion
 from natslab.tape.overview import Evidence, Finding
 from natslab.tape.subject import matches
 
-NEAR = 2  # edits
-MOST = 50  # families of subjects that are judged
+NEAR = 2  # edit distance of a near miss
+MOST = 50  # families of subjects that are checked
 
 
-def unheard(now: Round) -> Iterator[Suspicion]:
-    """A subscription that hears nothing is no alarm by itself: an alarm bell is silent too."""
-    if now.sample is None:
+def unheard(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for each family of sampled subjects without a subscriber; none without a sample.
+
+    An idle subscription with a similar subject is named as a near miss. An idle subscription alone is not
+    reported, because it may be waiting for a rare event.
+    """
+    if poll.sample is None:
         return
-    sample = now.sample
+    sample = poll.sample
     subs = [
         (sub, str(entry.get("name") or "a client"))
-        for entry in now.connections.values()
+        for entry in poll.connections.values()
         if entry.get("account") == sample.account
         for sub in entry.subscriptions
     ]
-    askers = {sample.askers[sub["subject"]]: name for sub, name in subs if sub["subject"] in sample.askers}
+    requesters = {
+        sample.askers[sub["subject"]]: name for sub, name in subs if sub["subject"] in sample.askers
+    }
     stored = {
         s
-        for key, e in now.streams.items()
+        for key, e in poll.streams.items()
         if key.account == sample.account
         for s in e.get("config.subjects") or []
     }
     patterns = stored | {sub["subject"] for sub, _ in subs}
-    deaf = {sub["subject"]: name for sub, name in subs if not (sub.get("msgs") or is_inbox(sub["subject"]))}
+    idle = {sub["subject"]: name for sub, name in subs if not (sub.get("msgs") or is_inbox(sub["subject"]))}
     families = defaultdict(list)  # subjects that differ only in ids are one cause
     for subject in sample.unheard:
         families[".".join("*" if any(map(str.isdigit, t)) else t for t in subject.split("."))].append(subject)
     for family, subjects in list(families.items())[:MOST]:
         first = subjects[0]
         if any(matches(pattern, first) for pattern in patterns):
-            continue  # mended since
-        lost, every = sum(sample.counts[one] for one in subjects), sum(sample.counts.values())
-        evidence = Evidence(f"{amount(lost)} of {amount(every)}", "sampled messages", names=[first])
-        sent = next((f"{askers[one]} asks there" for one in subjects if one in askers), "Is published")
+            continue  # fixed since the sample
+        lost, total = sum(sample.counts[subject] for subject in subjects), sum(sample.counts.values())
+        evidence = Evidence(f"{amount(lost)} of {amount(total)}", "sampled messages", names=[first])
+        sent = next(
+            (f"{requesters[subject]} asks there" for subject in subjects if subject in requesters),
+            "Is published",
+        )
         rule, sentence = "nobody hears", f"{sent}, and nobody in this account hears it."
-        edits, meant = min(((_distance(first, pattern), pattern) for pattern in deaf), default=(NEAR + 1, ""))
+        edits, closest = min(
+            ((_distance(first, pattern), pattern) for pattern in idle), default=(NEAR + 1, "")
+        )
         if edits <= NEAR:
-            rule, sentence = "near miss", f"{sent}, but {deaf[meant]} waits for {meant} instead."
-            evidence.names.append(_filled(meant, first))
+            rule, sentence = "near miss", f"{sent}, but {idle[closest]} waits for {closest} instead."
+            evidence.names.append(_filled(closest, first))
         name = family if len(subjects) > 1 else first
         line = command("%nats trace", first)
         finding = Finding(rule, name, "subject", sentence, line, evidence, account=sample.account)
@@ -60,14 +71,15 @@ def unheard(now: Round) -> Iterator[Suspicion]:
 
 
 def _distance(subject: str, pattern: str) -> int:
+    """Return the edit distance from subject to pattern, ignoring wildcards; at most MAX_EDITS + 1."""
     return OSA.distance(subject, _filled(pattern, subject), score_cutoff=NEAR)
 
 
 def _filled(pattern: str, subject: str) -> str:
-    """The pattern with what the subject has in the places of its wildcards."""
-    given = subject.split(".")
+    """Return `pattern` with each wildcard replaced by the subject's tokens there, or "???" if it has none."""
+    tokens = subject.split(".")
     filled = [
-        ".".join(given[i : None if token == ">" else i + 1]) or "???" if token in ("*", ">") else token
+        ".".join(tokens[i : None if token == ">" else i + 1]) or "???" if token in ("*", ">") else token
         for i, token in enumerate(pattern.split("."))
     ]
     return ".".join(filled)

@@ -1,4 +1,4 @@
-"""The result of a rule, and constructors of findings for each kind of resource."""
+"""The result type of diagnosis rules, and constructors of findings for each kind of resource."""
 
 from __future__ import annotations
 
@@ -11,41 +11,42 @@ from natslab.tape.overview import Evidence, Finding
 
 
 class Suspicion(NamedTuple):
-    """A finding that is told once it has held for `patience` seconds (`for` in an alerting rule)."""
+    """A candidate finding, reported once it has persisted for `hold` seconds (like `for` in an alert)."""
 
     finding: Finding
     patience: float = 0.0
-    note_for: float = 0.0  # seconds for which a trouble is first reported as a note
+    note_for: float = 0.0  # seconds for which a problem is first reported as a note
 
 
-def most_urgent(suspicions: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
-    """Yield the results of some checks of one thing, up to the first trouble that is certain.
+def most_urgent(candidates: Iterable[Suspicion | None]) -> Iterator[Suspicion]:
+    """Yield the non-None candidates in order, stopping after the first problem that has no hold time.
 
-    What is still on hold must not hide what comes after it. The verdict reports the first that is sure.
+    A candidate that is still on hold must not hide later ones. The RuleEngine reports the first that is
+    confirmed.
     """
-    for suspicion in filter(None, suspicions):
-        yield suspicion
-        if suspicion.finding.level == "trouble" and not (suspicion.patience or suspicion.note_for):
+    for candidate in filter(None, candidates):
+        yield candidate
+        if candidate.finding.level == "trouble" and not (candidate.patience or candidate.note_for):
             return
 
 
 def as_summary(finding: Finding, count: int) -> Suspicion:
-    """Turn a finding into one note that stands for `count` of its kind."""
+    """Change `finding` into a note that represents `count` similar ones, and return it as a candidate."""
     finding.level = "note"
     finding.kind += f", and {amount(count - 1)} more" if count > 1 else ""
     return Suspicion(finding)
 
 
 def about(
-    now: Round, key: Key, entry: Entry, rule: str, sentence: str, evidence: Evidence, advice: str = ""
+    poll: Round, key: Key, entry: Entry, rule: str, sentence: str, evidence: Evidence, advice: str = ""
 ) -> Finding:
-    """A finding about a stream or consumer, with a line that works with the logins that there are."""
+    """Return a finding about a stream or consumer, with an inspect command that suits the credentials."""
     kind = f"consumer on {key.stream}" if key.consumer else "stream"
-    domain = command("--js-domain", key.domain) if key.domain != now.domain else ""
+    domain = command("--js-domain", key.domain) if key.domain != poll.domain else ""
     if domain:
         kind += f", domain {key.domain}"
-    if key.account != now.account:
-        kind += f" in {now.name_of(key.account)}"
+    if key.account != poll.account:
+        kind += f" in {poll.name_of(key.account)}"
         flags = "--consumer --config" if key.consumer else "--streams --config"
         line = command("%nats server request jetstream --account", key.account, flags=flags)
     elif key.consumer:
@@ -60,30 +61,30 @@ def about(
 
 
 def about_server(name: str, rule: str, sentence: str, evidence: Evidence, line: str = "") -> Finding:
-    """Return a finding about a server."""
+    """Return a finding about a server; its suggested command is `line`, or else `%nats server info`."""
     return Finding(rule, name, "server", sentence, line or command("%nats server info", name), evidence, name)
 
 
 def about_account(
-    now: Round, account: str, rule: str, sentence: str, evidence: Evidence, tier: str = ""
+    poll: Round, account: str, rule: str, sentence: str, evidence: Evidence, tier: str = ""
 ) -> Finding:
     """Return a finding about an account, or about one tier of its JetStream limits."""
     line = "%nats account info"
-    if account != now.account:
+    if account != poll.account:
         line = command("%nats server request jetstream --account", account)
     kind = f"account, tier {tier}" if tier else "account"
-    return Finding(rule, now.name_of(account), kind, sentence, line, evidence, account=account)
+    return Finding(rule, poll.name_of(account), kind, sentence, line, evidence, account=account)
 
 
-def about_client(now: Round, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
+def about_client(poll: Round, entry: Entry, rule: str, sentence: str, evidence: Evidence) -> Finding:
     """Return a finding about an open or closed connection of a client or leafnode."""
     name, account = entry.client_name, entry.get("account")
     kind = "leafnode" if entry.is_leafnode else "MQTT client" if entry.get("type") == "mqtt" else "client"
     kind = kind if name else f"{kind}s without a name"
     # A refused connection is in no account, which the server reports as the global one.
-    if account != now.account and not str(entry.get("reason")).startswith(("Authentication", "TLS")):
-        kind += f" in {now.name_of(account)}"
-    line = f"%nats {'server' if now.varz else 'account'} report connections"
+    if account != poll.account and not str(entry.get("reason")).startswith(("Authentication", "TLS")):
+        kind += f" in {poll.name_of(account)}"
+    line = f"%nats {'server' if poll.varz else 'account'} report connections"
     line += " --state closed" if entry.get("stop") else ""
     return Finding(
         rule, name or entry.get("ip") or "?", kind, sentence, line, evidence, entry.server, account

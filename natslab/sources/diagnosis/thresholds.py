@@ -1,6 +1,6 @@
-"""The operator's own thresholds: metadata `io.nats.monitor.*`, as `nats server check` reads it.
+"""User-defined thresholds: the metadata `io.nats.monitor.*`, as `nats server check` reads it.
 
-Where one is set, it replaces natslab's rule about the same thing.
+A threshold that is set replaces natslab's own rule about the same thing.
 """
 
 from __future__ import annotations
@@ -21,45 +21,48 @@ PREFIX = "io.nats.monitor."
 
 
 def limits(entry: Entry) -> dict[str, float]:
-    """Those that are set, by name without the prefix; durations in seconds."""
-    found = {}
+    """Return the positive thresholds in an asset's metadata, by unprefixed name; durations in seconds."""
+    values = {}
     for key, text in (entry.config.get("metadata") or {}).items():
         if key.startswith(PREFIX):
             with contextlib.suppress(ValueError):
-                found[key.removeprefix(PREFIX)] = parse_duration(text) or float(text)
-    return {name: value for name, value in found.items() if 0 < value < math.inf}
+                values[key.removeprefix(PREFIX)] = parse_duration(text) or float(text)
+    return {name: value for name, value in values.items() if 0 < value < math.inf}
 
 
 def overruled(entry: Entry, *names: str) -> bool:
-    """Whether the operator has set one of these."""
+    """Return whether the stream or consumer's metadata sets any of the named thresholds."""
     return not limits(entry).keys().isdisjoint(names)
 
 
-def crossed(now: Round) -> Iterator[Suspicion]:
-    """The first threshold of each stream and consumer that is crossed."""
-    for key, entry in (*now.streams.items(), *now.consumers.items()):
-        if not (given := limits(entry)):
+def crossed(poll: Round) -> Iterator[Suspicion]:
+    """Yield a finding for the first crossed user-defined threshold of each stream and consumer."""
+    for key, entry in (*poll.streams.items(), *poll.consumers.items()):
+        if not (thresholds := limits(entry)):
             continue
-        measures = _consumer(entry) if key.consumer else _stream(entry, given)
-        for name, (value, sign, words) in measures.items():
-            limit = given.get(name, 0)
+        measures = _consumer(entry) if key.consumer else _stream(entry, thresholds)
+        for name, (value, sign, label) in measures.items():
+            limit = thresholds.get(name, 0)
             if limit and ("<" if value < limit else ">" if value > limit else "=") in sign:
                 bars = [Bar([(value, "used")], "now"), Bar([(limit, "free")], "limit")]
                 evidence = Evidence(
-                    amount(round(value)), words, f"the threshold is {amount(round(limit))}", bars
+                    amount(round(value)), label, f"the threshold is {amount(round(limit))}", bars
                 )
-                found = about(now, key, entry, "threshold", f"Is past your own threshold {name}.", evidence)
-                found.advice = f"The threshold is in its metadata: {PREFIX}{name}"
-                found.level = "note" if name.endswith("warn") else "trouble"
-                yield Suspicion(found)
+                finding = about(
+                    poll, key, entry, "threshold", f"Is past your own threshold {name}.", evidence
+                )
+                finding.advice = f"The threshold is in its metadata: {PREFIX}{name}"
+                finding.level = "note" if name.endswith("warn") else "trouble"
+                yield Suspicion(finding)
                 break
 
 
-#: By threshold: the value, how it stands to the limit when that is crossed, and what it counts.
+#: Threshold name -> (current value, comparisons that mean "crossed", label of the value).
 _Measures = dict[str, tuple[float, str, str]]
 
 
 def _consumer(entry: Entry) -> _Measures:
+    """Return {threshold name: (current value, comparison, label)} for a consumer."""
     return {
         "outstanding-ack-critical": (entry.get("num_ack_pending"), ">=", "wait for an ack"),
         "unprocessed-critical": (entry.get("num_pending"), ">=", "are not handed out"),
@@ -74,11 +77,14 @@ def _consumer(entry: Entry) -> _Measures:
     }
 
 
-def _stream(entry: Entry, given: dict[str, float]) -> _Measures:
+def _stream(entry: Entry, thresholds: dict[str, float]) -> _Measures:
+    """Return {threshold name: (current value, comparison, label)} for a stream."""
     peers, sources = entry.get("cluster.replicas") or [], entry.get("sources") or []
     origins = entry.origins
-    unseen = [o.get("active", 0) / 1e9 if o.get("active", 0) >= 0 else entry.age("created") for o in origins]
-    rising = given.get("subjects-warn", 0) < given.get("subjects-critical", 0)
+    silences = [
+        o.get("active", 0) / 1e9 if o.get("active", 0) >= 0 else entry.age("created") for o in origins
+    ]
+    rising = thresholds.get("subjects-warn", 0) < thresholds.get("subjects-critical", 0)
     subjects = (entry.get("state.num_subjects"), ">=" if rising else "<=", "subjects")
     messages = (entry.get("state.messages"), "<=", "messages")
     return {
@@ -86,7 +92,7 @@ def _stream(entry: Entry, given: dict[str, float]) -> _Measures:
         "peer-lag-critical": (max((p.get("lag", 0) for p in peers), default=0), ">=", "operations behind"),
         "peer-seen-critical": (max((p.get("active", 0) for p in peers), default=0) / 1e9, ">=", "s unheard"),
         "lag-critical": (max((o.get("lag", 0) for o in origins), default=0), ">=", "messages behind"),
-        "seen-critical": (max(unseen, default=0), ">=", "s unheard"),
+        "seen-critical": (max(silences, default=0), ">=", "s unheard"),
         "min-sources": (len(sources), "<", "sources"),
         "max-sources": (len(sources), ">", "sources"),
         "msgs-critical": messages,

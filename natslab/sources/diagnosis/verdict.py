@@ -1,4 +1,4 @@
-"""The verdict: what all rules find in a round, once it is sure, the most urgent first."""
+"""Run all diagnosis rules on a poll, and report the findings that have persisted, most urgent first."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from natslab.sources.diagnosis import (
 from natslab.sources.diagnosis.reports import BURST, Round
 from natslab.tape.overview import Finding
 
-#: By urgency: what stands still, what is lost, what one more fault would stop, what is late, single clients.
+#: By urgency: outages, data loss, lost redundancy, delays, then individual clients.
 RULES = (
     servers.leaderless,
     servers.down,
@@ -65,35 +65,38 @@ RULES = (
 
 
 class Verdict:
-    """Remembers since when each suspicion has held."""
+    """Runs the diagnosis rules, and remembers since when each candidate finding has persisted."""
 
     def __init__(self) -> None:
         self._since: dict[tuple[str, ...], float] = {}
-        #: Seconds until the last suspicion that is not told yet would be; 0 when there is none.
+        #: Seconds until the last candidate on hold would be reported; 0 if there is none.
         self.pending = 0.0
 
-    def of(self, now: Round) -> list[Finding]:
-        """The findings of this round."""
+    def of(self, poll: Round) -> list[Finding]:
+        """Run all rules on a poll, and return the findings whose hold time has passed, most urgent first.
+
+        Updates the hold timers and `pending`. Each stream or consumer gets at most one finding.
+        """
         before, self._since, self.pending = self._since, {}, 0.0
-        at, sure = time.monotonic(), []
+        at, confirmed = time.monotonic(), []
         for rule in RULES:
-            suspicions = sorted(rule(now), key=lambda s: (natural(s.finding.name), s.finding.kind))
-            for finding, patience, note_for in suspicions:
+            candidates = sorted(rule(poll), key=lambda s: (natural(s.finding.name), s.finding.kind))
+            for finding, hold, note_for in candidates:
                 key = (finding.rule, finding.account, finding.kind, finding.name)
                 self._since[key] = before.get(key, at)
-                held = at - self._since[key]
-                if patience <= BURST:  # `doctor` waits for these, and no longer
-                    self.pending = max(self.pending, patience - held)
-                if held < note_for:
+                elapsed = at - self._since[key]
+                if hold <= BURST:  # `doctor` waits for these, and no longer
+                    self.pending = max(self.pending, hold - elapsed)
+                if elapsed < note_for:
                     finding.level = "note"
-                if held >= patience:
-                    sure.append(finding)
-        # One row for each stream or consumer: its most urgent trouble, or else note.
-        sure.sort(key=lambda finding: finding.level == "note")
-        if any(finding.rule == "full" for finding in sure):  # that explains refused publishes
-            sure = [finding for finding in sure if finding.rule != "not stored"]
+                if elapsed >= hold:
+                    confirmed.append(finding)
+        # One row for each stream or consumer: its most urgent problem, or else a note.
+        confirmed.sort(key=lambda finding: finding.level == "note")
+        if any(finding.rule == "full" for finding in confirmed):  # that explains refused publishes
+            confirmed = [finding for finding in confirmed if finding.rule != "not stored"]
         rows: dict[object, Finding] = {}
-        for finding in sure:
+        for finding in confirmed:
             rows.setdefault(
                 finding.path or (finding.rule, finding.account, finding.kind, finding.name), finding
             )

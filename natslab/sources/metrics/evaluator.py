@@ -1,4 +1,4 @@
-"""Evaluating rules as Prometheus does: each series is inactive, then pending, then firing."""
+"""Evaluate alerting rules as Prometheus does: each series is inactive, then pending, then firing."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _LONGEST = max(leaf.offset for leaf in _LEAVES)
 
 
 class Evaluator:
-    """All durations of its `rules` are divided by `speed`."""
+    """Evaluates the alerting rules over successive scrapes; all rule durations are divided by `speed`."""
 
     def __init__(self, speed: float) -> None:
         self.speed = speed
@@ -23,17 +23,19 @@ class Evaluator:
         self._since: dict[str, Vector] = {}  # rule -> since when each series is above its threshold
 
     def evaluate(self, now: float, scrape: Scrape) -> Evaluation:
-        """Take the next scrape."""
+        """Add a scrape taken at `now` (seconds) to the history, and return the state of every rule."""
         self._past.append((now, {leaf: leaf.of(scrape) for leaf in _LEAVES}))
         while len(self._past) > 1 and self._past[1][0] <= now - _LONGEST / self.speed:
             self._past.popleft()
         return Evaluation(self.speed, [self._reading(rule, now) for rule in self.rules.values()])
 
     def _read(self, leaf: Aggregate) -> Vector:
+        """Return an aggregate's values at its offset before the latest scrape; {} if history is too short."""
         then = self._past[-1][0] - leaf.offset / self.speed
         return next((values[leaf] for t, values in reversed(self._past) if t <= then), {})
 
     def _reading(self, rule: Rule, now: float) -> Reading:
+        """Update a rule's pending timers, and return its highest value and the series that are firing."""
         values = {key: v * (100 if rule.unit else 1) for key, v in evaluate(rule.value, self._read).items()}
         before, hold = self._since.get(rule.name, {}), rule.hold / self.speed
         since = {key: before.get(key, now) for key, value in values.items() if value > rule.threshold}

@@ -1,4 +1,4 @@
-"""The names and labels of `prometheus-nats-exporter -varz -jsz=all -use_internal_server_name`."""
+"""Metrics named and labelled like `prometheus-nats-exporter -varz -jsz=all -use_internal_server_name`."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ _SKIPPED = re.compile(r"gnatsd_varz_(leaf|(cluster|gateway)_(\w*port|(tls|auth)_
 
 
 def samples(report: Report) -> Iterator[Sample]:
-    """Those of one server."""
+    """Yield the exporter's VARZ and JetStream samples for one server's report."""
     name, jsz = report.varz["server_name"], report.jsz
     yield from _flattened("gnatsd_varz", report.varz, {"server_id": name})
     if not jsz:
@@ -56,15 +56,20 @@ def samples(report: Report) -> Iterator[Sample]:
         **_leader("meta", jsz.get("meta_cluster"), name),
     }
     yield from read("jetstream_server", SERVER, jsz, server)
-    for one in at(jsz, "account_details", []):
-        account = server | {"account": one["name"], "account_name": one["name"], "account_id": one["id"]}
-        yield from read("jetstream_account", _ACCOUNT, one, account)
-        for stream in at(one, "stream_detail", []):
+    for details in at(jsz, "account_details", []):
+        account = server | {
+            "account": details["name"],
+            "account_name": details["name"],
+            "account_id": details["id"],
+        }
+        yield from read("jetstream_account", _ACCOUNT, details, account)
+        for stream in at(details, "stream_detail", []):
             yield from _stream(stream, account)
 
 
-def _flattened(prefix: str, said: Json, labels: Labels) -> Iterator[Sample]:
-    for key, value in said.items():
+def _flattened(prefix: str, data: Json, labels: Labels) -> Iterator[Sample]:
+    """Yield a sample for each number in nested JSON, named by its path; some texts become labels."""
+    for key, value in data.items():
         name = f"{prefix}_{key}"
         if _SKIPPED.fullmatch(name) or not re.fullmatch(r"\w+", key, re.ASCII):
             continue
@@ -76,12 +81,14 @@ def _flattened(prefix: str, said: Json, labels: Labels) -> Iterator[Sample]:
             yield Sample(name, labels | {"value": str(value)}, 1)
 
 
-def _leader(of: str, cluster: Json | None, server: str) -> Labels:
+def _leader(kind: str, cluster: Json | None, server: str) -> Labels:
+    """Return the labels `<kind>_leader` and `is_<kind>_leader`; an unclustered server counts as leader."""
     leader = at(cluster, "leader", "")
-    return {f"{of}_leader": leader, f"is_{of}_leader": str(cluster is None or leader == server).lower()}
+    return {f"{kind}_leader": leader, f"is_{kind}_leader": str(cluster is None or leader == server).lower()}
 
 
 def _stream(stream: Json, account: Labels) -> Iterator[Sample]:
+    """Yield the samples of a stream, its mirror or sources, and its consumers."""
     server = account["server_name"]
     labels = account | _leader("stream", stream.get("cluster"), server)
     labels |= {"stream_name": stream["name"], "stream_raft_group": at(stream, "stream_raft_group", "")}
@@ -90,16 +97,16 @@ def _stream(stream: Json, account: Labels) -> Iterator[Sample]:
     origins = [stream["mirror"]] if kind == "mirror" else at(stream, "sources", [])
     uses = Counter(origin["name"] for origin in origins)
     for origin in origins:
-        where = {f"{kind}_{key}": at(origin, f"external.{key}", "") for key in ("api", "deliver")}
-        where[f"{kind}_name"] = origin["name"]
+        extra = {f"{kind}_{key}": at(origin, f"external.{key}", "") for key in ("api", "deliver")}
+        extra[f"{kind}_name"] = origin["name"]
         if uses[origin["name"]] > 1:  # the exporter's own labels would be the same for these
-            moves = [
-                f"{at(move, 'src', '>')} {at(move, 'dest', '')}"
-                for move in at(origin, "subject_transforms", [])
+            transforms = [
+                f"{at(transform, 'src', '>')} {at(transform, 'dest', '')}"
+                for transform in at(origin, "subject_transforms", [])
             ]
-            where["source_filter"] = ", ".join(map(str.strip, moves)) or at(origin, "filter_subject", "")
-        yield from read(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | where)
-    for one in at(stream, "consumer_detail", []):
-        consumer = labels | _leader("consumer", one.get("cluster"), server)
-        consumer |= {"consumer_name": one["name"], "consumer_desc": at(one, "config.description", "")}
-        yield from read("jetstream_consumer", CONSUMER, one, consumer)
+            extra["source_filter"] = ", ".join(map(str.strip, transforms)) or at(origin, "filter_subject", "")
+        yield from read(f"jetstream_stream_{kind}", _ORIGIN, origin, labels | extra)
+    for info in at(stream, "consumer_detail", []):
+        consumer = labels | _leader("consumer", info.get("cluster"), server)
+        consumer |= {"consumer_name": info["name"], "consumer_desc": at(info, "config.description", "")}
+        yield from read("jetstream_consumer", CONSUMER, info, consumer)

@@ -1,4 +1,4 @@
-"""The little PromQL that the rules need, as trees: the same tree is written for Prometheus and evaluated."""
+"""The PromQL subset that the alerting rules need, as trees that can be printed or evaluated."""
 
 from __future__ import annotations
 
@@ -13,14 +13,17 @@ Vector = dict[tuple[str, ...], float]  # by the values of the labels that are ke
 
 
 def scaled(seconds: float, speed: float) -> str:
-    """A duration as Prometheus writes it, which knows no fractions."""
+    """Return `seconds / speed` as a Prometheus duration, in milliseconds if it is not whole seconds."""
     ms = round(1000 * seconds / speed)
     return f"{ms}ms" if ms % 1000 or not ms else duration(ms * 10**6)
 
 
 @dataclass(frozen=True)
 class Aggregate:
-    """`max by (...) (metric{...} offset ...)`; without the other labels a series outlives an election."""
+    """The PromQL expression `max by (...) (metric{...} offset ...)`, or its min or count.
+
+    Dropping the other labels lets a series survive a leader election.
+    """
 
     metric: str
     by: tuple[str, ...] = ()
@@ -30,15 +33,15 @@ class Aggregate:
     having: str = ""  # a label that may not be empty
 
     def text(self, speed: float) -> str:
-        """As PromQL."""
+        """Return this aggregate as PromQL, with its offset divided by `speed`."""
         by = f" by ({', '.join(self.by)}) " if self.by else ""
         matchers = [name + test for name, test in ((self.only, '="true"'), (self.having, '!=""')) if name]
-        only = f"{{{','.join(matchers)}}}" if matchers else ""
+        selector = f"{{{','.join(matchers)}}}" if matchers else ""
         offset = f" offset {scaled(self.offset, speed)}" if self.offset else ""
-        return f"{self.how}{by}({self.metric}{only}{offset})"
+        return f"{self.how}{by}({self.metric}{selector}{offset})"
 
     def of(self, scrape: Scrape) -> Vector:
-        """Its value in that scrape."""
+        """Return this aggregate's value for each label group in one scrape, ignoring its offset."""
         groups: dict[tuple[str, ...], list[float]] = {}
         for _, labels, value, _ in scrape.get(self.metric, ()):
             if (not self.only or labels[self.only] == "true") and (not self.having or labels[self.having]):
@@ -55,7 +58,7 @@ class Binary:
     right: Expression
 
     def text(self, speed: float) -> str:
-        """As PromQL."""
+        """Return this operation as parenthesised PromQL, with offsets divided by `speed`."""
         return f"({self.left.text(speed)} {self.operator} {self.right.text(speed)})"
 
 
@@ -72,7 +75,7 @@ _OPERATORS: dict[str, Callable[[Vector, Vector], Vector]] = {
 
 
 def leaves(expression: Expression) -> Iterator[Aggregate]:
-    """What it reads."""
+    """Yield the aggregates in an expression tree, from left to right."""
     if isinstance(expression, Aggregate):
         yield expression
     else:
@@ -81,7 +84,7 @@ def leaves(expression: Expression) -> Iterator[Aggregate]:
 
 
 def evaluate(expression: Expression, read: Callable[[Aggregate], Vector]) -> Vector:
-    """Its value, from those of its leaves."""
+    """Return the vector that an expression evaluates to; `read` supplies each aggregate's values."""
     if isinstance(expression, Aggregate):
         return read(expression)
     return _OPERATORS[expression.operator](evaluate(expression.left, read), evaluate(expression.right, read))

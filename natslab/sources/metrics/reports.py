@@ -1,4 +1,4 @@
-"""Asking servers for what metrics are made of: VARZ, JSZ and STATSZ, over the system account."""
+"""Request the reports that metrics are derived from: VARZ, JSZ and STATSZ, over the system account."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ _ASKED: dict[str, Json] = {
     "JSZ": dict.fromkeys(("accounts", "streams", "consumer", "config", "raft"), True),
     "STATSZ": {},
 }
-# A lab's servers answer over client connections, on which a reply may have any size: one page is enough.
+# Lab servers reply over client connections, where a reply may have any size, so one page is enough.
 _ASKED_IN_LAB = _ASKED | {"JSZ": _ASKED["JSZ"] | {"limit": 1_000_000}}
 
 
 class Report(NamedTuple):
-    """What one server said; empty where it may not be asked."""
+    """One server's VARZ, JSZ and STATSZ; a report is empty if the credentials may not request it."""
 
     varz: Json
     jsz: Json
@@ -27,7 +27,7 @@ class Report(NamedTuple):
 
 
 class Poll(NamedTuple):
-    """The reports of those that answered, and how many should have.
+    """The reports of the servers that responded, and how many servers were expected.
 
     `partial` names the servers whose streams or consumers were not all read, to stay within `max_payload`.
     """
@@ -37,30 +37,35 @@ class Poll(NamedTuple):
     partial: tuple[str, ...] = ()
 
 
-def at(said: Any, path: str, default: Any = 0) -> Any:
-    """The value at a dotted path; servers leave out what is zero or empty."""
+def at(data: Any, path: str, default: Any = 0) -> Any:
+    """Return the value at a dotted path, or `default` if missing; servers omit zero and empty values."""
     for key in path.split("."):
-        said = (said or {}).get(key)
-    return default if said is None else said
+        data = (data or {}).get(key)
+    return default if data is None else data
 
 
 async def of_lab(fleet: Fleet) -> Poll:
-    """Each server over its own connection, so that both sides of a partition are heard."""
+    """Request every lab server's reports, each over its own connection to cover both sides of a partition."""
 
-    async def ask(name: str) -> Report | None:
+    async def request(name: str) -> Report | None:
+        """Return one server's reports, or None if it does not respond."""
         try:
-            return Report(*[await fleet.ask(name, what, **body) for what, body in _ASKED_IN_LAB.items()])
+            return Report(*[await fleet.ask(name, kind, **body) for kind, body in _ASKED_IN_LAB.items()])
         except NatslabError:
             return None
 
-    reports = await asyncio.gather(*map(ask, fleet.servers))
+    reports = await asyncio.gather(*map(request, fleet.servers))
     return Poll([report for report in reports if report], len(reports))
 
 
 async def of_attached(system: Observer) -> Poll:
-    """Expected are the servers that were heard lately, and no fewer than the meta group has."""
+    """Request the reports of an attached system's servers.
+
+    `expected` counts the servers that responded recently, and is at least the size of the meta group.
+    """
 
     def by_server(replies: list[Json]) -> dict[str, Json]:
+        """Return {server name: report data} for monitoring replies."""
         return {server_of(reply): reply.get("data") or reply.get("statsz") or {} for reply in replies}
 
     varz = by_server(await system.gather("$SYS.REQ.SERVER.PING.VARZ", expect=system.servers))

@@ -1,4 +1,4 @@
-"""Twelve alerting rules. They read only what the surveyor and the exporter export, so they work at home."""
+"""Twelve alerting rules. They use only nats-surveyor and exporter metrics, so they work in production."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ MINUTE = 60
 
 @dataclass(frozen=True)
 class Rule:
-    """Fires for each series whose `value` has been above `threshold` for `hold` seconds."""
+    """An alerting rule; it fires for each series whose `value` exceeds `threshold` for `hold` seconds."""
 
     name: str
     value: Expression
@@ -29,28 +29,32 @@ class Rule:
 
     @property
     def alert(self) -> str:
-        """Its name in Prometheus: NatsServerSilent."""
+        """The rule's alert name in Prometheus, e.g. NatsServerSilent."""
         return "Nats" + self.name.title().replace("-", "")
 
     def expr(self, speed: float = 1) -> str:
-        """Its condition in PromQL."""
+        """Return the rule's condition as PromQL, with offsets divided by `speed`."""
         absent = f" or absent({self.absent})" if self.absent else ""
         return f"{'100 * ' if self.unit else ''}{self.value.text(speed)} > {self.threshold:.12g}{absent}"
 
 
 def _spread(highest: Aggregate) -> Binary:
+    """Return the expression max - min for a max aggregate."""
     return Binary(highest, "-", replace(highest, how="min"))
 
 
-def _growth(now: Aggregate) -> Binary:
-    return Binary(now, "-", replace(now, offset=5 * MINUTE))
+def _growth(current: Aggregate) -> Binary:
+    """Return the expression for an aggregate's increase over the last five minutes."""
+    return Binary(current, "-", replace(current, offset=5 * MINUTE))
 
 
 def _server(metric: str) -> Aggregate:
+    """Return the aggregate of `nats_core_<metric>` by server."""
     return Aggregate(f"nats_core_{metric}", ("server_name",))
 
 
 def _consumer(metric: str) -> Aggregate:
+    """Return the aggregate of `jetstream_consumer_<metric>` by consumer, from leaders only."""
     return Aggregate(f"jetstream_consumer_{metric}", (*_LAST.by, "consumer_name"), "is_consumer_leader")
 
 
@@ -114,7 +118,7 @@ RULES = (
     ),
     Rule(
         "redelivered",
-        # Not num_redelivered: it goes on counting what was given up, so the alert would not clear.
+        # Not num_redelivered: it keeps counting exhausted messages, so the alert would not clear.
         Binary(_growth(_consumer("delivered_consumer_seq")), "-", _growth(_consumer("delivered_stream_seq"))),
         100,
         MINUTE,
@@ -154,7 +158,7 @@ RULES = (
 
 
 def rule_file(rules: Iterable[Rule], speed: float = 1) -> str:
-    """The rules as Prometheus loads them."""
+    """Return the rules as the YAML text of a Prometheus rule file, with durations divided by `speed`."""
     entries = [
         {
             "alert": rule.alert,

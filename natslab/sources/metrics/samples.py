@@ -12,7 +12,7 @@ Labels = dict[str, str]
 
 
 class Sample(NamedTuple):
-    """The value of one time series now."""
+    """The current value of one time series."""
 
     name: str
     labels: Labels
@@ -29,15 +29,15 @@ Scrape = dict[str, list[Sample]]  # by the name of the metric
 
 
 def read(
-    prefix: str, paths: Mapping[str, str], said: Any, labels: Labels, type: str = "gauge"
+    prefix: str, paths: Mapping[str, str], report: Any, labels: Labels, type: str = "gauge"
 ) -> Iterator[Sample]:
-    """A sample for each name in `paths`, from its place in a report."""
+    """Yield a sample `<prefix>_<name>` for each name -> dotted path in `paths`; 0 if the path is missing."""
     for name, path in paths.items():
-        yield Sample(f"{prefix}_{name}", labels, at(said, path), type)
+        yield Sample(f"{prefix}_{name}", labels, at(report, path), type)
 
 
 def grouped(samples: Iterable[Sample]) -> Scrape:
-    """Group samples by name, as the text format wants them; of a repeated series only the first is kept."""
+    """Return the samples grouped by metric name; of a repeated series only the first sample is kept."""
     series: dict[str, dict[frozenset[tuple[str, str]], Sample]] = {}
     labels, identity = None, frozenset[tuple[str, str]]()
     for sample in samples:
@@ -50,7 +50,7 @@ def grouped(samples: Iterable[Sample]) -> Scrape:
 
 
 def exposition(scrape: Scrape) -> str:
-    """What Prometheus reads at /metrics."""
+    """Return a scrape in Prometheus's text format, as served at /metrics."""
     lines = []
     for name, samples in sorted(scrape.items()):
         lines += [f"# TYPE {name} {samples[0].type}", *map(repr, samples)]

@@ -1,4 +1,4 @@
-"""The scraper: polls the servers, keeps the newest samples, and puts the rules' verdict on the tape."""
+"""The scraper: polls the servers, keeps the latest samples, and appends the alert states to the tape."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
 INTERVAL = 15.0  # seconds between two scrapes, at speed 1
-NAMED = 5  # series of one alert, on the tape
+NAMED = 5  # per alert, on the tape
 
 
 class Scraper:
-    """Lives on natslab's loop."""
+    """Periodically turns server reports into metrics and evaluates alerts. Runs on natslab's loop."""
 
     def __init__(self, tape: Tape, poll: Callable[[], Awaitable[Poll]], speed: float) -> None:
         self.evaluator = Evaluator(speed)
@@ -37,27 +37,28 @@ class Scraper:
 
     @property
     def running(self) -> bool:
-        """Whether `latest` is still renewed."""
+        """Whether periodic scraping is running, so that `latest` stays current."""
         return self._task is not None and not self._task.done()
 
     async def start(self) -> None:
-        """Scrape now, and from now on."""
+        """Scrape once, then start periodic scraping, replacing any earlier task."""
         await self.scrape()
-        # The new one first: in a gap Prometheus would read no samples, and raise an alert.
+        # Start the new task first: in a gap Prometheus would read no samples, and raise an alert.
         before, self._task = self._task, asyncio.create_task(self._repeat())
         await _cancel(before)
 
     async def stop(self) -> None:
-        """End."""
+        """Stop periodic scraping."""
         await _cancel(self._task)
 
     async def _repeat(self) -> None:
+        """Scrape every INTERVAL / speed seconds, until cancelled."""
         while True:
             await asyncio.sleep(INTERVAL / self.evaluator.speed)
             await self.scrape()
 
     async def scrape(self) -> None:
-        """One round."""
+        """Poll the servers, update `latest` and `firing`, append the Snap "alerts", and notify `scraped`."""
         async with self._one:
             poll = await self._poll()
             if self._tape.foreign:  # the survey forgets a dead server, and that must not clear its alert
@@ -67,14 +68,15 @@ class Scraper:
             self.latest = grouped(
                 itertools.chain(surveyor.samples(poll), *map(exporter.samples, poll.reports))
             )
-            verdict = self.evaluator.evaluate(now, self.latest)
-            self.firing = {one.name: one.firing for one in verdict.readings if one.firing}
-            verdict.readings = [replace(one, firing=one.firing[:NAMED]) for one in verdict.readings]
-            self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(verdict)))
+            result = self.evaluator.evaluate(now, self.latest)
+            self.firing = {reading.name: reading.firing for reading in result.readings if reading.firing}
+            result.readings = [replace(reading, firing=reading.firing[:NAMED]) for reading in result.readings]
+            self._tape.append(Snap(t=now, source="metrics", what=ALERTS, data=msgspec.to_builtins(result)))
             self.scraped.notify(now, self.latest)
 
 
 async def _cancel(task: asyncio.Task[None] | None) -> None:
+    """Cancel a task, if there is one, and wait until it has ended."""
     while task is not None and not task.done():
         task.cancel()  # more than once: nats-py may swallow it
         await asyncio.wait({task}, timeout=0.1)

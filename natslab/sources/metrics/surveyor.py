@@ -1,4 +1,4 @@
-"""The names and labels of `nats-surveyor --jsz all`."""
+"""Metrics named and labelled like those of `nats-surveyor --jsz all`."""
 
 from __future__ import annotations
 
@@ -52,21 +52,22 @@ _GROUP = f"{_JS}_cluster_raft_group"
 
 
 def samples(poll: Poll) -> Iterator[Sample]:
-    """Those of all servers."""
+    """Yield the surveyor's samples for a poll: server counts, then each server's core and JetStream data."""
     yield Sample("nats_up", {}, int(bool(poll.reports)))
     yield Sample("nats_survey_expected_count", {}, poll.expected)
     yield Sample("nats_survey_surveyed_count", {}, len(poll.reports))
     yield from (Sample("natslab_jsz_partial", {"server_name": name}, 1) for name in poll.partial)
     for report in poll.reports:
-        who = {key: report.varz[key] for key in ("server_name", "server_id")}
+        labels = {key: report.varz[key] for key in ("server_name", "server_id")}
         cluster = at(report.varz, "cluster.name", "")
-        yield from _core(report, who | {"server_cluster": cluster})
-        yield from _jetstream(at(report.varz, "jetstream", {}), who | {"cluster_name": cluster})
+        yield from _core(report, labels | {"server_cluster": cluster})
+        yield from _jetstream(at(report.varz, "jetstream", {}), labels | {"cluster_name": cluster})
         if report.jsz:
-            yield from _streams(report.jsz, who | {"cluster_name": cluster})
+            yield from _streams(report.jsz, labels | {"cluster_name": cluster})
 
 
 def _core(report: Report, labels: Labels) -> Iterator[Sample]:
+    """Yield one server's `nats_core_*` samples from VARZ, and from STATSZ for routes and gateways."""
     varz, _, statsz = report
     yield Sample("nats_core_info", labels | {"server_version": varz["version"]}, 1)
     yield Sample("nats_core_start_time", labels, unix_time(varz["start"]) * 1e9)
@@ -80,19 +81,23 @@ def _core(report: Report, labels: Labels) -> Iterator[Sample]:
     for kind, (counters, gauges) in _LINKS.items():
         for link in at(statsz, f"{kind}s", []):
             number = str(link.get("rid") or link.get("gwid"))
-            to = labels | {f"server_{kind}_name": at(link, "name", ""), f"server_{kind}_name_id": number}
-            yield from read(f"nats_core_{kind}", counters, link, to, "counter")
-            yield from read(f"nats_core_{kind}", gauges, link, to)
+            link_labels = labels | {
+                f"server_{kind}_name": at(link, "name", ""),
+                f"server_{kind}_name_id": number,
+            }
+            yield from read(f"nats_core_{kind}", counters, link, link_labels, "counter")
+            yield from read(f"nats_core_{kind}", gauges, link, link_labels)
 
 
-def _jetstream(said: Json, labels: Labels) -> Iterator[Sample]:
-    yield Sample(f"{_JS}_enabled", labels, int("config" in said))
-    if "config" in said:
-        yield from read(_JS, _STORES, said, labels)
-        yield from read(_JS, _API, said, labels, "counter")
-    if meta := said.get("meta"):
+def _jetstream(info: Json, labels: Labels) -> Iterator[Sample]:
+    """Yield one server's JetStream storage, API and meta group samples from VARZ's "jetstream" block."""
+    yield Sample(f"{_JS}_enabled", labels, int("config" in info))
+    if "config" in info:
+        yield from read(_JS, _STORES, info, labels)
+        yield from read(_JS, _API, info, labels, "counter")
+    if meta := info.get("meta"):
         leader, peers = at(meta, "leader", ""), at(meta, "replicas", [])
-        group = {"jetstream_domain": at(said, "config.domain", "Default"), "raft_group": "_meta_"}
+        group = {"jetstream_domain": at(info, "config.domain", "Default"), "raft_group": "_meta_"}
         yield Sample(f"{_JS}_api_pending", labels, at(meta, "pending"))
         yield Sample(f"{_GROUP}_info", labels | group | {"leader": leader}, 1)
         yield Sample(f"{_GROUP}_size", labels, at(meta, "cluster_size"))
@@ -103,6 +108,7 @@ def _jetstream(said: Json, labels: Labels) -> Iterator[Sample]:
 
 
 def _streams(jsz: Json, server: Labels) -> Iterator[Sample]:
+    """Yield one server's JetStream totals and its per-stream and per-consumer samples from JSZ."""
     yield from read(f"{_JS}_server", SERVER, jsz, server)
     for account in at(jsz, "account_details", []):
         for stream in at(account, "stream_detail", []):
@@ -115,10 +121,10 @@ def _streams(jsz: Json, server: Labels) -> Iterator[Sample]:
             }
             yield from read("nats_stream", STREAM, stream, labels)
             groups = {g["name"]: at(g, "raft_group", "") for g in at(stream, "consumer_raft_groups", [])}
-            for one in at(stream, "consumer_detail", []):
+            for info in at(stream, "consumer_detail", []):
                 consumer = {
-                    "consumer_name": one["name"],
-                    "consumer_leader": at(one, "cluster.leader", ""),
-                    "raft_group": groups.get(one["name"], ""),
+                    "consumer_name": info["name"],
+                    "consumer_leader": at(info, "cluster.leader", ""),
+                    "raft_group": groups.get(info["name"], ""),
                 }
-                yield from read("nats_consumer", CONSUMER, one, labels | consumer)
+                yield from read("nats_consumer", CONSUMER, info, labels | consumer)

@@ -1,1 +1,1 @@
-"""Authorization in a lab: why a rule refused, what a server allows, what a client needs."""
+"""Authorization in a lab: explain violations, test what a server allows, derive what a client needs."""

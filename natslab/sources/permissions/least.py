@@ -1,4 +1,4 @@
-"""Least privilege: the permissions for what a client did and no more, and the proof that it needs each."""
+"""Least privilege: derive the minimal permissions for a client's activity, and verify each on a server."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from natslab.sources.permissions.users import User
 from natslab.sources.permissions.violations import private_inbox
 from natslab.tape.permissions import INBOX, OPERATIONS, Operation, Permissions, Right
 
-_PROVABLE = 100  # permissions; each takes a connection
+_PROVABLE = 100  # verifying each one takes a connection
 
 
 @dataclass(frozen=True, repr=False)
 class Needs:
-    """What a client needs.
+    """The minimal permissions for a client's recorded activity, and the result of verifying them.
 
-    `without`: for each permission, in words, all the others. `spare`: those without which the server still
-    accepted all that the client did.
+    `without` maps the description of each permission to all the other permissions. `spare` lists those
+    without which the server still accepted everything that the client did.
     """
 
     client: str
@@ -35,17 +35,17 @@ class Needs:
 
     @property
     def config(self) -> str:
-        """For a user in the configuration of a server."""
+        """The permissions as text for a user entry in a server's configuration."""
         return self.permissions.config()
 
     @property
     def line(self) -> str:
-        """Makes a user of the client's name that has them."""
+        """The `%natslab user add` command for a user with the client's name and these permissions."""
         return command("%natslab user add", self.client, flags=self.permissions.flags())
 
     def __repr__(self) -> str:
         proof = (
-            f"  {'accepted' if one in self.spare else 'refused '}  without {one}" for one in self.without
+            f"  {'accepted' if name in self.spare else 'refused '}  without {name}" for name in self.without
         )
         return "\n".join(
             [
@@ -61,20 +61,26 @@ class Needs:
 
 
 async def needs(client: str, usage: Usage) -> Needs:
-    """Derive them, and replay what the client did with all of them and without each. Raises LabError."""
+    """Derive a client's minimal permissions, and verify them on a temporary server.
+
+    Its activity is replayed with all of them, and then without each. Raises LabError if there are too many,
+    or if the server refuses the activity even with all.
+    """
     published = {*usage.published, *usage.acks.values()}
     subscribed, inboxes, responses = set(usage.subscribed), dict(usage.inboxes), usage.responses
-    done = [
-        *(Right("publish", one) for one in published),
-        *(Right("subscribe", *one) for one in subscribed),
-        *(Right("subscribe", one) for one in inboxes.values()),
+    rights = [
+        *(Right("publish", subject) for subject in published),
+        *(Right("subscribe", *sub) for sub in subscribed),
+        *(Right("subscribe", inbox) for inbox in inboxes.values()),
     ]
-    heard = {lasting(subject) for subject, queue in subscribed if not queue} | {f"{one}.>" for one in inboxes}
+    patterns = {lasting(subject) for subject, queue in subscribed if not queue} | {
+        f"{prefix}.>" for prefix in inboxes
+    }
     queues = sorted({f"{lasting(subject)} {queue}" for subject, queue in subscribed if queue})
-    least = Permissions(responses=responses)
-    least = _only(least, "publish", _widest({lasting(one, published) for one in published}))
-    least = _only(least, "subscribe", [*_widest(heard), *queues])
-    without = _without(least)
+    minimal = Permissions(responses=responses)
+    minimal = _only(minimal, "publish", _widest({lasting(subject, published) for subject in published}))
+    minimal = _only(minimal, "subscribe", [*_widest(patterns), *queues])
+    without = _without(minimal)
     if len(without) > _PROVABLE:
         raise LabError(
             f"{client} would need {len(without)} permissions, too many to try.",
@@ -82,42 +88,54 @@ async def needs(client: str, usage: Usage) -> Needs:
         )
 
     async def works(trial: Trial) -> bool:
-        if await trial.refusal(*done):
+        """Return whether the server accepts all of the client's activity, and its replies, in this trial."""
+        if await trial.refusal(*rights):
             return False
         return not responses or await trial.answers(f"{INBOX}.asker", responses)
 
-    async with trials([least, *without.values()]) as (whole, *others):
-        if not await works(whole):
+    async with trials([minimal, *without.values()]) as (full, *others):
+        if not await works(full):
             raise LabError(
                 f"The server refuses what {client} did, even with a permission for each subject on record.",
                 "Close it, and record it from its start under another name.",
             )
         spare = [name for name, trial in zip(without, others, strict=True) if await works(trial)]
-    return Needs(client, least, without, spare, _notes(client, usage))
+    return Needs(client, minimal, without, spare, _notes(client, usage))
 
 
 def _widest(subjects: set[str]) -> list[str]:
-    """Without those that another one includes."""
-    left = merged(subjects)
-    patterns = [one for one in left if "*" in one or ">" in one]
-    return sorted(one for one in left if not any(wide != one and covers(wide, one) for wide in patterns))
+    """Return the subjects sorted, with large families merged and those covered by a wildcard removed."""
+    unique = merged(subjects)
+    patterns = [subject for subject in unique if "*" in subject or ">" in subject]
+    return sorted(
+        subject
+        for subject in unique
+        if not any(wide != subject and covers(wide, subject) for wide in patterns)
+    )
 
 
 def _only(permissions: Permissions, operation: Operation, entries: list[str]) -> Permissions:
-    """An empty allow list would allow everything."""
+    """Return permissions that allow exactly `entries` for an operation; with none, deny ">".
+
+    An empty allow list would allow everything.
+    """
     return permissions.with_rules(operation, entries, () if entries else (">",))
 
 
-def _without(least: Permissions) -> dict[str, Permissions]:
-    found = {}
+def _without(minimal: Permissions) -> dict[str, Permissions]:
+    """Return {description of one permission: the permissions without it}, for each in `minimal`."""
+    variants = {}
     for operation in OPERATIONS:
-        allow = least.rules(operation).allow
+        allow = minimal.rules(operation).allow
         for entry in allow:
-            found[str(Right.of(operation, entry))] = _only(least, operation, [e for e in allow if e != entry])
-    return found | ({"allow_responses": replace(least, responses=0)} if least.responses else {})
+            variants[str(Right.of(operation, entry))] = _only(
+                minimal, operation, [e for e in allow if e != entry]
+            )
+    return variants | ({"allow_responses": replace(minimal, responses=0)} if minimal.responses else {})
 
 
 def _notes(client: str, usage: Usage) -> list[str]:
+    """Return warnings about a client's usage: a shared inbox prefix, repeated replies, a truncated record."""
     notes = []
     if INBOX in usage.inboxes:
         prefix = private_inbox(User(client))

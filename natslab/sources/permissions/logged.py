@@ -1,4 +1,4 @@
-"""Permissions violations in a server's log: all that is known of a client that is not the lab's."""
+"""Read permissions violations from a server's log, the only record of those of external clients."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ _LINE = re.compile(
     rf"(?:, Queue: (?P<queue>{QUOTED}))?"
 )
 _LOGIN = re.compile(r"/(?:user|nkey|jwt):(.+)")  # after the account
-_LIBRARY = re.compile(r"^v[^:]*:[^:]*:?")  # its version and language stand before a client's name
+_LIBRARY = re.compile(r"^v[^:]*:[^:]*:?")  # the library's version and language precede the name
 
 
 @dataclass(frozen=True)
 class Logged:
-    """`identity` is a user's name or public key; `said` is what the server told the client."""
+    """A logged violation. `identity` is a user name or public key; `error` is what the client got."""
 
     time: float
     cid: int
@@ -29,13 +29,13 @@ class Logged:
 
 
 def logged(server: Server, after: float) -> list[Logged]:
-    """Those after that time, oldest first."""
-    found = []
+    """Return the permissions violations in a server's log after unix time `after`, oldest first."""
+    violations = []
     for line in server.log(grep=" Violation - "):
         if line.time > after and (parts := _LINE.match(line.text)):
             login = _LOGIN.search(unquoted(parts["login"]))
             client = _LIBRARY.sub("", unquoted(parts["client"] or '""'))
             queue = f" using queue {parts['queue']}" if parts["queue"] else ""
-            said = f"Permissions Violation for {parts['operation']} to {parts['subject']}{queue}"
-            found.append(Logged(line.time, int(parts["cid"]), client, login[1] if login else "", said))
-    return found
+            error = f"Permissions Violation for {parts['operation']} to {parts['subject']}{queue}"
+            violations.append(Logged(line.time, int(parts["cid"]), client, login[1] if login else "", error))
+    return violations

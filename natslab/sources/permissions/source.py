@@ -1,4 +1,4 @@
-"""`lab.permissions`: violations explained, the permission matrix, and least privilege."""
+"""`lab.permissions`: explained violations, the permission matrix, and least privilege."""
 
 from __future__ import annotations
 
@@ -29,12 +29,20 @@ from natslab.tape.event import Snap
 from natslab.tape.permissions import INBOX, OPERATIONS, Matrix, Permissions, Violation
 from natslab.tape.tape import Tape
 
-CELLS = 200  # users times subjects that one picture can carry
+CELLS = 200  # users times subjects that fit in one picture
 LOGGED = 20  # violations taken from one log at a time
 
 
 class Authorization:
-    """The permissions of a lab's users. `attended` says whether a person reads what is logged."""
+    """Inspect, test and change the permissions of a lab's users. Available as `lab.permissions`.
+
+    `attended` returns whether a user is watching, in which case unhandled violations are logged.
+
+    >>> lab.add_user("shop", pub_allow=["orders.>"])
+    >>> matrix = lab.permissions.matrix(["orders.new", "prices.get"], ["shop"])
+    >>> matrix.outcome("shop", "publish", "prices.get")
+    'refused'
+    """
 
     def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, attended: Callable[[], bool]) -> None:
         self._fleet = fleet
@@ -43,68 +51,103 @@ class Authorization:
         self._attended = attended
         self._violations: deque[Violation] = deque(maxlen=200)
         self._tried: tuple[Sequence[str], Sequence[str]] | None = None
-        self._told: deque[tuple[str, int]] = deque(maxlen=1000)  # server id and cid: these told it themselves
-        self._read: dict[str, float] = {}  # up to when each server's log was read
+        # (server id, cid) of clients that reported their own violations
+        self._told: deque[tuple[str, int]] = deque(maxlen=1000)
+        self._read: dict[str, float] = {}  # server -> time of the last log line read
 
     @property
     def violations(self) -> list[Violation]:
-        """What the lab's clients were refused, oldest first. Of a flood, some."""
+        """A list of the latest 200 distinct permissions violations, oldest first.
+
+        A flood of violations is only sampled. Those of external clients appear after `read_logs`.
+        """
         return list(self._violations)
 
     @property
     def users(self) -> dict[str, Permissions]:
-        """What each user may do."""
+        """The permissions of each of the lab's users, by user name; natslab's internal users are left out."""
         return {name: user.permissions or Permissions() for name, user in of_lab(self._fleet).items()}
 
     def explain(self, client: Plain, said: str, unheard: bool) -> str:
-        """A server refused something, in these words; on the client's loop. `unheard`: it has no error_cb."""
-        found = explain(said, client, of_client(client, self._fleet))
+        """Record a permissions violation that a client received, and return its explanation as text.
+
+        The lab calls this on the client's event loop.
+
+        Parameters
+        ----------
+        client: the client that was refused.
+        said: the server's error text, e.g. 'Permissions Violation for Publish to "orders.new"'.
+        unheard: True if the client has no `error_cb`. A new violation is then also logged as a warning, if a
+            user is watching.
+        """
+        violation = explain(said, client, of_client(client, self._fleet))
         connection = client._server_info.get("server_id", ""), client._server_info.get("client_id", 0)
         if connection not in tuple(self._told):
             self._told.append(connection)
-        known = any((one.client, one.what) == (found.client, found.what) for one in self.violations[-20:])
-        self.record(found)
-        if unheard and not known and not loop().inside() and self._attended():
-            # In an empty context, or Jupyter shows it under the cell that connected.
+        repeated = any(
+            (earlier.client, earlier.what) == (violation.client, violation.what)
+            for earlier in self.violations[-20:]
+        )
+        self.record(violation)
+        if unheard and not repeated and not loop().inside() and self._attended():
+            # Use an empty context, or Jupyter shows the warning under the cell that connected.
             warn = logging.getLogger("natslab").warning
-            asyncio.get_running_loop().call_soon(warn, "%r", found, context=contextvars.Context())
-        return repr(found)
+            asyncio.get_running_loop().call_soon(warn, "%r", violation, context=contextvars.Context())
+        return repr(violation)
 
     def read_logs(self) -> None:
-        """Add to `violations` the newest of other clients, such as plain nats-py's: servers log them."""
-        users, told = of_lab(self._fleet), set(self._told)
-        known = {(one.user, one.said) for one in self.violations}
+        """Add new violations from the servers' logs to `violations` and to the tape.
+
+        This covers external clients, such as plain nats-py connections, which do not report to the lab. Each
+        call takes at most the latest 20 from each server.
+        """
+        users, self_reported = of_lab(self._fleet), set(self._told)
+        recorded = {(violation.user, violation.said) for violation in self.violations}
         for server in self._fleet.servers.values():
             lines = logged(server, self._read.get(server.name, 0))
             if lines:
                 self._read[server.name] = lines[-1].time
-            others = {
-                (self._fleet.names.name(one.identity) or NAMELESS, one.said): one.client
-                for one in lines
-                if (server.id, one.cid) not in told and not matches(TRACES, refused(one.said).subject)
+            external = {
+                (self._fleet.names.name(line.identity) or NAMELESS, line.said): line.client
+                for line in lines
+                if (server.id, line.cid) not in self_reported
+                and not matches(TRACES, refused(line.said).subject)
             }
-            for (name, said), client in list(others.items())[-LOGGED:]:
-                if (name, said) not in known:
-                    self.record(explain_logged(said, client, users.get(name, User(name))))
+            for (name, error), client in list(external.items())[-LOGGED:]:
+                if (name, error) not in recorded:
+                    self.record(explain_logged(error, client, users.get(name, User(name))))
 
     def record(self, found: Violation) -> None:
-        """Keep it as the newest, also on the tape; from any thread."""
-        with contextlib.suppress(ValueError, IndexError):  # not there, or another thread adds one
+        """Make the violation `found` the newest in `violations`, and append it to the tape.
+
+        An equal earlier violation is removed from the list. Callable from any thread.
+        """
+        with contextlib.suppress(ValueError, IndexError):  # absent, or another thread is appending
             self._violations.remove(found)
         self._violations.append(found)
         self._snap("violation", found)
 
     def matrix(self, subjects: Sequence[str] = (), users: Sequence[str] = ()) -> Matrix:
-        """Let each user publish and subscribe to each subject, on a server of its own with the same rules.
+        """Test whether each user may publish and subscribe to each subject, and return the outcomes.
 
-        Without `subjects`: those that rules name or clients were refused, as many as fit. Without `users`:
-        all that were added. Raises CommandError.
+        The test runs on a temporary server with the same rules, so no message reaches the lab. The result is
+        also appended to the tape as the Snap "permissions".
+
+        Parameters
+        ----------
+        subjects: one subject or several; a queue group may follow after a space. By default, the subjects in
+            the users' rules and recent violations, as many as fit.
+        users: one user name or several. By default, all added users, or "app" if there are none.
+
+        Returns a Matrix, whose `outcome(user, operation, subject)` is "allowed", "refused", or "answer"
+        (allowed only as a reply). Raises CommandError for an unknown user, an invalid subject or more than
+        200 cells, and ServerError if the temporary server does not start.
         """
-        subjects, users = ([one] if isinstance(one, str) else list(one) for one in (subjects, users))
-        known = of_lab(self._fleet)
-        added = [name for name in known if name != "app" and name.partition("-")[0] != "leaf"]
+        subjects, users = ([value] if isinstance(value, str) else list(value) for value in (subjects, users))
+        all_users = of_lab(self._fleet)
+        added = [name for name in all_users if name != "app" and name.partition("-")[0] != "leaf"]
         chosen = {
-            name: _named(known, name).permissions or Permissions() for name in users or added or ["app"]
+            name: _named(all_users, name).permissions or Permissions() for name in users or added or ["app"]
         }
         for subject in subjects:
             for part in subject.split(" ", 1):
@@ -117,26 +160,35 @@ class Authorization:
                 f"{len(chosen)} users times {len(rows)} subjects are more than the {CELLS} of one matrix.",
                 "Name fewer subjects, or some of the users: --user NAME",
             )
-        found = run(trial.matrix(chosen, rows))
+        result = run(trial.matrix(chosen, rows))
         self._tried = subjects, users
-        self._snap("permissions", found)
-        return found
+        self._snap("permissions", result)
+        return result
 
     def again(self) -> Matrix:
-        """`matrix` as it was called last."""
+        """Run `matrix` with the arguments of its last successful call, or its defaults, and return the
+        result.
+
+        Raises the same errors as `matrix`.
+        """
         return self.matrix(*self._tried or ())
 
     def allow(self, user: str) -> tuple[Violation, Permissions]:
-        """Make the smallest change for the last thing that the user lacked, and try the matrix again.
+        """Grant `user` the smallest change that fixes its latest unresolved violation, and rerun the matrix.
 
-        Returns that violation and the new permissions. Raises LabError, CommandError.
+        Returns (that violation, the user's new permissions). Raises CommandError for an unknown user, and
+        LabError if nothing is lacking or the permissions were not set by `%natslab user add`.
         """
-        found = _named(of_lab(self._fleet), user)
-        before = found.permissions or Permissions()
-        lacking = [one for one in self.violations if one.user == user and changed(before, one) != before]
+        lab_user = _named(of_lab(self._fleet), user)
+        before = lab_user.permissions or Permissions()
+        lacking = [
+            violation
+            for violation in self.violations
+            if violation.user == user and changed(before, violation) != before
+        ]
         if not lacking:
             raise LabError(f"{user} was refused nothing that it still lacks.", "Run what fails first.")
-        if not found.editable:
+        if not lab_user.editable:
             raise LabError(f"The permissions of {user} are not those of %natslab user add.", lacking[-1].hint)
         after = changed(before, lacking[-1])
         self.assign(user, after)
@@ -144,7 +196,11 @@ class Authorization:
         return lacking[-1], after
 
     def assign(self, user: str, permissions: Permissions) -> None:
-        """Add a user that has these, or give them to one that was added. Raises LabError."""
+        """Replace the permissions of the added user named `user`, or create it in the learner's account.
+
+        The change takes effect on the running servers. Any non-zero `permissions.responses` allows one reply
+        per request. Raises LabError if the name or the change is rejected.
+        """
         run(
             self._fleet.accounts.add_user(
                 user,
@@ -158,44 +214,57 @@ class Authorization:
         )
 
     def needs(self, client: str) -> least.Needs:
-        """The least permissions for all that clients of this name did. Raises CommandError, LabError."""
+        """Return the minimal permissions for everything that the clients named `client` have done.
+
+        They are verified on a temporary server; the lab is not changed. The result has `permissions`,
+        `config` (text for a server configuration) and `line` (a `%natslab user add` command). Raises
+        CommandError if no such client has connected, and LabError if there are too many permissions or the
+        verification fails.
+        """
         return run(least.needs(client, self._usage(client)))
 
     def forget(self, client: str) -> None:
-        """Begin the record of that name anew, with what it still subscribes to. Raises CommandError."""
+        """Clear the activity that `needs` has recorded for the clients named `client`.
+
+        Their open subscriptions stay on record. Raises CommandError if no such client has connected.
+        """
         usage = self._usage(client)
         usage.clear()
-        for one in tuple(self._hub.clients.values()):
-            for sub in tuple(one._subs.values()) if one.usage is usage else ():
-                usage.subscribe(sub.subject, sub.queue, one.inbox_prefix)
+        for connection in tuple(self._hub.clients.values()):
+            for sub in tuple(connection._subs.values()) if connection.usage is usage else ():
+                usage.subscribe(sub.subject, sub.queue, connection.inbox_prefix)
 
     def _usage(self, client: str) -> Usage:
+        """Return the recorded activity of the clients with this name, or raise CommandError."""
         if client not in self._hub.usage:
             hint = available(self._hub.usage) if self._hub.usage else "Let it work first, under that name."
             raise CommandError(f"No client called {client[:60]!r} has connected to this lab.", hint)
         return self._hub.usage[client]
 
     def _subjects(self, users: dict[str, Permissions]) -> list[str]:
-        """The most telling first."""
-        newest = [one for one in reversed(self.violations) if one.user in users]
-        rules = [may.rules(operation) for may in users.values() for operation in OPERATIONS]
-        found = [
+        """Return subjects to test: "_INBOX.>", then the users' recent violations, then their rules."""
+        newest = [violation for violation in reversed(self.violations) if violation.user in users]
+        rules = [permissions.rules(operation) for permissions in users.values() for operation in OPERATIONS]
+        subjects = [
             f"{INBOX}.>",
-            *[subject for one in newest for subject in (one.right.entry, one.request)][:16],
-            *(entry for one in rules for entry in (*one.allow, *one.deny)),
+            *[subject for violation in newest for subject in (violation.right.entry, violation.request)][:16],
+            *(entry for lists in rules for entry in (*lists.allow, *lists.deny)),
         ]
-        return [one for one in dict.fromkeys(found) if one not in ("", ">")]
+        return [subject for subject in dict.fromkeys(subjects) if subject not in ("", ">")]
 
-    def _snap(self, what: str, data: Matrix | Violation) -> None:
-        plain = msgspec.json.decode(msgspec.json.encode(data))  # as it is read from a file
-        loop().post(self._tape.append, Snap(t=self._tape.now(), source="permissions", what=what, data=plain))
+    def _snap(self, kind: str, data: Matrix | Violation) -> None:
+        """Schedule a Snap with `data` as plain JSON to be appended to the tape on the lab's loop."""
+        plain = msgspec.json.decode(msgspec.json.encode(data))  # as if loaded from a saved tape
+        loop().post(self._tape.append, Snap(t=self._tape.now(), source="permissions", what=kind, data=plain))
 
 
 def _named(users: dict[str, User], name: str) -> User:
+    """Return the user with this name. Raises CommandError, listing the available users, if there is none."""
     if name not in users:
         raise CommandError(f"There is no user {name[:60]!r} in this lab.", available(users))
     return users[name]
 
 
 def _order(subject: str) -> tuple[bool, bool, str]:
+    """Return a sort key that puts ordinary subjects first, then those starting with "_", then "$"."""
     return subject.startswith("$"), subject.startswith("_"), subject

@@ -1,4 +1,4 @@
-"""Trying permissions on a real server of their own, where a publish that is allowed reaches nobody."""
+"""Test permissions on a temporary server, where an allowed publish reaches no real subscriber."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from natslab.tape.permissions import INBOX, Matrix, Outcome, Permissions, Right
 
 
 class Trial:
-    """A connection with the permissions that are tried, and one without any limits that can ask it."""
+    """A connection with the permissions under test, and an unrestricted one that can send it requests."""
 
-    def __init__(self, permissions: Permissions, client: Plain, asker: Plain) -> None:
+    def __init__(self, permissions: Permissions, client: Plain, requester: Plain) -> None:
         self._permissions = permissions
         self._client = client
-        self._asker = asker
+        self._asker = requester
         self._refusals: list[str] = []
-        client.refused.add(lambda _, said: self._refusals.append(said))
+        client.refused.add(lambda _, error: self._refusals.append(error))
 
     async def refusal(self, *rights: Right) -> str:
-        """Do all this; the server's words for something that it refused, or ""."""
+        """Publish or subscribe for each right, and return the server's first error text; "" if all pass."""
         client = self._client
         self._refusals.clear()
         for right in rights:
@@ -37,11 +37,11 @@ class Trial:
         return next(iter(self._refusals), "")
 
     async def answers(self, reply: str, count: int = 1) -> bool:
-        """Whether it may publish there so often after it was asked to."""
+        """Send the client a request, and return whether it may then publish `count` times to `reply`."""
         for entry in self._permissions.subscribe.allow or ("request",):
-            heard = Right.of("subscribe", entry)
-            subject = example(heard.subject)
-            sub = await self._client.subscribe(subject, example(heard.queue))
+            right = Right.of("subscribe", entry)
+            subject = example(right.subject)
+            sub = await self._client.subscribe(subject, example(right.queue))
             await _processed(self._client)
             await self._asker.publish(subject, reply=reply)
             await _processed(self._asker)
@@ -51,51 +51,61 @@ class Trial:
         return False
 
     async def outcomes(self, entry: str) -> tuple[Outcome, Outcome]:
-        """Of a publish and of a subscription."""
+        """Try a subject entry, and return (publish outcome, subscribe outcome).
+
+        Each is "allowed" or "refused"; a publish is "answer" if it is allowed only as a reply.
+        """
         right = Right.of("subscribe", entry)
         publish: Outcome = "allowed"
         if await self.refusal(Right("publish", right.subject)):
-            answers = entry.startswith(INBOX) and await self.answers(example(right.subject))
-            publish = "answer" if answers and self._permissions.responses else "refused"
+            as_reply = entry.startswith(INBOX) and await self.answers(example(right.subject))
+            publish = "answer" if as_reply and self._permissions.responses else "refused"
         return publish, "refused" if await self.refusal(right) else "allowed"
 
 
 async def _processed(client: Plain) -> None:
+    """Wait until the server has processed everything that the client has sent."""
     for _ in range(2):  # the first PING overtakes what is still buffered
         await client.flush()
 
 
 async def _expected(error: Exception) -> None:
-    """In place of nats-py's log."""
+    """Ignore a client error, so that nats-py does not log the expected violations."""
 
 
 @contextlib.asynccontextmanager
 async def trials(candidates: Sequence[Permissions]) -> AsyncIterator[list[Trial]]:
-    """One for each. Raises ServerError when no server starts."""
+    """Start a temporary server, yield one Trial for each set of permissions, and stop it on exit.
+
+    Raises ServerError if the server does not start.
+    """
     async with contextlib.AsyncExitStack() as stack:
         fleet = await Fleet.start(single())
         stack.push_async_callback(fleet.stop)
         (server,) = fleet.servers.values()
         password = secrets.token_hex(16)
         users = [
-            {"user": f"u{n}", "password": password, "permissions": one.settings()}
-            for n, one in enumerate([Permissions(), *candidates])
+            {"user": f"u{n}", "password": password, "permissions": permissions.settings()}
+            for n, permissions in enumerate([Permissions(), *candidates])
         ]
         settings = server.settings
         settings["accounts"]["TRIAL"] = {"users": users}
         await server.reload(syntax.dumps(settings))
-        asker, *clients = (Plain() for _ in users)
-        for n, client in enumerate([asker, *clients]):
+        requester, *clients = (Plain() for _ in users)
+        for n, client in enumerate([requester, *clients]):
             login = {**fleet.login(), "user": f"u{n}", "password": password}
             await client.connect(**login, error_cb=_expected, allow_reconnect=False)
             stack.push_async_callback(client.close)
-        yield [Trial(one, client, asker) for one, client in zip(candidates, clients, strict=True)]
+        yield [
+            Trial(permissions, client, requester)
+            for permissions, client in zip(candidates, clients, strict=True)
+        ]
 
 
 async def matrix(users: Mapping[str, Permissions], subjects: Sequence[str]) -> Matrix:
-    """Let each user publish and subscribe to each subject."""
+    """Let each user publish and subscribe to each subject on a temporary server; return the outcomes."""
     outcomes = {}
-    async with trials(list(users.values())) as made:
-        for name, trial in zip(users, made, strict=True):
+    async with trials(list(users.values())) as sessions:
+        for name, trial in zip(users, sessions, strict=True):
             outcomes[name] = {subject: await trial.outcomes(subject) for subject in subjects}
     return Matrix(dict(users), list(subjects), outcomes)

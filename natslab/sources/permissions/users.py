@@ -1,4 +1,4 @@
-"""Whose permissions are which: from a server's configuration, from JWTs, or from the auth callout's grant."""
+"""Look up users' permissions in a server's configuration, in JWTs, or in the auth callout's grants."""
 
 from __future__ import annotations
 
@@ -29,92 +29,107 @@ _TEMPLATE = re.compile(r"\{\{\s*(account-)?(name|subject|tag)\((.*?)\)\s*\}\}", 
 
 
 class User(Struct, frozen=True):
-    """Who is logged in. `permissions` is None where they cannot be read."""
+    """A user and its permissions; `permissions` is None if they cannot be read."""
 
     name: str = NAMELESS
     permissions: Permissions | None = None
-    origin: str = ""  # where they stand if not with the user, to follow a rule: " (in the role sensor)"
-    editable: bool = False  # they are those of `%natslab user add`
+    origin: str = ""  # where they are defined, if not on the user: " (in the role sensor)"
+    editable: bool = False  # they were set by `%natslab user add`
 
 
 def of_lab(fleet: Fleet) -> dict[str, User]:
-    """The users outside natslab's own accounts."""
+    """Return {name: User} for the lab's users with readable permissions, without natslab's internal ones."""
     server = next(iter(fleet.servers.values()))
     if fleet.operator is None:
-        own = (SYS, LAB, callout.ACCOUNT) if fleet.callout else (SYS, LAB)
-        found = [user for account, user in _configured(fleet, server) if account not in own]
+        internal = (SYS, LAB, callout.ACCOUNT) if fleet.callout else (SYS, LAB)
+        users = [user for account, user in _configured(fleet, server) if account not in internal]
     else:
-        tokens = [one.token for one in fleet.operator.signed() if one.kind == "user"]
-        found = [user for token in tokens if (user := _signed(token, server)).name not in ("sys", "watcher")]
+        tokens = [signed.token for signed in fleet.operator.signed() if signed.kind == "user"]
+        users = [user for token in tokens if (user := _signed(token, server)).name not in ("sys", "watcher")]
     if fleet.callout:
-        found += [_granted(one) for one in tuple(fleet.callout.decisions) if one.outcome == "granted"]
-    return {user.name: _as_written(user, fleet) for user in found if user.permissions is not None}
+        users += [
+            _granted(decision) for decision in tuple(fleet.callout.decisions) if decision.outcome == "granted"
+        ]
+    return {user.name: _as_written(user, fleet) for user in users if user.permissions is not None}
 
 
 def of_client(client: Plain, fleet: Fleet | None) -> User:
-    """The user of a connection. Of a server outside the lab only its own JWT can tell."""
+    """Return the user that a client is logged in as, with its permissions if they can be read.
+
+    On a server outside the lab, only the client's own JWT can provide them.
+    """
     servers = fleet.servers.values() if fleet else ()
-    server = next((one for one in servers if one.id == client._server_info.get("server_id")), None)
-    shown = client.identity
-    found = _signed(shown["jwt"], server) if "jwt" in shown else User(shown.get("user", NAMELESS))
+    server = next(
+        (process for process in servers if process.id == client._server_info.get("server_id")), None
+    )
+    identity = client.identity
+    current = _signed(identity["jwt"], server) if "jwt" in identity else User(identity.get("user", NAMELESS))
     if fleet is None or server is None:
-        return found
+        return current
     decision = fleet.callout.decision(server.id, client._server_info["client_id"]) if fleet.callout else None
     if decision is not None:
         return _as_written(_granted(decision), fleet)
-    if "jwt" not in shown:
+    if "jwt" not in identity:
         name = (
-            shown.get("user")
-            or fleet.names.name(shown.get("nkey", ""))
+            identity.get("user")
+            or fleet.names.name(identity.get("nkey", ""))
             or server.settings.get("no_auth_user")
         )
-        found = next((user for _, user in _configured(fleet, server) if user.name == name), found)
-    return _as_written(found, fleet)
+        current = next((user for _, user in _configured(fleet, server) if user.name == name), current)
+    return _as_written(current, fleet)
 
 
 def _as_written(user: User, fleet: Fleet) -> User:
-    """Without the rule that keeps the lab's traces from everybody."""
+    """Return `user` without the lab's implicit deny rule for traces, and with `editable` set."""
     if user.permissions is None:
         return user
     rules = user.permissions.subscribe
-    may = user.permissions.with_rules("subscribe", rules.allow, (one for one in rules.deny if one != TRACES))
+    permissions = user.permissions.with_rules(
+        "subscribe", rules.allow, (entry for entry in rules.deny if entry != TRACES)
+    )
     if user.name not in fleet.accounts.users or user.name in ("app", "sys", "watcher") or user.origin:
-        return replace(user, permissions=may)
-    own = fleet.accounts.user(user.name)[1]
-    added = Permissions(responses=int(own.allow_responses))
-    added = added.with_rules("publish", own.publish_allow, own.publish_deny)
-    added = added.with_rules("subscribe", own.subscribe_allow, own.subscribe_deny)
-    return replace(user, permissions=may, editable=may == added)
+        return replace(user, permissions=permissions)
+    stored = fleet.accounts.user(user.name)[1]
+    added = Permissions(responses=int(stored.allow_responses))
+    added = added.with_rules("publish", stored.publish_allow, stored.publish_deny)
+    added = added.with_rules("subscribe", stored.subscribe_allow, stored.subscribe_deny)
+    return replace(user, permissions=permissions, editable=permissions == added)
 
 
 def _granted(decision: Decision) -> User:
+    """Return the user and permissions that an auth callout decision granted."""
     return User(decision.user, Permissions.read(decision.permissions), " (in the auth callout's grant)")
 
 
 def _configured(fleet: Fleet, server: Server) -> Iterator[tuple[str, User]]:
+    """Yield (account name, user) for each user in a server's configuration, applying default permissions."""
     settings = server.settings
     blocks = {"": first(settings, "authorization"), **(first(settings, "accounts") or {})}
     for account, block in blocks.items():
         default = first(block, "default_permissions", "default_permission", "permissions")
-        for one in first(block, "users") or ():
-            name = str(first(one, "user", "username") or fleet.names.name(first(one, "nkey")))
-            own = first(one, "permissions", "permission", "authorization")
-            if own is None and default:
+        for entry in first(block, "users") or ():
+            name = str(first(entry, "user", "username") or fleet.names.name(first(entry, "nkey")))
+            explicit = first(entry, "permissions", "permission", "authorization")
+            if explicit is None and default:
                 yield account, User(name, Permissions.read(default), " (in default_permissions)")
             else:
-                yield account, User(name, Permissions.read(own))
+                yield account, User(name, Permissions.read(explicit))
 
 
 def _signed(token: str, server: Server | None) -> User:
+    """Return the user in a JWT, with its own permissions, else its signing key's or account's defaults.
+
+    `permissions` is None if the JWT, or the account JWT that it depends on, cannot be read.
+    """
     from natslab.auth import claims  # other labs need no cryptography
 
     try:
         user, account = claims.read(token), None
     except CommandError:  # of an older format, which servers still take
         return User()
-    name, own = user.get("name") or NAMELESS, Permissions.read(user["nats"])
-    if own != Permissions():
-        return User(name, own)
+    name, explicit = user.get("name") or NAMELESS, Permissions.read(user["nats"])
+    if explicit != Permissions():
+        return User(name, explicit)
     if server is not None:
         # The resolver's copy: what was edited and not pushed does not count.
         key = user["nats"].get("issuer_account") or user["iss"]
@@ -124,34 +139,38 @@ def _signed(token: str, server: Server | None) -> User:
         return User(name)
     for scope in account["nats"].get("signing_keys") or ():
         if isinstance(scope, dict) and scope["key"] == user["iss"]:
-            may = _scoped(Permissions.read(scope.get("template")), user, account)
-            return User(name, may, f" (in the scoped signing key {scope.get('role', 'that signed it')})")
+            scoped = _scoped(Permissions.read(scope.get("template")), user, account)
+            return User(name, scoped, f" (in the scoped signing key {scope.get('role', 'that signed it')})")
     default = Permissions.read(account["nats"].get("default_permissions"))
-    return User(name, default, "" if default == own else " (in the account's default permissions)")
+    return User(name, default, "" if default == explicit else " (in the account's default permissions)")
 
 
 def _scoped(template: Permissions, user: Json, account: Json) -> Permissions:
-    """With the user's own for {{name()}}, {{tag(x)}} and the like."""
+    """Return a scoped signing key's permissions with {{name()}}, {{tag(x)}} etc. filled in for the user."""
 
-    def values(found: re.Match[str]) -> list[str]:
-        whose, what, tag = account if found[1] else user, found[2].lower(), f"{found[3].lower()}:"
-        if what == "tag":
-            return [one.removeprefix(tag) for one in whose["nats"].get("tags", ()) if one.startswith(tag)]
-        return [whose.get("name" if what == "name" else "sub", "")]
+    def values(match: re.Match[str]) -> list[str]:
+        """Return the values of one template placeholder; a tag can have none or several."""
+        claims, function, tag = account if match[1] else user, match[2].lower(), f"{match[3].lower()}:"
+        if function == "tag":
+            return [
+                entry.removeprefix(tag) for entry in claims["nats"].get("tags", ()) if entry.startswith(tag)
+            ]
+        return [claims.get("name" if function == "name" else "sub", "")]
 
-    def filled(entries: Iterable[str]) -> Iterator[str]:
+    def expand(entries: Iterable[str]) -> Iterator[str]:
+        """Yield each entry once for every combination of its placeholders' values."""
         for entry in entries:
-            gaps = {found[0]: values(found) for found in _TEMPLATE.finditer(entry)}
-            for choice in itertools.product(*gaps.values()):
+            placeholders = {match[0]: values(match) for match in _TEMPLATE.finditer(entry)}
+            for choice in itertools.product(*placeholders.values()):
                 text = entry
-                for gap, value in zip(gaps, choice, strict=True):
-                    text = text.replace(gap, value)
+                for placeholder, value in zip(placeholders, choice, strict=True):
+                    text = text.replace(placeholder, value)
                 yield text
 
     for operation in OPERATIONS:
         rules = template.rules(operation)
-        allow = list(filled(rules.allow))
+        allow = list(expand(rules.allow))
         template = template.with_rules(
-            operation, allow, [">"] if rules.allow and not allow else filled(rules.deny)
+            operation, allow, [">"] if rules.allow and not allow else expand(rules.deny)
         )
     return template

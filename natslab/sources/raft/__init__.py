@@ -1,1 +1,1 @@
-"""RAFT between the servers: read on the wires, and reported."""
+"""Event source for RAFT: protocol messages read on the links between servers, and RAFTZ reports."""

@@ -1,21 +1,21 @@
-"""What nats-servers say to each other as RAFT peers, read from the bytes.
+"""Decode the RAFT messages that nats-servers exchange.
 
-A private protocol, measured with nats-server 2.15.1 (2.15.* is what `known` says yes to). Everything is
-little-endian; a server's id is eight letters and digits that follow from its name.
+A private protocol, measured with nats-server 2.15.1 (`is_supported` accepts 2.15.*). Everything is
+little-endian; a server's id is eight letters and digits derived from its name.
 
     $NRG.V.<group>   vote request    term, last entry's term, last index (u64 x 3), candidate's id
-    $NRG.R.<inbox>   its answer      term (u64), voter's id, bits: 1 granted, 2 its log is empty
+    $NRG.R.<inbox>   its response    term (u64), voter's id, bits: 1 granted, 2 its log is empty
     $NRG.AE.<group>  append          leader's id, term, commit, previous term, previous index (u64 x 4),
                                      entries (u16), each u32 length, u8 type, its data; then a number
-    $NRG.R.<inbox>   its answer      term, index (u64 x 2), follower's id, 1 stored
+    $NRG.R.<inbox>   its response    term, index (u64 x 2), follower's id, 1 stored
     $NRG.CR.<inbox>  catch-up        an append, for one server that lags
     $NRG.P.<group>   proposal        an entry's data, on its way to the leader
     $NRG.RP.<group>  proposal        the id of a server that is to leave the group
 
 Every append takes one index, however many entries are in it. An append without entries is a heartbeat; the
-leader sends one also to say that it has committed. The inbox is the same for all requests of one kind and
-one server in one group, as long as that runs.
-What the entries hold is the user's: only their kinds are read, and nothing of them is kept.
+leader also sends one to announce a commit. The inbox is the same for all requests of one kind and
+one server in one group, as long as that server runs.
+Entries hold user data, so only their kinds are read, and their contents are never kept.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from struct import Struct
 from typing import NamedTuple, TypeAlias
 
 PREFIX = "$NRG."
-MOST = 8  # kinds of entries that are named of one append
+MOST = 8  # entry kinds that are listed for one append
 
 _VOTE = Struct("<QQQ8s")
 _VOTED = Struct("<Q8sB")
@@ -35,7 +35,7 @@ _LENGTH = Struct("<I")
 _PEERS = Struct("<II")
 
 _DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
-_MAPPED = "_GR_"  # how a reply subject begins that has crossed a gateway: _GR_.<cluster>.<server>.<subject>
+_MAPPED = "_GR_"  # of a reply that crossed a gateway: _GR_.<cluster>.<server>.<subject>
 
 _NORMAL, _PEER_STATE = 0, 2
 _TYPES = {
@@ -70,25 +70,25 @@ _OPS = {
 
 
 class Vote(NamedTuple):
-    """A candidate asks for a vote."""
+    """A candidate's request for a vote."""
 
     term: int
     last_term: int  # of the last entry in its log
     last_index: int
-    candidate: str  # ids here and below
+    candidate: str  # a peer id, as are voter, leader and peer below
 
 
 class Voted(NamedTuple):
-    """The answer to that."""
+    """A peer's response to a vote request."""
 
     term: int
     voter: str
     granted: bool
-    empty: bool  # the voter's log is
+    empty: bool  # the voter's log is empty
 
 
 class Append(NamedTuple):
-    """A leader's entries, or none: a heartbeat."""
+    """A leader's AppendEntries request; without entries it is a heartbeat."""
 
     leader: str
     term: int
@@ -96,17 +96,17 @@ class Append(NamedTuple):
     prev_term: int  # of the entry before these
     prev_index: int  # of the entry before these
     entries: int
-    ops: tuple[str, ...]  # what the first MOST of them are
-    peers: tuple[str, ...]  # who is in the group, where an entry says so
+    ops: tuple[str, ...]  # kinds of the first MAX_OPS entries
+    peers: tuple[str, ...]  # the group's members, if an entry lists them
 
     @property
     def last(self) -> int:
-        """The index that the follower's log has when it has stored this."""
+        """The last index of the follower's log once it has stored this append."""
         return self.prev_index + 1 if self.entries else self.prev_index
 
 
 class Appended(NamedTuple):
-    """The answer to an append."""
+    """A follower's response to an AppendEntries request."""
 
     term: int
     last: int  # index of the last entry in the follower's log
@@ -115,7 +115,7 @@ class Appended(NamedTuple):
 
 
 class Proposal(NamedTuple):
-    """What a follower wants the leader to append."""
+    """An entry that a follower forwards to the leader to append."""
 
     op: str
 
@@ -124,17 +124,17 @@ Message: TypeAlias = Vote | Voted | Append | Appended | Proposal
 
 
 def known(version: str) -> bool:
-    """Whether this is the protocol of that server's version, e.g. "2.15.1"."""
+    """Return whether this codec can read the RAFT messages of a server version, e.g. "2.15.1"."""
     return version.split(".")[:2] == ["2", "15"]
 
 
 def peer_id(name: str) -> str:
-    """The id that the server of that name has as a RAFT peer."""
+    """Return the 8-character RAFT peer id that nats-server derives from a server name."""
     return "".join(_DIGITS[b % len(_DIGITS)] for b in hashlib.sha256(name.encode()).digest()[:8])
 
 
 def plain(subject: str) -> str:
-    """The subject as it was before it crossed a gateway."""
+    """Return a subject without the _GR_.<cluster>.<server>. prefix of gateways; unchanged if it has none."""
     if subject[:1] == "_" and subject.startswith(_MAPPED):
         parts = subject.split(".", 3)
         return parts[3] if len(parts) == 4 else subject
@@ -142,12 +142,9 @@ def plain(subject: str) -> str:
 
 
 def decode(subject: str, payload: bytes | bytearray | memoryview) -> Message | None:
-    """What the message on that subject says; None if it is no message of this protocol, or half of one.
-
-    Never raises, whatever the bytes are.
-    """
-    kind, _, of = subject[len(PREFIX) :].partition(".") if subject.startswith(PREFIX) else ("", "", "")
-    if not of:
+    """Decode a $NRG message; return None for another subject or a malformed payload. Never raises."""
+    kind, _, target = subject[len(PREFIX) :].partition(".") if subject.startswith(PREFIX) else ("", "", "")
+    if not target:
         return None
     size = len(payload)
     if kind in ("AE", "CR"):
@@ -174,24 +171,25 @@ def decode(subject: str, payload: bytes | bytearray | memoryview) -> Message | N
 
 
 def _append(payload: bytes | bytearray | memoryview, size: int) -> Append | None:
+    """Decode an AppendEntries payload of `size` bytes; return None if it is malformed."""
     if size < _APPEND.size:
         return None
     leader, term, commit, prev_term, prev_index, count = _APPEND.unpack_from(payload)
     name = _id(leader)
     if not name:
         return None
-    at = _APPEND.size
+    offset = _APPEND.size
     ops: list[str] = []
     peers: tuple[str, ...] = ()
     for i in range(count):
-        data = at + 5  # after length and type
+        data = offset + 5  # after length and type
         if data > size:
             return None
-        (length,) = _LENGTH.unpack_from(payload, at)
-        end = at + 4 + length
+        (length,) = _LENGTH.unpack_from(payload, offset)
+        end = offset + 4 + length
         if length < 1 or end > size:
             return None
-        kind = payload[at + 4]
+        kind = payload[offset + 4]
         if i < MOST:
             if kind != _NORMAL:
                 ops.append(_TYPES.get(kind) or f"type {kind}")
@@ -199,34 +197,35 @@ def _append(payload: bytes | bytearray | memoryview, size: int) -> Append | None
                 ops.append(_op(payload[data]) if end > data else "empty")
         if kind == _PEER_STATE:
             peers = _peers(payload, data, end)
-        at = end
-    if not _number(payload, at, size):
+        offset = end
+    if not _number(payload, offset, size):
         return None
     return Append(name, term, commit, prev_term, prev_index, count, tuple(ops), peers)
 
 
-def _peers(payload: bytes | bytearray | memoryview, at: int, end: int) -> tuple[str, ...]:
-    """The ids in a list of peers; none where there is something else."""
-    if end - at < _PEERS.size:
+def _peers(payload: bytes | bytearray | memoryview, offset: int, end: int) -> tuple[str, ...]:
+    """Return the peer ids in the peer-state entry at payload[offset:end]; () if it is malformed."""
+    if end - offset < _PEERS.size:
         return ()
-    _, count = _PEERS.unpack_from(payload, at)
-    at += _PEERS.size
-    if count > (end - at) // 8:
+    _, count = _PEERS.unpack_from(payload, offset)
+    offset += _PEERS.size
+    if count > (end - offset) // 8:
         return ()
-    ids = tuple(_id(bytes(payload[at + 8 * i : at + 8 * i + 8])) for i in range(count))
+    ids = tuple(_id(bytes(payload[offset + 8 * i : offset + 8 * i + 8])) for i in range(count))
     return ids if all(ids) else ()
 
 
-def _number(payload: bytes | bytearray | memoryview, at: int, size: int) -> bool:
-    """Whether from `at` on there is exactly one variable-length number, or nothing."""
-    if at == size:
+def _number(payload: bytes | bytearray | memoryview, offset: int, size: int) -> bool:
+    """Return whether payload[offset:size] is empty or exactly one variable-length integer."""
+    if offset == size:
         return True
-    if size - at > 10:
+    if size - offset > 10:
         return False
-    return payload[size - 1] < 0x80 and all(payload[i] >= 0x80 for i in range(at, size - 1))
+    return payload[size - 1] < 0x80 and all(payload[i] >= 0x80 for i in range(offset, size - 1))
 
 
 def _op(code: int) -> str:
+    """Return the name of a JetStream entry's op code, e.g. "ack"; "op N" if unknown."""
     return _OPS.get(code) or f"op {code}"
 
 
@@ -234,7 +233,7 @@ _ids: dict[bytes, str] = {}
 
 
 def _id(raw: bytes) -> str:
-    """A peer's id as text; "" if it is none."""
+    """Return a peer id as text (cached); "" unless `raw` is eight letters and digits."""
     text = _ids.get(raw)
     if text is None:
         if not raw.isalnum() or len(raw) != 8:

@@ -1,13 +1,13 @@
-"""What the RAFT peers of a lab say to each other, message by message, as events in a causal order.
+"""Turn the RAFT messages between a lab's servers into events in causal order.
 
-A request is told before its answers, which carry the same `rpc`. An answer does not say which group it is
-for: its subject is the inbox that the request named. Answers come in the order of the requests, but some
-requests get none (those that a server ignores while it catches up).
+A request is emitted before its responses, which carry the same `rpc`. A response does not name its group: its
+subject is the inbox that the request named. Responses arrive in the order of the requests, but some requests
+get none (those that a server ignores while it catches up).
 
-At rest a group has one heartbeat a second to each follower. They are told singly, for it is their silence
-that leads to an election; with more than MANY groups they are merged, but for the meta group's. At speed
-(more than RATE appends in WINDOW between two servers in one group) everything but votes is merged, with exact
-counts.
+An idle group sends one heartbeat a second to each follower. These are emitted singly, because their absence
+is what leads to an election; with more than MANY_GROUPS groups they are merged, except the meta group's.
+Under load (more than RATE appends in WINDOW between two servers in one group) everything but votes is merged,
+with exact counts.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from natslab.sources.raft.codec import PREFIX, Append, Appended, Message, Propos
 from natslab.tape.event import How, Leader, Quorum, Raft
 
 META = "_meta_"
-MANY = 20  # groups; above, heartbeats are merged
+MANY = 20  # above this, heartbeats are merged
 LULL = 5.0  # seconds in which the heartbeats of many groups are merged
-PATIENCE = 0.05  # seconds that an answer waits for its request, where two connections tell of them
+PATIENCE = 0.05  # seconds that a response waits for its request, if they arrive on two connections
 FRESH = 3.0  # seconds; heartbeats come every second
-OPEN = 4_096  # requests between two servers in one group that may wait for an answer
+OPEN = 4_096  # unanswered requests between two servers in one group
 INBOXES = 8_192
 
 What: TypeAlias = Literal["vote", "voted", "append", "appended", "catchup", "propose"]
@@ -36,7 +36,7 @@ _Key = tuple[str, str, str, str, str, bool]  # group, what, a, b, lost, has entr
 
 @dataclass
 class Group:
-    """What is known of one group. Leader and term are those that were told last."""
+    """The tracked state of one RAFT group; `leader` and `term` are those last emitted."""
 
     name: str
     leader: str = ""
@@ -44,17 +44,18 @@ class Group:
     commit: int = 0
     needed: int = 0  # servers for a quorum; 0: not known
     peers: frozenset[str] = frozenset()  # names of servers; none: not known
-    heard: float = -1e9  # when the last append in its term came
-    claimed: float = -1e9  # when a server last said that it leads in its term
-    before: tuple[str, int] = ("", 0)  # who led until a vote was asked for, and that term
-    asked: float = -1e9  # when that was
-    granted: set[str] = field(default_factory=set)  # who got a vote in this term
-    answered: dict[str, float] = field(default_factory=dict)  # follower -> when it last stored for the leader
-    lost: bool = False  # the quorum is
+    heard: float = -1e9  # time of the last append in this term
+    claimed: float = -1e9  # when a server last reported leading in this term
+    before: tuple[str, int] = ("", 0)  # leader and term before the last vote request
+    asked: float = -1e9  # time of that vote request
+    granted: set[str] = field(default_factory=set)  # candidates granted a vote in this term
+    # follower -> time of its last successful append
+    answered: dict[str, float] = field(default_factory=dict)
+    lost: bool = False  # the quorum is lost
     lost_at: float = 0.0
 
     def quorum(self, since: float) -> bool:
-        """Whether enough followers have answered the leader since then."""
+        """Return whether the group has a leader, and enough followers responded to it after `since`."""
         needed = self.needed or len(self.peers) // 2 + 1
         alive = sum(t > since for name, t in self.answered.items() if name != self.leader)
         return bool(self.leader) and needed > 1 and alive + 1 >= needed
@@ -62,14 +63,14 @@ class Group:
 
 @dataclass(slots=True)
 class _Pace:
-    """How fast two servers talk in one group."""
+    """The rate of appends between two servers in one group."""
 
     since: float = 0.0
     count: int = 0  # appends since then
     fast: bool = False
 
     def quick(self, t: float, appends: int) -> bool:
-        """So many appends more, at `t`: whether they are too fast to be told singly."""
+        """Count `appends` at time `t`; return whether the rate is too high to emit them singly."""
         if not 0 <= t - self.since < WINDOW:
             self.fast = self.count > RATE and t - self.since < 2 * WINDOW
             self.since, self.count = t, 0
@@ -79,19 +80,19 @@ class _Pace:
 
 @dataclass(slots=True)
 class _Way:
-    """What one server asked another in one group; requests that wait for an answer are oldest first."""
+    """One server's unanswered requests to another in one group, oldest first."""
 
     pace: _Pace  # of both directions
-    # rpc, index before it and after it
+    # (rpc, index before the append, index after it)
     appends: deque[tuple[str, int, int]] = field(default_factory=lambda: deque(maxlen=OPEN))
     votes: deque[tuple[str, int]] = field(default_factory=lambda: deque(maxlen=8))  # rpc, term
     said: tuple[int, int] = (0, 0)  # term and commit of the last append
-    stored: int = 0  # the index of the last answer
+    stored: int = 0  # the index in the last response
 
 
 @dataclass(slots=True)
 class _Heard:
-    """A message, and who was seen to get it from whom."""
+    """A decoded RAFT message, with its sender, receiver and how it was observed."""
 
     src: str
     dst: str
@@ -102,12 +103,12 @@ class _Heard:
     how: How
     lost: str
     sure: bool
-    count: int  # like messages of which it is the last
+    count: int  # how many similar messages it represents; it is the last of them
 
 
 @dataclass(slots=True)
 class _Told:
-    """What is told of a message, besides how it was heard; the names are those of the event."""
+    """The fields of a future Raft event, and the received message that it stems from."""
 
     heard: _Heard
     group: str
@@ -126,7 +127,7 @@ class _Told:
 
 @dataclass(slots=True)
 class _Merged:
-    """Messages of one kind from one server to another that are told as one event."""
+    """Messages of one kind from one server to another that will be emitted as one event."""
 
     due: float
     count: int
@@ -134,37 +135,35 @@ class _Merged:
 
 
 class Talk:
-    """Turns messages into events.
+    """Turns RAFT messages into Raft, Leader and Quorum events. Times are tape seconds, nearly monotonic.
 
     Parameters
     ----------
-    tell: takes each event, in order.
-    name: a server's name from its RAFT id; the id where there is none.
-    patience: seconds that a message waits for what it follows from: an answer for its request, a leader's
-        first append for the votes. 0 where one connection tells of both.
-
-    Times are tape seconds and never go back by much.
+    emit: called with each event, in order.
+    name: returns a server's name for its RAFT id, or the id if it is unknown.
+    reorder_wait: seconds that a message waits for its cause: a response for its request, a leader's first
+        append for the votes. 0 if one connection carries both.
     """
 
     def __init__(
         self,
-        tell: Callable[[Raft | Leader | Quorum], None],
+        emit: Callable[[Raft | Leader | Quorum], None],
         name: Callable[[str], str],
-        patience: float = 0.0,
+        reorder_wait: float = 0.0,
     ) -> None:
         self.groups: dict[str, Group] = {}
-        self.patience = patience
-        self.told = 0  # messages of the protocol that became events, alone or merged
-        self.unknown = 0  # that could not be read, or whose group is not known
-        self._tell = tell
+        self.patience = reorder_wait
+        self.told = 0  # messages that became events, singly or merged
+        self.unknown = 0  # messages that were unreadable or of an unknown group
+        self._tell = emit
         self._name = name
-        self._inboxes: OrderedDict[str, tuple[str, str]] = OrderedDict()  # -> group, who listens there
+        self._inboxes: OrderedDict[str, tuple[str, str]] = OrderedDict()  # inbox -> (group, owner)
         self._ways: dict[tuple[str, str, str], _Way] = {}  # group, from, to
-        self._merged: dict[_Key, _Merged] = {}  # in order of the first
+        self._merged: dict[_Key, _Merged] = {}  # in order of their first message
         self._early: deque[tuple[float, _Heard]] = deque()
         self._numbers = 0
 
-    # --- what comes ---------------------------------------------------------------------------
+    # --- input --------------------------------------------------------------------------------
 
     def hear(
         self,
@@ -179,213 +178,238 @@ class Talk:
         sure: bool = True,
         count: int = 1,
     ) -> None:
-        """A message that came from `src` to `dst`; `src` is "" where that is not known.
+        """Decode a message from `src` ("" if unknown) to `dst`, and emit, merge or defer its events.
 
-        It is `sure` that `dst` wants it if it came on a route; elsewhere a server gets also what others
-        there listen to, and only what is for a group that it is in is told. It is the last of `count`.
+        `routed` means that it came over a route, so `dst` wanted it. Over other links a server also gets
+        messages for its neighbours, and only those for its own groups are emitted. The message is the last of
+        `count` similar ones. Undecodable messages are dropped.
         """
         subject, reply = plain(subject), plain(reply) if reply else reply
         message = decode(subject, payload)
         if message is None:
             self.unknown += subject.startswith(PREFIX)
             return
-        heard = _Heard(src, dst, subject, reply, message, t, how, lost, sure, count)
-        if not self._take(heard) and self.patience:
-            self._early.append((t + self.patience, heard))
+        received = _Heard(src, dst, subject, reply, message, t, how, lost, sure, count)
+        if not self._take(received) and self.patience:
+            self._early.append((t + self.patience, received))
 
     @property
     def waiting(self) -> bool:
-        """Whether something is to be told later: call `flush` now and then."""
+        """Whether merged or deferred messages are waiting for a call to `flush`."""
         return bool(self._merged or self._early)
 
     def flush(self, t: float = inf, *, merged: bool = False) -> None:
-        """Tell what has waited long enough at `t`; `merged`: and all that was merged."""
+        """Emit the deferred and merged messages due at `t` (default: all); with `merged`, all merged ones."""
         while self._early and self._early[0][0] <= t:
             self._take(self._early.popleft()[1], last=True)
         for group, pair in {
-            (key[0], frozenset(key[2:4])): None for key, one in self._merged.items() if merged or one.due <= t
+            (key[0], frozenset(key[2:4])): None
+            for key, batch in self._merged.items()
+            if merged or batch.due <= t
         }:
             self._flush(group, pair)
 
     def forget(self, group: str) -> None:
-        """The group is there no more."""
+        """Emit a deleted group's merged messages, and drop its state."""
         self._flush(group)
         self.groups.pop(group, None)
         for key in [key for key in self._ways if key[0] == group]:
             del self._ways[key]
 
     def parted(self, a: str, b: str = "") -> None:
-        """Nothing that one asked the other will be answered any more; without `b`, that any other asked."""
-        for (_, one, other), way in self._ways.items():
-            if a in (one, other) and (not b or b in (one, other)):
-                way.appends.clear()
-                way.votes.clear()
+        """Forget the unanswered requests between servers `a` and `b`; without `b`, all to or from `a`."""
+        for (_, src, dst), channel in self._ways.items():
+            if a in (src, dst) and (not b or b in (src, dst)):
+                channel.appends.clear()
+                channel.votes.clear()
 
     def group(self, name: str) -> Group:
-        """What is known of the group; made where it is new."""
-        known = self.groups.get(name)
-        if known is None:
-            known = self.groups[name] = Group(name)
-        return known
+        """Return the state of the named group, creating it if it is new."""
+        state = self.groups.get(name)
+        if state is None:
+            state = self.groups[name] = Group(name)
+        return state
 
-    # --- what others say ----------------------------------------------------------------------
+    # --- reports and advisories ---------------------------------------------------------------
 
     def claimed(self, group: str, leader: str, term: int, t: float, how: How = "inferred") -> None:
-        """A server says of itself, at `t`, that it leads the group in that term."""
-        known = self.group(group)
-        if term >= known.term:
-            known.claimed = t
-        elif t - max(known.heard, known.asked, known.claimed) > 4 * FRESH:
-            known.term = 0  # nobody has spoken in the later term for longer than an election takes
-        self._leads(known, leader, term, t, how)
+        """Record that `leader` reports leading the group in `term`; emit a Leader event if that is news."""
+        state = self.group(group)
+        if term >= state.term:
+            state.claimed = t
+        elif t - max(state.heard, state.asked, state.claimed) > 4 * FRESH:
+            state.term = 0  # the later term has been silent for longer than an election takes
+        self._leads(state, leader, term, t, how)
 
     def leaderless(self, group: str, term: int, t: float) -> None:
-        """Every server of the group that answers says, at `t`, that nobody leads it."""
-        known = self.group(group)
-        if known.leader and term >= known.term and t - known.heard > FRESH / 2:
-            self._leads(known, "", term, t, "inferred")
+        """Record that no responding server knows a leader; emit Leader "" unless an append was just seen."""
+        state = self.group(group)
+        if state.leader and term >= state.term and t - state.heard > FRESH / 2:
+            self._leads(state, "", term, t, "inferred")
 
     def quorum(self, group: str, lost: bool, t: float, how: How, place: str = "") -> None:
-        """It was said, or follows, that the group has lost its quorum or has it again.
+        """Emit a Quorum event if the group's quorum changes to `lost`, or back.
 
-        A leader that was cut off says so of its own side; while the others follow another, it is not so.
+        A loss is ignored while enough followers respond to the leader: a partitioned old leader reports only
+        on its own side.
         """
-        known = self.group(group)
-        if lost == known.lost or (lost and known.quorum(t - FRESH)):
+        state = self.group(group)
+        if lost == state.lost or (lost and state.quorum(t - FRESH)):
             return
-        known.lost, known.lost_at = lost, t
+        state.lost, state.lost_at = lost, t
         self._flush(group)
         self._tell(Quorum(t=t, source="raft", place=place, how=how, group=group, lost=lost))
 
-    # --- one message --------------------------------------------------------------------------
+    # --- message handlers ---------------------------------------------------------------------
 
-    def _take(self, heard: _Heard, last: bool = False) -> bool:
-        """Tell it; False if what it follows from may still come. `last`: that is not waited for."""
-        message = heard.message
+    def _take(self, received: _Heard, last: bool = False) -> bool:
+        """Handle a message by its type; return False if its cause may still arrive, so it must be retried.
+
+        With `final`, it is handled as far as possible without waiting.
+        """
+        message = received.message
         if isinstance(message, Vote):
-            self._vote(heard, message)
+            self._vote(received, message)
         elif isinstance(message, Append):
-            return self._append(heard, message, last)
+            return self._append(received, message, last)
         elif isinstance(message, Proposal):
-            self._propose(heard, message)
+            self._propose(received, message)
         else:
-            return self._answer(heard, message, last)
+            return self._answer(received, message, last)
         return True
 
-    def _vote(self, heard: _Heard, vote: Vote) -> None:
-        name, candidate = heard.subject.split(".", 2)[2], self._name(vote.candidate)
+    def _vote(self, received: _Heard, vote: Vote) -> None:
+        """Emit a "vote" event; for a later term, also advance the group's term and clear its leader."""
+        name, candidate = received.subject.split(".", 2)[2], self._name(vote.candidate)
         group = self.group(name)
-        self._inbox(heard.reply, name, candidate)
-        if not _gets(group, candidate, heard):
+        self._inbox(received.reply, name, candidate)
+        if not _gets(group, candidate, received):
             return
-        rpc, dst = self._number(), heard.dst
+        rpc, dst = self._number(), received.dst
         self._way(name, candidate, dst).votes.append((rpc, vote.term))
         self._flush(name)
-        self._one(_Told(heard, name, "vote", candidate, dst, vote.term, rpc, vote.last_index, vote.last_term))
-        if not heard.lost and vote.term > group.term:
-            group.asked = heard.t
+        self._one(
+            _Told(received, name, "vote", candidate, dst, vote.term, rpc, vote.last_index, vote.last_term)
+        )
+        if not received.lost and vote.term > group.term:
+            group.asked = received.t
             group.granted.clear()
             if group.leader:
                 group.before = (group.leader, group.term)
-                self._leads(group, "", vote.term, heard.t, heard.how)
+                self._leads(group, "", vote.term, received.t, received.how)
             group.term = vote.term
-        self._retry(heard.reply)
+        self._retry(received.reply)
 
-    def _append(self, heard: _Heard, append: Append, last: bool) -> bool:
+    def _append(self, received: _Heard, append: Append, final: bool) -> bool:
+        """Emit or merge an "append" or "catchup" event, and update the group's peers and leader.
+
+        Returns False if the message must wait for its catch-up inbox or for the sender's votes, else True.
+        """
         leader = self._name(append.leader)
-        what: What = "append"
-        if heard.subject.startswith(PREFIX + "CR."):
-            inbox = self._inboxes.get(heard.subject)
+        kind: What = "append"
+        if received.subject.startswith(PREFIX + "CR."):
+            inbox = self._inboxes.get(received.subject)
             if inbox is None:
-                self.unknown += last or not self.patience
+                self.unknown += final or not self.patience
                 return False
-            (name, follower), what = inbox, "catchup"
-            if follower != heard.dst:
+            (name, follower), kind = inbox, "catchup"
+            if follower != received.dst:
                 return True
         else:
-            name = heard.subject.split(".", 2)[2]
+            name = received.subject.split(".", 2)[2]
         group = self.group(name)
-        if what == "catchup":
-            leader = heard.src or group.leader or leader  # named in it is who made the entry, in its term
-        self._inbox(heard.reply, name, leader)
-        if len(append.peers) > 1 and not heard.lost and append.term >= group.term and what == "append":
+        if kind == "catchup":
+            leader = received.src or group.leader or leader  # a catch-up names the entry's original leader
+        self._inbox(received.reply, name, leader)
+        if len(append.peers) > 1 and not received.lost and append.term >= group.term and kind == "append":
             group.peers = frozenset(self._name(peer) for peer in append.peers)
-        if not _gets(group, leader, heard):
+        if not _gets(group, leader, received):
             return True
-        asked = append.term == group.term and not group.leader and heard.t - group.asked < FRESH
-        if asked and leader not in group.granted and self.patience and not last:
-            return False  # it leads, so it was voted for; that is still on its way to us
-        rpc, way = self._number(), self._way(name, leader, heard.dst)
-        way.appends.append((rpc, append.prev_index, append.last))
-        said = (append.term, append.commit)
-        idle = not append.entries and way.said == said
-        way.said = said
+        electing = append.term == group.term and not group.leader and received.t - group.asked < FRESH
+        if electing and leader not in group.granted and self.patience and not final:
+            return False  # it leads, so it won a vote that we have yet to receive
+        rpc, channel = self._number(), self._way(name, leader, received.dst)
+        channel.appends.append((rpc, append.prev_index, append.last))
+        progress = (append.term, append.commit)
+        idle = not append.entries and channel.said == progress
+        channel.said = progress
         _, term, commit, last_term, index, entries, ops, _ = append
-        told = _Told(heard, name, what, leader, heard.dst, term, rpc, index, last_term, commit, entries, ops)
-        self._put(told, way.pace, idle)
-        if not heard.lost:
-            self._led(group, leader, append, heard)
-        self._retry(heard.reply)
+        record = _Told(
+            received, name, kind, leader, received.dst, term, rpc, index, last_term, commit, entries, ops
+        )
+        self._put(record, channel.pace, idle)
+        if not received.lost:
+            self._led(group, leader, append, received)
+        self._retry(received.reply)
         return True
 
-    def _led(self, group: Group, leader: str, append: Append, heard: _Heard) -> None:
-        """What follows from an append that went on its way."""
-        again = not group.leader and (leader, append.term) == group.before
-        if again and heard.t - group.asked > FRESH - 1:
-            group.term = append.term  # a vote was asked for, and nothing came of it
+    def _led(self, group: Group, leader: str, append: Append, received: _Heard) -> None:
+        """Update a group's leader, term and commit from an append; emit any Leader or Quorum change."""
+        same_leader = not group.leader and (leader, append.term) == group.before
+        if same_leader and received.t - group.asked > FRESH - 1:
+            group.term = append.term  # the election came to nothing
         if append.term < group.term:
             return
-        group.heard = max(group.heard, heard.t)
-        self._leads(group, leader, append.term, heard.t, heard.how)
+        group.heard = max(group.heard, received.t)
+        self._leads(group, leader, append.term, received.t, received.how)
         if append.commit > group.commit:
             group.commit = append.commit
-            if group.lost and heard.t > group.lost_at:
-                self.quorum(group.name, False, heard.t, heard.how, leader)
+            if group.lost and received.t > group.lost_at:
+                self.quorum(group.name, False, received.t, received.how, leader)
 
-    def _answer(self, heard: _Heard, message: Voted | Appended, last: bool) -> bool:
-        inbox = self._inboxes.get(heard.subject)
+    def _answer(self, received: _Heard, message: Voted | Appended, final: bool) -> bool:
+        """Match a vote or append response to its request, emit its event, and update the group.
+
+        Returns False if its inbox is unknown or its request may still arrive, else True.
+        """
+        inbox = self._inboxes.get(received.subject)
         if inbox is None:
-            self.unknown += last or not self.patience
+            self.unknown += final or not self.patience
             return False
-        name, asker = inbox
-        if asker != heard.dst:
+        name, requester = inbox
+        if requester != received.dst:
             return True
         a = self._name(message.voter if isinstance(message, Voted) else message.peer)
-        way = self._way(name, asker, a)
-        rpc = _voted(way, message) if isinstance(message, Voted) else _appended(way, message)
-        if not rpc and not last and self.patience:
+        channel = self._way(name, requester, a)
+        rpc = _voted(channel, message) if isinstance(message, Voted) else _appended(channel, message)
+        if not rpc and not final and self.patience:
             return False
         if isinstance(message, Voted):
             self._flush(name)
-            self._one(_Told(heard, name, "voted", a, asker, message.term, rpc, 0, ok=message.granted))
+            self._one(_Told(received, name, "voted", a, requester, message.term, rpc, 0, ok=message.granted))
             if message.granted and message.term == self.group(name).term:
-                self.group(name).granted.add(asker)
+                self.group(name).granted.add(requester)
                 self._retry(f"{PREFIX}AE.{name}")
             return True
-        if heard.reply.startswith(PREFIX + "CR."):
-            self._inbox(heard.reply, name, a)  # where it wants what it misses
-        idle = message.ok and way.stored == message.last
-        way.stored = message.last
-        told = _Told(heard, name, "appended", a, asker, message.term, rpc, message.last, ok=message.ok)
-        self._put(told, way.pace, idle)
+        if received.reply.startswith(PREFIX + "CR."):
+            self._inbox(received.reply, name, a)  # the follower's inbox for catch-up entries
+        idle = message.ok and channel.stored == message.last
+        channel.stored = message.last
+        record = _Told(
+            received, name, "appended", a, requester, message.term, rpc, message.last, ok=message.ok
+        )
+        self._put(record, channel.pace, idle)
         group = self.group(name)
-        if message.ok and asker == group.leader and not heard.lost:
-            group.answered[a] = heard.t
+        if message.ok and requester == group.leader and not received.lost:
+            group.answered[a] = received.t
             if group.lost and group.quorum(group.lost_at + WINDOW):
-                self.quorum(name, False, heard.t, "inferred", asker)
+                self.quorum(name, False, received.t, "inferred", requester)
         return True
 
-    def _propose(self, heard: _Heard, proposal: Proposal) -> None:
-        name = heard.subject.split(".", 2)[2]
+    def _propose(self, received: _Heard, proposal: Proposal) -> None:
+        """Emit or merge a "propose" event, if the sender is known and the receiver may be the leader."""
+        name = received.subject.split(".", 2)[2]
         group = self.group(name)
-        if heard.src and heard.dst == (group.leader or heard.dst):
-            told = _Told(heard, name, "propose", heard.src, heard.dst, 0, "", 0, ops=(proposal.op,))
-            self._put(told, self._way(name, heard.dst, heard.src).pace, False)
+        if received.src and received.dst == (group.leader or received.dst):
+            record = _Told(
+                received, name, "propose", received.src, received.dst, 0, "", 0, ops=(proposal.op,)
+            )
+            self._put(record, self._way(name, received.dst, received.src).pace, False)
 
     def _leads(self, group: Group, leader: str, term: int, t: float, how: How) -> None:
-        """From `t` on `leader` leads ("" is nobody), if nothing later is known."""
-        known = bool(group.leader) if leader else not group.leader
-        if term < group.term or (known and (term == group.term or not leader)):
+        """Set a group's leader ("" for none) and term, and emit a Leader event, unless outdated or known."""
+        settled = bool(group.leader) if leader else not group.leader
+        if term < group.term or (settled and (term == group.term or not leader)):
             return
         group.leader, group.term = leader, term
         group.answered.clear()
@@ -395,19 +419,20 @@ class Talk:
         )
 
     def _retry(self, subject: str) -> None:
-        """What waited and came on that subject may be told now."""
+        """Handle the deferred messages on `subject` again; those that must still wait stay deferred."""
         if not self._early:
             return
-        again = [one for one in self._early if one[1].subject == subject]
-        if again:
-            self._early = deque(one for one in self._early if one[1].subject != subject)
-            for one in again:
-                if not self._take(one[1]):
-                    self._early.append(one)
+        waiting = [item for item in self._early if item[1].subject == subject]
+        if waiting:
+            self._early = deque(item for item in self._early if item[1].subject != subject)
+            for item in waiting:
+                if not self._take(item[1]):
+                    self._early.append(item)
 
-    # --- what is remembered -------------------------------------------------------------------
+    # --- inboxes and channels -----------------------------------------------------------------
 
     def _inbox(self, inbox: str, group: str, owner: str) -> None:
+        """Remember which group and server a $NRG reply inbox belongs to; other subjects are ignored."""
         if not inbox.startswith(PREFIX):
             return
         self._inboxes[inbox] = (group, owner)
@@ -416,99 +441,106 @@ class Talk:
             self._inboxes.popitem(last=False)
 
     def _way(self, group: str, a: str, b: str) -> _Way:
-        way = self._ways.get((group, a, b))
-        if way is None:
-            back = self._ways.get((group, b, a))
-            way = self._ways[group, a, b] = _Way(back.pace if back else _Pace())
-        return way
+        """Return the channel for requests from `a` to `b` in a group, creating it if it is new."""
+        channel = self._ways.get((group, a, b))
+        if channel is None:
+            reverse = self._ways.get((group, b, a))
+            channel = self._ways[group, a, b] = _Way(reverse.pace if reverse else _Pace())
+        return channel
 
     def _number(self) -> str:
+        """Return a new rpc id: the next integer, as a string."""
         self._numbers += 1
         return str(self._numbers)
 
-    # --- what goes out ------------------------------------------------------------------------
+    # --- output -------------------------------------------------------------------------------
 
-    def _put(self, told: _Told, pace: _Pace, idle: bool) -> None:
-        """Tell it now or merged; `idle`: it says nothing new."""
-        t, count = told.heard.t, told.heard.count
-        fast = pace.quick(t, count if told.what in ("append", "catchup") else 0) or count > 1
-        if fast or (idle and len(self.groups) > MANY and told.group != META):
+    def _put(self, record: _Told, rate: _Pace, idle: bool) -> None:
+        """Emit a record now, or merge it for later if the rate is high or it is `idle` among many groups.
+
+        `idle` means that the message carries nothing new.
+        """
+        t, count = record.heard.t, record.heard.count
+        fast = rate.quick(t, count if record.what in ("append", "catchup") else 0) or count > 1
+        if fast or (idle and len(self.groups) > MANY and record.group != META):
             self.told += count
-            key = (told.group, told.what, told.a, told.b, told.heard.lost, told.entries > 0)
+            key = (record.group, record.what, record.a, record.b, record.heard.lost, record.entries > 0)
             due = t + (WINDOW if fast else LULL)
             merged = self._merged.get(key)
             if merged is None:
-                self._merged[key] = _Merged(due, count, told)
+                self._merged[key] = _Merged(due, count, record)
             else:
                 merged.due = min(merged.due, due)
                 merged.count += count
-                merged.last = told
+                merged.last = record
             return
         if self._merged:
-            self._flush(told.group, frozenset((told.a, told.b)))
-        self._one(told)
+            self._flush(record.group, frozenset((record.a, record.b)))
+        self._one(record)
 
     def _flush(self, group: str, pair: frozenset[str] | None = None) -> None:
-        """Tell what was merged of a group, or of two servers in it: what they asked, then the answers."""
+        """Emit the merged messages of a group, or of one pair of its servers: requests, then responses."""
         keys = [k for k in self._merged if k[0] == group and (pair is None or {k[2], k[3]} == pair)]
         for key in sorted(keys, key=lambda k: (k[1] == "appended", self._merged[k].last.heard.t)):
             merged = self._merged.pop(key)
             self._tell(_event(merged.last, merged.count))
 
-    def _one(self, told: _Told) -> None:
+    def _one(self, record: _Told) -> None:
+        """Emit one record as a Raft event, and count it."""
         self.told += 1
-        self._tell(_event(told, 1))
+        self._tell(_event(record, 1))
 
 
-def _event(told: _Told, count: int) -> Raft:
-    heard = told.heard
+def _event(record: _Told, count: int) -> Raft:
+    """Return the Raft event for a record that represents `count` messages."""
+    received = record.heard
     return Raft(
-        t=heard.t,
+        t=received.t,
         source="raft",
-        place=told.a,
-        how=heard.how,
-        group=told.group,
-        what=told.what,
-        a=told.a,
-        b=told.b,
-        term=told.term,
-        rpc=told.rpc,
-        index=told.index,
-        last_term=told.last_term,
-        commit=told.commit,
-        entries=told.entries,
-        ops=list(told.ops),
-        ok=told.ok,
+        place=record.a,
+        how=received.how,
+        group=record.group,
+        what=record.what,
+        a=record.a,
+        b=record.b,
+        term=record.term,
+        rpc=record.rpc,
+        index=record.index,
+        last_term=record.last_term,
+        commit=record.commit,
+        entries=record.entries,
+        ops=list(record.ops),
+        ok=record.ok,
         count=count,
-        lost=heard.lost,
+        lost=received.lost,
     )
 
 
-def _gets(group: Group, sender: str, heard: _Heard) -> bool:
-    """Whether a request of `sender` to the group is for the server that got it."""
-    peers, dst = group.peers, heard.dst
-    unsure = peers and not heard.sure and group.name != META  # every server belongs to that one
+def _gets(group: Group, sender: str, received: _Heard) -> bool:
+    """Return whether a request from `sender` to the group is meant for the server that received it."""
+    peers, dst = group.peers, received.dst
+    unsure = peers and not received.sure and group.name != META  # every server is in the meta group
     return dst != sender and (not unsure or dst in peers or sender not in peers)
 
 
-def _voted(way: _Way, message: Voted) -> str:
-    """The request that this answers: that of its term, or else the newest."""
-    for i, (rpc, term) in enumerate(way.votes):
+def _voted(channel: _Way, message: Voted) -> str:
+    """Remove the open vote request with the response's term, else the newest; return its rpc, or ""."""
+    for i, (rpc, term) in enumerate(channel.votes):
         if term == message.term:
-            del way.votes[i]
+            del channel.votes[i]
             return rpc
-    return way.votes.pop()[0] if way.votes else ""
+    return channel.votes.pop()[0] if channel.votes else ""
 
 
-def _appended(way: _Way, message: Appended) -> str:
-    """The request that this answers; those before it will get no answer any more."""
-    open = way.appends
+def _appended(channel: _Way, message: Appended) -> str:
+    """Remove the open append that a response answers, and all older ones; return its rpc, or ""."""
+    pending = channel.appends
     if not message.ok:
-        return open.popleft()[0] if open else ""
-    for i, (_, prev, last) in enumerate(open):
-        # What it has already is confirmed with the index before.
+        return pending.popleft()[0] if pending else ""
+    for i, (_, prev, last) in enumerate(pending):
+        # An entry that the follower already has is confirmed with the previous index.
         if message.last == last or (message.last == prev and i == 0):
             for _ in range(i):
-                open.popleft()
-            return open.popleft()[0]
+                pending.popleft()
+            return pending.popleft()[0]
     return ""

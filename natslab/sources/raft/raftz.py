@@ -1,7 +1,7 @@
-"""What each server says of its RAFT groups when it is asked, and what a group is for.
+"""Poll each server's RAFTZ report of its groups, and find the stream or consumer behind each group.
 
-A server's own report (`raftz`) is right about itself, not about others: a leader that was cut off says for
-16 s and more that it leads, in the old term. So who leads is the one that says so in the highest term.
+A server's report is right about itself, but not about others: a partitioned leader claims the lead in its old
+term for 16 s or more. So the leader is the server that claims it in the highest term.
 """
 
 from __future__ import annotations
@@ -29,34 +29,34 @@ from natslab.tape.tape import Tape
 
 By: TypeAlias = Literal["wire", "system account", "monitoring"]
 
-DEAD = 10.0  # seconds of silence after which a server itself counts a peer as lost (its own constant)
-STEPS = (2.5, 5.0, DEAD)  # seconds of a peer's silence; a report is another one when it passes one of these
+DEAD = 10.0  # seconds of silence after which nats-server itself counts a peer as lost
+STEPS = (2.5, 5.0, DEAD)  # seconds of a peer's silence at which a report counts as changed
 
 
 @dataclass
 class _Known:
-    """What the servers say of one group."""
+    """The servers' latest RAFTZ reports of one group, and the stream or consumer that it belongs to."""
 
-    reports: dict[str, dict[str, Any]] = field(default_factory=dict)  # server -> what it said last
+    reports: dict[str, dict[str, Any]] = field(default_factory=dict)  # server -> its latest report
     stream: str = ""
     consumer: str = ""
     told: dict[str, Any] = field(default_factory=dict)
-    headless: float | None = None  # since when nobody says that it leads
+    headless: float | None = None  # since when no server claims the lead
 
 
 class RaftReports:
-    """Asks every server at the pace of the monitor, and puts Snaps "group" and "raft" on the tape.
+    """Polls RAFTZ at the monitor's rate, and appends the Snaps "group" and "raft" when they change.
 
-    A report is told when it changed. How long a peer has been silent changes all the time: that alone is told
-    when it passes one of STEPS. `talk` hears who leads.
+    A peer's silence changes constantly, so it counts as a change only when it passes one of SILENCE_STEPS.
+    Leaders and quorums are reported to `tracker`.
     """
 
-    def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor, talk: Talk) -> None:
+    def __init__(self, fleet: Fleet, tape: Tape, monitor: Monitor, tracker: Talk) -> None:
         self.by: By = "monitoring"
         self._fleet = fleet
         self._tape = tape
         self._monitor = monitor
-        self._talk = talk
+        self._talk = tracker
         self._known: dict[str, _Known] = {}
         self._told: dict[tuple[str, str], tuple[Any, ...]] = {}
         self._wake = asyncio.Event()
@@ -65,13 +65,13 @@ class RaftReports:
         self._stopped = False
 
     async def start(self) -> None:
-        """Begin."""
+        """Start polling in the background, with an immediate first poll."""
         self._stopped = False
         self._wake.set()
         self._task = asyncio.create_task(self._follow())
 
     async def stop(self) -> None:
-        """End."""
+        """Stop polling."""
         self._stopped = True
         if self._task is not None:
             self._task.cancel()
@@ -80,36 +80,44 @@ class RaftReports:
             self._task = None
 
     def wake(self) -> None:
-        """Something changed: ask soon."""
+        """Request a poll soon, without waiting for it."""
         self._wake.set()
 
     def group_of(self, stream: str, consumer: str = "") -> str:
-        """The group of a stream or a consumer; "" if it is not known or there is none."""
-        for name, known in self._known.items():
-            if (known.stream, known.consumer) == (stream, consumer):
+        """Return the name of a stream's or consumer's RAFT group; "" if it has none or it is unknown."""
+        for name, state in self._known.items():
+            if (state.stream, state.consumer) == (stream, consumer):
                 return name
         return ""
 
     async def poll(self) -> None:
-        """Ask every server now; one that is down, frozen or slow is passed over."""
+        """Request RAFTZ from each running server, append changed Snaps, and update leaders and quorums.
+
+        Servers that do not reply in time are skipped.
+        """
         async with self._one:
-            names = [name for name, it in self._fleet.servers.items() if it.state in ("up", "lame duck")]
+            names = [
+                name for name, process in self._fleet.servers.items() if process.state in ("up", "lame duck")
+            ]
             began = self._tape.now()
-            answers = await asyncio.gather(*(self._groups(name) for name in names))
-            await self._fleet.caught_up()  # what led to a report is told before it
-            said = {name: a for name, a in zip(names, answers, strict=True) if a is not None}
-            new = [name for name, groups in said.items() if not groups.keys() <= self._known.keys()]
-            if new or any(not known.stream for group, known in self._known.items() if group != META):
-                await asyncio.gather(*(self._purposes(name) for name in said))
-            for server, groups in said.items():
+            results = await asyncio.gather(*(self._groups(name) for name in names))
+            await self._fleet.caught_up()  # emit the messages that led to a report before it
+            replies = {
+                name: result for name, result in zip(names, results, strict=True) if result is not None
+            }
+            new = [name for name, groups in replies.items() if not groups.keys() <= self._known.keys()]
+            if new or any(not state.stream for group, state in self._known.items() if group != META):
+                await asyncio.gather(*(self._purposes(name) for name in replies))
+            for server, groups in replies.items():
                 for group, report in groups.items():
                     self._known.setdefault(group, _Known()).reports[server] = report
-            self._gone(said)
+            self._gone(replies)
             for group in sorted(self._known, key=lambda g: (g != META, g)):
-                self._tell(group, said)
-                self._conclude(group, said, began)
+                self._tell(group, replies)
+                self._conclude(group, replies, began)
 
     async def _follow(self) -> None:
+        """Poll at the monitor's interval, or sooner when woken, until stopped."""
         cost = 0.0
         while not self._stopped:
             with contextlib.suppress(TimeoutError):
@@ -122,89 +130,92 @@ class RaftReports:
             cost = min(PATIENCE, time.monotonic() - began)
 
     async def _ask(self, server: str, what: str, **body: Any) -> dict[str, Any] | None:
+        """Return a server's monitoring report of this kind (e.g. "raftz"), or None on an error or timeout."""
         try:
             return await asyncio.wait_for(self._fleet.ask(server, what, **body), PATIENCE)
         except (NatslabError, nats.errors.Error, OSError, TimeoutError):
             return None
 
     async def _groups(self, server: str) -> dict[str, dict[str, Any]] | None:
-        """What that server reports of each group it is in; None if it does not answer."""
-        own, learners = await asyncio.gather(
+        """Return {group: RAFTZ report} for a server's meta and learner groups; None if it does not reply."""
+        system, learner = await asyncio.gather(
             self._ask(server, "raftz"), self._ask(server, "raftz", account=LEARNER)
         )
-        if own is None or learners is None:
+        if system is None or learner is None:
             return None
-        meta = (own.get(SYS) or {}).get(META)
-        groups = dict(learners.get(LEARNER) or {})
+        meta = (system.get(SYS) or {}).get(META)
+        groups = dict(learner.get(LEARNER) or {})
         return (groups | {META: meta}) if meta else groups
 
     async def _purposes(self, server: str) -> None:
-        """Which streams and consumers the groups are for."""
-        said = await self._ask(
+        """Request JSZ from a server, and record the stream and consumer of each RAFT group."""
+        jsz = await self._ask(
             server, "jsz", account=LEARNER, accounts=True, streams=True, consumer=True, raft=True
         )
-        for account in (said or {}).get("account_details") or []:
+        for account in (jsz or {}).get("account_details") or []:
             for stream in account.get("stream_detail") or []:
                 name = str(stream.get("name", ""))
-                of = [(str(stream.get("stream_raft_group", "")), "")]
-                of += [
-                    (str(one.get("raft_group", "")), str(one.get("name", "")))
-                    for one in stream.get("consumer_raft_groups") or []
+                assets = [(str(stream.get("stream_raft_group", "")), "")]
+                assets += [
+                    (str(info.get("raft_group", "")), str(info.get("name", "")))
+                    for info in stream.get("consumer_raft_groups") or []
                 ]
-                for group, consumer in of:
-                    known = self._known.get(group)
-                    if known is None and group and "-R1" not in group:  # one server alone has no RAFT
-                        known = self._known[group] = _Known()
-                    if known is not None:
-                        known.stream, known.consumer = name, consumer
+                for group, consumer in assets:
+                    state = self._known.get(group)
+                    # a single replica has no RAFT group
+                    if state is None and group and "-R1" not in group:
+                        state = self._known[group] = _Known()
+                    if state is not None:
+                        state.stream, state.consumer = name, consumer
 
-    # --- what is told -------------------------------------------------------------------------
+    # --- Snaps --------------------------------------------------------------------------------
 
-    def _gone(self, said: dict[str, dict[str, dict[str, Any]]]) -> None:
-        """A group that no server has any more, or that one server has left."""
-        for group, known in list(self._known.items()):
-            has = {name for name, groups in said.items() if group in groups}
-            left = [name for name in known.reports if name in said and name not in has]
-            if not has and (left or not known.reports):
+    def _gone(self, replies: dict[str, dict[str, dict[str, Any]]]) -> None:
+        """Forget groups that no server has any more and servers that left a group; append "gone" Snaps."""
+        for group, state in list(self._known.items()):
+            members = {name for name, groups in replies.items() if group in groups}
+            departed = [name for name in state.reports if name in replies and name not in members]
+            if not members and (departed or not state.reports):
                 del self._known[group]
                 for server in [s for s, g in self._told if g == group]:
                     del self._told[server, group]
-                if known.told:
+                if state.told:
                     self._snap("", "group", {"group": group, "gone": True})
                 self._talk.forget(group)
                 continue
-            for name in left:
-                del known.reports[name]
+            for name in departed:
+                del state.reports[name]
                 self._told.pop((name, group), None)
                 self._snap(name, "raft", {"group": group, "gone": True})
 
     def _tell(self, group: str, said: dict[str, dict[str, dict[str, Any]]]) -> None:
-        known = self._known[group]
-        if not known.reports:
+        """Update a group's peers in the tracker, and append its "group" and "raft" Snaps if they changed."""
+        state = self._known[group]
+        if not state.reports:
             return
-        peers = self._peers(known)
+        peers = self._peers(state)
         self._talk.group(group).peers = frozenset(peers)
         data = {
             "group": group,
             "type": "meta" if group == META else "consumer" if group.startswith("C-") else "stream",
-            "stream": known.stream,
-            "consumer": known.consumer,
+            "stream": state.stream,
+            "consumer": state.consumer,
             "peers": peers,
             "by": self.by,
         }
-        if data != known.told:
-            known.told = data
-            self._snap(self._speaker(known), "group", data)
-        for server, report in known.reports.items():
+        if data != state.told:
+            state.told = data
+            self._snap(self._speaker(state), "group", data)
+        for server, report in state.reports.items():
             if server in said:
-                told = self._report(group, server, report)
-                mark = _mark(told)
-                if self._told.get((server, group)) != mark:
-                    self._told[server, group] = mark
-                    self._snap(server, "raft", told)
+                summary = self._report(group, server, report)
+                fingerprint = _mark(summary)
+                if self._told.get((server, group)) != fingerprint:
+                    self._told[server, group] = fingerprint
+                    self._snap(server, "raft", summary)
 
     def _report(self, group: str, server: str, raw: dict[str, Any]) -> dict[str, Any]:
-        """A server's report of a group, with names in place of ids."""
+        """Return the data of a Snap "raft" for a server's raw RAFTZ report, with names in place of ids."""
         peers: dict[str, Any] = raw.get("peers") or {}
         names = {id: str(peer.get("name") or self._name(id)) for id, peer in peers.items()}
         names[str(raw.get("id", ""))] = server
@@ -234,63 +245,70 @@ class RaftReports:
         }
 
     def _called(self, names: dict[str, str], id: object) -> str:
+        """Return the server name for a peer id, from `names` or the lab; the id if unknown, "" if empty."""
         return (names.get(str(id)) or self._name(str(id))) if id else ""
 
     def _name(self, id: str) -> str:
+        """Return the name of the lab server with this RAFT peer id, or the id if there is none."""
         return next((name for name in self._fleet.servers if peer_id(name) == id), id)
 
-    def _speaker(self, known: _Known) -> str:
-        """Who knows best: the leader in the highest term, or who is in the highest term."""
+    def _speaker(self, state: _Known) -> str:
+        """Return the server whose report to trust: leaders first, then by highest term."""
         return max(
-            known.reports,
+            state.reports,
             key=lambda name: (
-                known.reports[name].get("state") == "LEADER",
-                int(known.reports[name].get("term", 0)),
+                state.reports[name].get("state") == "LEADER",
+                int(state.reports[name].get("term", 0)),
             ),
         )
 
-    def _peers(self, known: _Known) -> list[str]:
-        """Who is in the group, in the order of the lab."""
-        speaker = self._speaker(known)
-        raw = known.reports[speaker].get("peers") or {}
-        found = {str(peer.get("name") or self._name(id)) for id, peer in raw.items() if peer.get("known")}
+    def _peers(self, state: _Known) -> list[str]:
+        """Return the names of a group's members according to its best reporter, in the lab's server order."""
+        reporter = self._speaker(state)
+        raw = state.reports[reporter].get("peers") or {}
+        members = {str(peer.get("name") or self._name(id)) for id, peer in raw.items() if peer.get("known")}
         order = list(self._fleet.servers)
         return sorted(
-            found | {speaker}, key=lambda name: (order.index(name) if name in order else len(order), name)
+            members | {reporter}, key=lambda name: (order.index(name) if name in order else len(order), name)
         )
 
-    def _snap(self, place: str, what: str, data: dict[str, Any]) -> None:
-        self._tape.append(Snap(t=self._tape.now(), source="raft", place=place, what=what, data=data))
+    def _snap(self, place: str, kind: str, data: dict[str, Any]) -> None:
+        """Append a Snap of this kind to the tape."""
+        self._tape.append(Snap(t=self._tape.now(), source="raft", place=place, what=kind, data=data))
 
-    # --- what follows from it -----------------------------------------------------------------
+    # --- leader and quorum --------------------------------------------------------------------
 
-    def _conclude(self, group: str, said: dict[str, dict[str, dict[str, Any]]], t: float) -> None:
-        """Who leads, and whether there is a quorum, by what was said at `t` or a moment later."""
-        known, talk = self._known[group], self._talk
-        fresh = {name: known.reports[name] for name in said if name in known.reports}
+    def _conclude(self, group: str, replies: dict[str, dict[str, dict[str, Any]]], t: float) -> None:
+        """Infer a group's leader and quorum from the reports of time `t`, and update the tracker."""
+        stored, tracker = self._known[group], self._talk
+        fresh = {name: stored.reports[name] for name in replies if name in stored.reports}
         if not fresh:
             return
         term = max(int(report.get("term", 0)) for report in fresh.values())
         leaders = [name for name, report in fresh.items() if report.get("state") == "LEADER"]
-        state = talk.group(group)
+        state = tracker.group(group)
         if leaders:
             leader = max(leaders, key=lambda name: int(fresh[name].get("term", 0)))
             report = fresh[leader]
             state.needed = int(report.get("quorum_needed", 0))
-            talk.claimed(group, leader, int(report.get("term", 0)), t)
-            known.headless = None
+            tracker.claimed(group, leader, int(report.get("term", 0)), t)
+            stored.headless = None
             if state.leader == leader:
                 self._quorum(group, leader, report, t)
             return
         if any(report.get("leader") for report in fresh.values()):
-            known.headless = None
+            stored.headless = None
             return
-        talk.leaderless(group, term, t)
-        known.headless = t if known.headless is None else known.headless
-        if t - known.headless > DEAD:
-            talk.quorum(group, True, t, "inferred")
+        tracker.leaderless(group, term, t)
+        stored.headless = t if stored.headless is None else stored.headless
+        if t - stored.headless > DEAD:
+            tracker.quorum(group, True, t, "inferred")
 
     def _quorum(self, group: str, leader: str, report: dict[str, Any], t: float) -> None:
+        """Report to the tracker that the quorum is held or lost, by when the leader last saw its peers.
+
+        Reports nothing while that is unclear.
+        """
         ages = [
             seconds(peer.get("last_seen"))
             for peer in (report.get("peers") or {}).values()
@@ -305,18 +323,18 @@ class RaftReports:
 
 
 def seconds(duration: object) -> float | None:
-    """A duration in the server's words, e.g. "1m2.5s" or "641.6ms"; None for none."""
+    """Return a Go duration such as "1m2.5s" in seconds, rounded to milliseconds; None if it is not one."""
     value = parse_duration(str(duration))
     return None if value is None else round(value, 3)
 
 
 def _since(stamp: object, now: float) -> float:
-    """Seconds from a server's stamp to `now` (time.time()); 0 where there is none."""
+    """Return the seconds from a server timestamp to unix time `now`; 0 if the timestamp is missing."""
     return now - (unix_time(stamp) or now)
 
 
 def _mark(report: dict[str, Any]) -> tuple[Any, ...]:
-    """What makes one report another than the last: all of it, silences by the steps that they passed."""
+    """Return a tuple for detecting changes in a report; silences count only by the steps they passed."""
     peers = tuple(
         (name, peer["index"], peer["known"], peer["seen"] is None or sum(peer["seen"] > s for s in STEPS))
         for name, peer in report["peers"].items()

@@ -1,21 +1,22 @@
-"""The RAFT messages of running servers, as they cross the wires between them.
+"""Event source for the RAFT messages of running servers.
 
-Where the wires are ours, each message is read as it comes into one: who sent it, who gets it, and when, is
-known. Without wires a connection to the system account of each server hears them too, when they have reached
-that server; it may not publish there, so it can disturb nothing. Servers of another version than the protocol
-was measured with are only asked for their reports. Which of these it is, every Snap "group" says (`by`).
+On proxied links each message is read as it enters the link, so its sender, receiver and time are known.
+Without such links, a system account connection to each server receives the messages once they reach that
+server; it may not publish there, so it cannot interfere. Servers whose version the codec was not measured
+with are only polled for reports. Every Snap "group" names the mode in `by`.
 
-Measured with three servers of 2.15.1 on two shared cores:
+Measured with three 2.15.1 servers on two shared cores:
 
-- a heartbeat goes to each follower once a second, and is answered; an append is committed, and another one
-  says so, 0.9 ms later (median of 100);
-- step-down: a vote is asked for after 15 to 42 ms, and another leads after 27 ms (20 of 20 below 50 ms);
-- killed leader: nobody speaks for 4 to 9 s, then votes, answers and the first append of the new leader pass
-  within milliseconds, in that order on the tape 20 times of 20;
-- against an independent listener all votes and appends are on the tape, each within 200 ms, half of them
-  within 90 ms (those that were merged wait for their window);
-- 60 s of publishing cost no election and no other outcome, with and without; the source of three groups
-  at rest costs 0.5 % of a core, of forty groups 3 %.
+- Each follower gets and answers one heartbeat a second. An append is committed, and the next one announces
+    that, after 0.9 ms (median of 100).
+- Step-down: a vote is requested after 15 to 42 ms, and a new leader exists after 27 ms (20 of 20 below 50
+    ms).
+- Killed leader: silence for 4 to 9 s; then votes, responses and the new leader's first append pass within
+    milliseconds, in that order on the tape 20 times of 20.
+- Compared with an independent listener, all votes and appends are on the tape, each within 200 ms and half
+    within 90 ms (merged ones wait for their window).
+- 60 s of publishing caused no election and had the same outcome with and without this source. It uses 0.5 %
+    of a core for three idle groups, and 3 % for forty.
 """
 
 from __future__ import annotations
@@ -47,16 +48,16 @@ from natslab.sources.raft.raftz import By, RaftReports
 from natslab.tape.event import Leader, Quorum, Raft
 from natslab.tape.tape import Tape
 
-_WIRE = (PREFIX, "_GR_.")  # how the subjects begin that matter here
+_WIRE = (PREFIX, "_GR_.")
 _ANNOUNCED = ("$JS.EVENT.ADVISORY.*.LEADER_ELECTED.>", "$JS.EVENT.ADVISORY.DOMAIN.LEADER_ELECTED")
 _QUORUM = "$JS.EVENT.ADVISORY.*.QUORUM_LOST.>"
-_PENDING = 64 * 1024 * 1024  # bytes of the protocol that may wait for us
+_PENDING = 64 * 1024 * 1024  # of RAFT messages buffered by a subscription
 
 
 class RaftWire:
-    """Puts Raft, Leader and Quorum on the tape, and what the servers report of their groups."""
+    """Event source that appends Raft, Leader and Quorum events, and the servers' RAFTZ reports."""
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
         self._system = fleet.names.key(SYS)
         self._tape = tape
@@ -64,19 +65,19 @@ class RaftWire:
         self.talk = Talk(self._tell, self._name)
         self._reports = RaftReports(fleet, tape, monitor, self.talk)
         self._links: dict[Link, Callable[[], None]] = {}
-        self._subs: dict[str, list[Subscription]] = {}  # server -> where we listen on it
-        self._announced: deque[str] = deque(maxlen=1_000)  # ids of announcements
+        self._subs: dict[str, list[Subscription]] = {}  # by server
+        self._announced: deque[str] = deque(maxlen=1_000)  # ids of recent advisories
         self._timer: asyncio.TimerHandle | None = None
         self._stops: list[Callable[[], None]] = []
         self._opening: set[asyncio.Task[None]] = set()
 
     @property
     def by(self) -> By:
-        """How the messages become known: wire, system account, or monitoring (only reports)."""
+        """How RAFT messages are captured: "wire", "system account", or "monitoring" (reports only)."""
         return self._reports.by
 
     async def start(self) -> None:
-        """Begin."""
+        """Choose the capture mode, start listening on links and servers, and start polling RAFTZ."""
         versions = [server.version for server in self._fleet.servers.values() if server.version]
         if all(known(version) for version in versions):
             self._reports.by = "wire" if self._fleet.links else "system account"
@@ -93,7 +94,7 @@ class RaftWire:
         await self._reports.start()
 
     async def stop(self) -> None:
-        """End, with what was heard so far on the tape."""
+        """Stop polling and listening, and append all remaining messages to the tape."""
         await self._reports.stop()
         for stop in (*self._stops, *self._links.values()):
             stop()
@@ -113,27 +114,29 @@ class RaftWire:
         self.talk.flush()
 
     def flush(self) -> None:
-        """Put what was heard so far on the tape, but for what still waits for its cause."""
+        """Append the messages received so far to the tape, except those still waiting for their cause."""
         self.talk.flush(self._tape.now(), merged=True)
 
     async def poll(self) -> None:
-        """Ask every server now for its report; the wire's news are told before."""
+        """Poll RAFTZ now and append what changed, after the messages already captured on the links."""
         await self._reports.poll()
 
     def _tell(self, event: Raft | Leader | Quorum) -> None:
+        """Append an event to the tape."""
         self._tape.append(event)
 
     def _name(self, id: str) -> str:
-        """The server with that id; the id itself for none of this lab."""
+        """Return the name of the lab server with this RAFT peer id, or the id if there is none."""
         name = self._names.get(id)
         if name is None:
             self._names = {peer_id(server): server for server in self._fleet.servers}
             name = self._names.get(id, id)
         return name
 
-    # --- the wires ----------------------------------------------------------------------------
+    # --- proxied links ------------------------------------------------------------------------
 
     def _changed_link(self, link: Link) -> None:
+        """Listen on a new link, stop on a removed one, and drop the open requests of a disconnected one."""
         if link.state == "removed":
             stop = self._links.pop(link, None)
             if stop is not None:
@@ -145,6 +148,7 @@ class RaftWire:
             self._links[link] = link.listen(self._framed, account(self._system), sampled=True)
 
     def _framed(self, frame: Frame) -> None:
+        """Pass a frame captured on a link to the tracker, if it may be a RAFT message."""
         if self.by != "wire" or frame.account != self._system or not frame.subject.startswith(_WIRE):
             return
         self.talk.hear(
@@ -161,10 +165,12 @@ class RaftWire:
         self._later()
 
     def _later(self) -> None:
+        """Schedule `_on_timer` if the tracker has waiting messages and no timer is set."""
         if self._timer is None and self.talk.waiting:
             self._timer = asyncio.get_running_loop().call_later(WINDOW / 2, self._due)
 
     def _due(self) -> None:
+        """Emit the tracker's messages that are due, and reschedule if any remain."""
         self._timer = None
         self.talk.flush(self._tape.now())
         self._later()
@@ -172,6 +178,10 @@ class RaftWire:
     # --- the system account -------------------------------------------------------------------
 
     def _changed(self, change: Change) -> None:
+        """Request a poll; drop a stopped server's open requests, or subscribe on one that came up.
+
+        A server with an unsupported version switches the mode to "monitoring".
+        """
         self._reports.wake()
         if change.state in ("down", "removed"):
             self.talk.parted(change.name)
@@ -183,13 +193,14 @@ class RaftWire:
             self._open(change.name)
 
     def _open(self, server: str) -> None:
+        """Start a background task that subscribes on `server`, unless it is already subscribed to."""
         if server not in self._subs:
             task = asyncio.get_running_loop().create_task(self._listen(server))
             self._opening.add(task)
             task.add_done_callback(self._opening.discard)
 
     async def _listen(self, server: str) -> None:
-        """Hear what is announced on that server, and without wires all that reaches it."""
+        """Subscribe on a server to election and quorum advisories, and to $NRG.> in "system account" mode."""
         with contextlib.suppress(NatslabError, nats.errors.Error, OSError, TimeoutError):
             client: Client = await self._fleet.system(server)
             if server in self._subs:
@@ -197,39 +208,41 @@ class RaftWire:
             subs = self._subs[server] = []
             if self.by == "system account":
 
-                async def hear(msg: Msg) -> None:
+                async def on_message(msg: Msg) -> None:
+                    """Pass a RAFT message that reached this server to the tracker, with an unknown sender."""
                     if self.by == "monitoring":
                         return
                     now = self._tape.now()
                     self.talk.hear("", server, msg.subject, msg.reply, msg.data, now, "inferred", sure=False)
                     self._later()
 
-                subs.append(await client.subscribe(PREFIX + ">", cb=hear, pending_bytes_limit=_PENDING))
+                subs.append(await client.subscribe(PREFIX + ">", cb=on_message, pending_bytes_limit=_PENDING))
             for subject in _ANNOUNCED:
                 subs.append(await client.subscribe(subject, cb=self._elected))
             subs.append(await client.subscribe(_QUORUM, cb=self._lost))
 
     def _said(self, msg: Msg) -> dict[str, Any] | None:
-        """An announcement that was not heard before; each server tells of it."""
+        """Return an advisory's JSON and remember its id; None if invalid or already received elsewhere."""
         with contextlib.suppress(ValueError):
-            said = load_json(msg.data)
-            if isinstance(said, dict) and str(said.get("id")) not in self._announced:
-                self._announced.append(str(said.get("id")))
-                return said
+            advisory = load_json(msg.data)
+            if isinstance(advisory, dict) and str(advisory.get("id")) not in self._announced:
+                self._announced.append(str(advisory.get("id")))
+                return advisory
         return None
 
     async def _elected(self, msg: Msg) -> None:
-        """It says who leads, not in which term: the report does."""
+        """Request a RAFTZ poll for a new election advisory, which names the leader but not the term."""
         if self._said(msg) is not None:
             self._reports.wake()
 
     async def _lost(self, msg: Msg) -> None:
-        said = self._said(msg)
-        if said is None:
+        """Report a new QUORUM_LOST advisory to the tracker, polling first if its group is unknown."""
+        advisory = self._said(msg)
+        if advisory is None:
             return
-        of = str(said.get("stream", "")), str(said.get("consumer", ""))
+        asset = str(advisory.get("stream", "")), str(advisory.get("consumer", ""))
         t = self._tape.now()
-        if not self._reports.group_of(*of):
+        if not self._reports.group_of(*asset):
             await self._reports.poll()
-        if group := self._reports.group_of(*of):
+        if group := self._reports.group_of(*asset):
             self.talk.quorum(group, True, t, "observed")

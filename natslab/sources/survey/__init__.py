@@ -1,1 +1,1 @@
-"""The survey of a whole NATS by its monitoring reports alone, so that it works on one that is not ours."""
+"""The survey: polls a whole NATS system through its monitoring reports alone, so external ones work too."""

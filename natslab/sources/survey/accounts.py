@@ -1,7 +1,7 @@
-"""Collecting the usage and limits of accounts. No single report has all of them.
+"""Collect the usage and limits of accounts. No single report has all of them.
 
-JSZ has the storage quotas of every account, $JS.API.INFO all JetStream limits of the login's own, and
-ACCOUNTZ the limits in an account's JWT. Limits of connections in a configuration file are in no report.
+JSZ has the storage quotas of every account, $JS.API.INFO all JetStream limits of the caller's own, and
+ACCOUNTZ the limits in an account's JWT. Connection limits in a configuration file are in no report.
 """
 
 from __future__ import annotations
@@ -30,22 +30,25 @@ _CLAIMS = {
 }
 
 
-def add_from_jsz(now: Round, server: str, domain: str, at: float, detail: Json) -> None:
-    """Record an account of a JSZ report. Each server reports the account's totals, so one is kept."""
+def add_from_jsz(poll: Round, server: str, domain: str, at: float, detail: Json) -> None:
+    """Add an account's usage and limits from one server's JSZ to `poll.accounts`.
+
+    Each server reports the account's totals, so only one server's usage is kept, with the strictest limits.
+    """
     key = (detail["id"], domain, "")
-    earlier = now.accounts.get(key)
+    earlier = poll.accounts.get(key)
     if earlier is None or server < earlier.server:
         info = {name: detail.get(name) for name in ("storage", "memory", "api")}
         # The counters of one server cannot be compared with those of another, or of its next start.
-        start = (server, now.varz.get(server, {}).get("start"))
-        now.accounts[key] = Entry(server, at, info | {"start": start})
+        start = (server, poll.varz.get(server, {}).get("start"))
+        poll.accounts[key] = Entry(server, at, info | {"start": start})
     # Here, and only here, "reserved" is the account's limit.
     limits = {"max_storage": detail.get("reserved_storage"), "max_memory": detail.get("reserved_memory")}
-    now.accounts[key].info["limits"] = _strictest(limits, earlier.info["limits"] if earlier else {})
+    poll.accounts[key].info["limits"] = _strictest(limits, earlier.info["limits"] if earlier else {})
 
 
 def _strictest(*limits: Json) -> Json:
-    """Each server applies the limits of its own configuration file, and those may differ."""
+    """Return the lowest positive value of each limit; servers' configuration files may differ."""
     strictest: Json = {}
     for name, value in (item for mapping in limits for item in mapping.items()):
         if value and value > 0:
@@ -53,48 +56,52 @@ def _strictest(*limits: Json) -> Json:
     return strictest
 
 
-async def add_own(account: Observer, prefix: str, now: Round) -> None:
-    """Record the limits of the login's own account, with their tiers."""
+async def add_own(account: Observer, prefix: str, poll: Round) -> None:
+    """Request $JS.API.INFO, and add the observer's own account's limits and tiers to `poll.accounts`."""
     info = await account.ask(f"{prefix}.INFO", timeout=1.0) or {}
     if "limits" not in info:
         return
-    key = (account.account, now.domain)
-    if from_jsz := now.accounts.get((*key, "")):
+    key = (account.account, poll.domain)
+    if from_jsz := poll.accounts.get((*key, "")):
         limits = _strictest(info["limits"], from_jsz.info["limits"])
         from_jsz.info |= {name: value for name, value in info.items() if name != "api"} | {"limits": limits}
     else:
         start = account.info.get("server_id")
-        now.accounts[*key, ""] = Entry("", time.time(), info | {"start": start})
+        poll.accounts[*key, ""] = Entry("", time.time(), info | {"start": start})
     for tier, usage in (info.get("tiers") or {}).items():
-        _add_tier(now, key, tier, usage)
+        _add_tier(poll, key, tier, usage)
 
 
-def _add_tier(now: Round, key: tuple[str, str], tier: str, usage: Json) -> None:
-    """A tier's quota is for one replica, and its usage counts all of them."""
-    copies = int(tier[1:]) if tier[1:].isdecimal() else 1
+def _add_tier(poll: Round, key: tuple[str, str], tier: str, usage: Json) -> None:
+    """Add a tier to `poll.accounts`, with its storage quotas and reservations times its replica count.
+
+    A tier's quota is for one replica, while its usage counts all of them.
+    """
+    replicas = int(tier[1:]) if tier[1:].isdecimal() else 1
     limits = usage.get("limits") or {}
-    limits |= {name: limits.get(name, 0) * copies for name in ("max_storage", "max_memory")}
-    reserved = {name: usage.get(name, 0) * copies for name in ("reserved_storage", "reserved_memory")}
-    now.accounts[*key, tier] = Entry("", time.time(), usage | reserved | {"limits": limits, "tier": tier})
+    limits |= {name: limits.get(name, 0) * replicas for name in ("max_storage", "max_memory")}
+    reserved = {name: usage.get(name, 0) * replicas for name in ("reserved_storage", "reserved_memory")}
+    poll.accounts[*key, tier] = Entry("", time.time(), usage | reserved | {"limits": limits, "tier": tier})
 
 
-async def read_claims(system: Observer, pager: Pager, now: Round) -> None:
-    """In operator mode, read the JWT of each account from one server that has loaded it."""
-    if not any(varz.get("trusted_operators_jwt") for varz in now.varz.values()):
+async def read_claims(system: Observer, pager: Pager, poll: Round) -> None:
+    """In operator mode, request the busiest accounts' JWTs, and fill `poll.claims` from them."""
+    if not any(varz.get("trusted_operators_jwt") for varz in poll.varz.values()):
         return
     if not system.may("$SYS.REQ.SERVER.PING.ACCOUNTZ"):
-        now.unchecked.append("limits and expiry in account JWTs, which need ACCOUNTZ")
+        poll.unchecked.append("limits and expiry in account JWTs, which need ACCOUNTZ")
         return
-    servers = {account: entry.server for (account, *_), entry in now.accounts.items() if entry.server}
-    servers |= {entry.get("account"): entry.server for entry in now.connections.values()}
-    clients = Counter(entry.get("account") for entry in now.connections.values())
+    servers = {account: entry.server for (account, *_), entry in poll.accounts.items() if entry.server}
+    servers |= {entry.get("account"): entry.server for entry in poll.connections.values()}
+    clients = Counter(entry.get("account") for entry in poll.connections.values())
     busiest = sorted(servers, key=lambda account: -clients[account])
 
     async def read(account: str) -> None:
+        """Request one account's JWT, and store its limits, expiry and broken imports in `poll.claims`."""
         for reply in await pager.request("ACCOUNTZ", {"account": account, "server_name": servers[account]}):
             detail = (reply.get("data") or {}).get("account_detail") or {}
             if claims := detail.get("decoded_jwt"):
-                now.claims[account] = {"exp": claims.get("exp"), **claims["nats"].get("limits", {})}
+                poll.claims[account] = {"exp": claims.get("exp"), **claims["nats"].get("limits", {})}
                 if detail.get("complete") is False:
                     working = {
                         entry.get("subject")
@@ -102,41 +109,47 @@ async def read_claims(system: Observer, pager: Pager, now: Round) -> None:
                         if not entry.get("invalid")
                     }
                     wanted = [entry.get("subject") for entry in claims["nats"].get("imports") or []]
-                    now.claims[account]["missing_imports"] = [s for s in wanted if s not in working]
+                    poll.claims[account]["missing_imports"] = [s for s in wanted if s not in working]
 
     await asyncio.gather(*map(read, busiest[:MAX_CLAIMS]))
     if len(busiest) > MAX_CLAIMS:
-        now.unchecked.append(f"the JWTs of all but the {MAX_CLAIMS} busiest accounts")
+        poll.unchecked.append(f"the JWTs of all but the {MAX_CLAIMS} busiest accounts")
 
 
-def apply_claims(now: Round) -> None:
-    """Add the limits in `now.claims` to the accounts, with the usage that the other reports show."""
-    for account, claims in now.claims.items():
-        key = (account, now.domain)
-        entry = now.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
-        streams = [stream for name, stream in now.streams.items() if name[:2] == key]
+def apply_claims(poll: Round) -> None:
+    """Add the limits in `poll.claims` to `poll.accounts`, with the usage that the other reports show."""
+    for account, claims in poll.claims.items():
+        key = (account, poll.domain)
+        entry = poll.accounts.setdefault((*key, ""), Entry("", time.time(), {"limits": {}}))
+        streams = [stream for name, stream in poll.streams.items() if name[:2] == key]
         entry.info["limits"] = _strictest(_limits(claims), entry.info["limits"])
         entry.info.setdefault("streams", len(streams))
         entry.info["expires"] = claims["exp"]
-        entry.info["connections"] = sum(c.get("account") == account for c in now.connections.values())
+        entry.info["connections"] = sum(c.get("account") == account for c in poll.connections.values())
         for tier, limits in (claims.get("tiered_limits") or {}).items():
-            if (*key, tier) not in now.accounts:
-                own = [stream for stream in streams if tier == f"R{stream.get('config.num_replicas')}"]
-                usage = {"streams": len(own), "storage": _used(own, "file"), "memory": _used(own, "memory")}
-                _add_tier(now, key, tier, usage | {"limits": _limits(limits)})
+            if (*key, tier) not in poll.accounts:
+                in_tier = [stream for stream in streams if tier == f"R{stream.get('config.num_replicas')}"]
+                usage = {
+                    "streams": len(in_tier),
+                    "storage": _used(in_tier, "file"),
+                    "memory": _used(in_tier, "memory"),
+                }
+                _add_tier(poll, key, tier, usage | {"limits": _limits(limits)})
 
 
 def _limits(claims: Json) -> Json:
+    """Return the limits in JWT claims under their $JS.API.INFO names."""
     return {name: claims[claim] for claim, name in _CLAIMS.items() if claim in claims}
 
 
 def _used(streams: list[Entry], storage: str) -> int:
-    own = (stream for stream in streams if stream.get("config.storage") == storage)
-    return sum(stream.get("state.bytes") * stream.get("config.num_replicas") for stream in own)
+    """Return the bytes that the streams with this storage type use, counting all replicas."""
+    matching = (stream for stream in streams if stream.get("config.storage") == storage)
+    return sum(stream.get("state.bytes") * stream.get("config.num_replicas") for stream in matching)
 
 
-async def read_statistics(account: Observer, now: Round, last: Round) -> None:
-    """Read the slow consumer count of the login's own account from each server."""
+async def read_statistics(account: Observer, poll: Round, last: Round) -> None:
+    """Request the observer's account's STATZ from each server, and store it in `poll.account_stats`."""
     for reply in await account.gather(_STATZ, timeout=1.0):
         for stats in (reply.get("data") or {}).get("account_statz") or []:
             server = server_of(reply)
@@ -144,4 +157,4 @@ async def read_statistics(account: Observer, now: Round, last: Round) -> None:
                 server, unix_time(reply["data"].get("now")), stats | {"start": reply["server"].get("id")}
             )
             entry.follows(last.account_stats.get(server))
-            now.account_stats[server] = entry
+            poll.account_stats[server] = entry

@@ -1,6 +1,6 @@
-"""The clients of an attached NATS as events: who came and went, what they subscribe to, what was counted.
+"""Turn polls of an attached system into client events: connections, subscriptions and traffic counts.
 
-A whole CONNZ of a thousand connections in each round would fill the memory, so only differences are told.
+A full CONNZ of a thousand connections in each poll would fill the memory, so only changes are emitted.
 """
 
 from __future__ import annotations
@@ -17,10 +17,10 @@ from natslab.sources.diagnosis.reports import Entry, Round, is_inbox
 from natslab.tape.event import FOUND, INBOXES, SENT, Conn, Snap, Sub
 from natslab.tape.tape import Tape
 
-SUBS, EACH = 10_000, 200  # subscriptions that are followed: of all connections, and of one
-LOGIN = 2.0  # seconds that it may take
-BRIEF = 20  # in a round: connections that came and went between two reports
-BEHIND, PENDING = 20, 4096  # connections of a server whose buffers are followed, from so many bytes on
+SUBS, EACH = 10_000, 200  # subscriptions that are tracked
+LOGIN = 2.0  # seconds that a login may take
+BRIEF = 20  # per poll: connections that opened and closed between two reports
+BEHIND, PENDING = 20, 4096  # tracked buffers per server; pending bytes that start tracking
 
 _BUFFER = ("cid", "out_msgs", "pending_bytes", "stalls", "reason")
 
@@ -29,26 +29,26 @@ _Cid = tuple[str, int]  # server, connection id
 
 @dataclass
 class _Client:
-    """What the tape knows of a connection."""
+    """The state of a connection as last emitted to the tape."""
 
     label: str
     account: str
     start: str
     subs: dict[tuple[str, str, str], int] = field(default_factory=dict)  # sid, subject, queue -> its number
-    last: int = 0  # of these numbers; a sid may be any word
+    last: int = 0  # the last number assigned; a real sid may be any string
     counts: dict[str | tuple[str, str, str], int] = field(default_factory=dict)
     behind: bool = False
 
 
 class Clients:
-    """Puts Conn and Sub on the tape, and the Snaps traffic, slow, and connz of those that fell behind."""
+    """Appends Conn and Sub events, and the Snaps "traffic", "slow" and "connz" (lagging clients only)."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
         self._open: dict[_Cid, _Client] = {}
         self._labels: dict[_Cid, str] = {}
         self._taken: set[str] = set()
-        self._closed: set[tuple[str, int, str]] = set()  # of which there is nothing left to tell
+        self._closed: set[tuple[str, int, str]] = set()  # closed connections already handled
         self._cut: set[tuple[str, int, str]] = set()
         self._read: dict[str, float] = {}  # server -> its clock at its last report
         self._behind: dict[str, list[dict[str, Any]]] = {}
@@ -56,161 +56,183 @@ class Clients:
         self._accounts: dict[str, str] = {}
 
     def account_of(self, account: str) -> str:
-        """The name of an account that servers know by its public key."""
+        """Return the name for an account's public key, or `account` itself if none is known."""
         return self._accounts.get(account, account)
 
     def name_of(self, server: str, cid: int, name: str) -> str:
-        """The label of a connection: its name, with `#2` and so on while that is in use."""
+        """Return a connection's unique label, assigning one on first use: its name, with "#2" etc. if taken.
+
+        natslab's own connections are all labelled "natslab".
+        """
         if name.startswith("natslab "):
             return "natslab"
         if (server, cid) not in self._labels:
             name = name[:80] or f"cid {cid}"
             labels = itertools.chain([name], (f"{name}#{n}" for n in itertools.count(2)))
-            self._labels[server, cid] = next(one for one in labels if one not in self._taken)
+            self._labels[server, cid] = next(label for label in labels if label not in self._taken)
             self._taken.add(self._labels[server, cid])
         return self._labels[server, cid]
 
-    def heard(self, now: Round) -> None:
-        """Tell what has changed. Of a server that answers, but not about connections, nothing has."""
-        if not now.listed:
+    def heard(self, poll: Round) -> None:
+        """Append events for the connections, subscriptions and counters that changed since the last poll.
+
+        A server that responds but lists no connections counts as unchanged.
+        """
+        if not poll.listed:
             return
-        self._read = {server: at for server, at in self._read.items() if server in now.servers}
-        self._accounts |= now.names
-        self._slow_consumers(now)
-        self._departures(now)
-        self._brief(now)
-        entries = dict(sorted(now.connections.items()))
+        self._read = {server: at for server, at in self._read.items() if server in poll.servers}
+        self._accounts |= poll.names
+        self._slow_consumers(poll)
+        self._departures(poll)
+        self._brief(poll)
+        entries = dict(sorted(poll.connections.items()))
         for key, entry in entries.items():
             if key not in self._open:
                 self._arrive(key, entry, "" if self._new(entry) else FOUND)
-        for server in sorted(now.listed):
-            here = [(self._open[key], entry) for key, entry in entries.items() if key[0] == server]
-            self._counters(now, server, here)
-            self._buffers(server, here)
+        for server in sorted(poll.listed):
+            local = [(self._open[key], entry) for key, entry in entries.items() if key[0] == server]
+            self._counters(poll, server, local)
+            self._buffers(server, local)
         for key in self._labels.keys() - self._open.keys():  # only a trace named it
             self._taken.discard(self._labels.pop(key))
 
     def _tell(self, kind: type[Conn | Sub | Snap], server: str, ago: float = 0.0, **fields: Any) -> None:
+        """Append an event of type `kind` at `server`, dated `ago` seconds back."""
         self._tape.append(kind(t=max(0.0, self._tape.now() - ago), source="survey", place=server, **fields))
 
     def _new(self, entry: Entry) -> bool:
-        """Whether it connected after its server's report before this one, or was logging in then."""
+        """Return whether a connection began after its server's previous report, or was logging in then."""
         return unix_time(entry.get("start")) > self._read.get(entry.server, math.inf) - LOGIN
 
     def _arrive(self, key: _Cid, entry: Entry, why: str = "") -> None:
+        """Start tracking a connection, and append its open Conn event."""
         label = self.name_of(*key, entry.get("name") or "")
         client = self._open[key] = _Client(
             label, self.account_of(entry.get("account") or ""), entry.get("start")
         )
         self._tell(Conn, key[0], client=label, cid=key[1], account=client.account, why=why)
 
-    def _leave(self, key: _Cid, **how: str) -> None:
+    def _leave(self, key: _Cid, **extra: str) -> None:
+        """Stop tracking a connection, and append its closed Conn event with these extra fields."""
         client = self._open.pop(key)
         self._taken.discard(self._labels.pop(key))
         self._room += len(client.subs)
         self._closed.add((*key, client.start))
-        who: dict[str, Any] = {"client": client.label, "cid": key[1], "account": client.account, **how}
-        self._tell(Conn, key[0], state="closed", **who)
+        fields: dict[str, Any] = {"client": client.label, "cid": key[1], "account": client.account, **extra}
+        self._tell(Conn, key[0], state="closed", **fields)
 
-    def _departures(self, now: Round) -> None:
+    def _departures(self, poll: Round) -> None:
+        """Close the tracked connections that are no longer listed, or whose server does not respond."""
         for key, client in tuple(self._open.items()):
-            entry, closed = now.connections.get(key), now.closed.get((*key, client.start))
-            if key[0] not in now.servers:
+            entry, closed = poll.connections.get(key), poll.closed.get((*key, client.start))
+            if key[0] not in poll.servers:
                 self._leave(key, why="its server does not answer", how="inferred")
-            elif key[0] in now.listed and (entry is None or entry.get("start") != client.start):
+            elif key[0] in poll.listed and (entry is None or entry.get("start") != client.start):
                 self._leave(key, why=(closed and closed.get("reason")) or "")
 
-    def _brief(self, now: Round) -> None:
+    def _brief(self, poll: Round) -> None:
+        """Append open and closed Conn events for connections that came and went between two polls."""
         unseen = [
             (key[:2], entry)
-            for key, entry in sorted(now.closed.items())
+            for key, entry in sorted(poll.closed.items())
             if key not in self._closed
             and key[:2] not in self._open
-            and key[:2] not in now.connections
-            and unix_time(key[2]) > self._read.get(key[0], now.at)
+            and key[:2] not in poll.connections
+            and unix_time(key[2]) > self._read.get(key[0], poll.at)
         ]
         for key, entry in unseen[-BRIEF:]:
             self._arrive(key, entry)
             self._leave(key, why=entry.get("reason") or "")
-        self._closed = set(now.closed)
+        self._closed = set(poll.closed)
 
-    def _counters(self, now: Round, server: str, here: list[tuple[_Client, Entry]]) -> None:
+    def _counters(self, poll: Round, server: str, clients: list[tuple[_Client, Entry]]) -> None:
+        """Append the Sub changes of a server's clients, and a Snap "traffic" with their counter increases."""
         before = self._read.get(server)
         grown: list[int] = []
         left_out = 0
-        for client, entry in here:
-            # It lay beyond the limit of the last report: what it has counted is not of this window.
+        for client, entry in clients:
+            # It was beyond the last report's limit, so its counts do not belong to this interval.
             late = before and not client.counts and not self._new(entry)
-            counts, left = self._subscriptions(client, entry, now.account)
-            left_out += left
+            counts, skipped = self._subscriptions(client, entry, poll.account)
+            left_out += skipped
             for number, count in () if late else counts.items():
                 grown += entry.get("cid"), number, count
-        self._read[server] = now.listed[server]
-        seconds = round(now.listed[server] - before, 3) if before else 0
+        self._read[server] = poll.listed[server]
+        seconds = round(poll.listed[server] - before, 3) if before else 0
         data = {"seconds": seconds, "grown": grown, "left_out": left_out}
         self._tell(Snap, server, what="traffic", data=data)
 
     def _subscriptions(self, client: _Client, entry: Entry, home: str) -> tuple[dict[int, int], int]:
-        """Tell those that began or ended. Returns by how much counters grew, and how many found no room."""
-        found = {
+        """Append Sub events for a client's new and ended subscriptions, and store its counters.
+
+        Returns ({sid, SENT or INBOXES: new messages}, number of subscriptions over the tracking limits).
+        """
+        current = {
             (str(sub.get("sid")), sub["subject"], sub.get("qgroup", "")): sub.get("msgs", 0)
             for sub in entry.subscriptions
         }
         before, client.counts = client.counts, {"sent": entry.get("in_msgs")}
-        for key in [key for key in client.subs if key not in found]:
+        for key in [key for key in client.subs if key not in current]:
             self._sub(client, entry, key, "closed")
             del client.subs[key]
             self._room += 1
         grown, left_out = {SENT: entry.get("in_msgs") - before.get("sent", 0)}, 0
-        for key, count in sorted(found.items()):
+        for key, count in sorted(current.items()):
             _, subject, queue = key
-            client.counts[key], more = count, max(0, count - before.get(key, 0))
+            client.counts[key], increase = count, max(0, count - before.get(key, 0))
             if subject.startswith("$SRV."):
-                # One of an instance's nine says who it is. Those of other accounts never answer us.
+                # Of a service instance's nine subscriptions, one identifies it. Services in other accounts
+                # never reply to us.
                 if not subject.startswith("$SRV.STATS.") or subject.count(".") != 3:
                     continue
                 if home not in ("", entry.get("account")):
                     continue
-                more = 0  # our own requests
+                increase = 0  # our own requests
             elif is_inbox(subject) and not queue:
-                if more or key not in before:
-                    grown[INBOXES] = grown.get(INBOXES, 0) + more
+                if increase or key not in before:
+                    grown[INBOXES] = grown.get(INBOXES, 0) + increase
                 continue
             if key not in client.subs and self._room and len(client.subs) < EACH:
                 client.last = client.subs[key] = client.last + 1
                 self._room -= 1
                 self._sub(client, entry, key, "open")
             if key in client.subs:
-                grown[client.subs[key]] = more
+                grown[client.subs[key]] = increase
             else:
                 left_out += 1
         return {number: n for number, n in grown.items() if n or number == INBOXES}, left_out
 
     def _sub(self, client: _Client, entry: Entry, key: tuple[str, str, str], state: str) -> None:
+        """Append a Sub event for a tracked subscription; `key` is (sid, subject, queue)."""
         sid = client.subs[key]
         self._tell(Sub, entry.server, client=client.label, sid=sid, subject=key[1], queue=key[2], state=state)
 
-    def _buffers(self, server: str, here: list[tuple[_Client, Entry]]) -> None:
-        """Who has fallen behind stays in the Snap: to be missing there means to be gone."""
-        room = BEHIND - sum(client.behind for client, _ in here)
-        for client, entry in sorted(here, key=lambda one: -one[1].get("pending_bytes")):
-            if room and not client.behind and entry.get("pending_bytes") > PENDING:
-                client.behind, room = True, room - 1
-        rows = [_row(client.label, entry) for client, entry in here if client.behind]
+    def _buffers(self, server: str, clients: list[tuple[_Client, Entry]]) -> None:
+        """Append a Snap "connz" of a server's clients with many pending bytes, if it changed.
+
+        A client stays listed until it closes, because absence from the Snap means that it is gone.
+        """
+        slots = BEHIND - sum(client.behind for client, _ in clients)
+        for client, entry in sorted(clients, key=lambda pair: -pair[1].get("pending_bytes")):
+            if slots and not client.behind and entry.get("pending_bytes") > PENDING:
+                client.behind, slots = True, slots - 1
+        rows = [_row(client.label, entry) for client, entry in clients if client.behind]
         if rows != self._behind.get(server, []):
             self._behind[server] = rows
             self._tell(Snap, server, what="connz", data={"connections": rows})
 
-    def _slow_consumers(self, now: Round) -> None:
-        cut = {key: e for key, e in now.closed.items() if str(e.get("reason")).startswith("Slow Consumer")}
-        for key in sorted(cut.keys() - self._cut, key=lambda key: cut[key].age("stop"))[BEHIND - 1 :: -1]:
-            entry = cut[key]
+    def _slow_consumers(self, poll: Round) -> None:
+        """Append a Snap "slow" for each of the latest connections newly closed as slow consumers."""
+        slow = {key: e for key, e in poll.closed.items() if str(e.get("reason")).startswith("Slow Consumer")}
+        for key in sorted(slow.keys() - self._cut, key=lambda key: slow[key].age("stop"))[BEHIND - 1 :: -1]:
+            entry = slow[key]
             row = _row(self._labels.get(key[:2]) or entry.get("name") or "", entry)
             self._tell(Snap, key[0], entry.age("stop"), what="slow", data={"connections": [row]})
-        self._cut = set(cut)
+        self._cut = set(slow)
 
 
 def _row(label: str, entry: Entry) -> dict[str, Any]:
+    """Return a connection's buffer counters, label and up to eight non-inbox subjects, for a Snap."""
     subjects = sorted(sub["subject"] for sub in entry.subscriptions if not is_inbox(sub["subject"]))
     row = {name: entry.info[name] for name in _BUFFER if name in entry.info}
     return row | {"client": label, "subscriptions": [{"subject": subject} for subject in subjects[:8]]}

@@ -1,4 +1,4 @@
-"""The counters of streams and consumers on the tape: of each round of reports, what changed."""
+"""Append the stream and consumer counters that changed in each poll to the tape."""
 
 from __future__ import annotations
 
@@ -20,96 +20,114 @@ from natslab.tape.counters import CONSUMER, SCRAPE, STREAM, Consumer, Group, Ori
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-SUBJECTS = 4  # of one stream, that are told
+SUBJECTS = 4  # per stream
 
 G = TypeVar("G", bound=Group)
 
 
 class Counters:
-    """Listens to `Survey.polled`. What is not reported is gone only when that is sure."""
+    """A `Survey.polled` listener that appends changed stream and consumer counters to the tape.
+
+    An unreported asset is marked as gone only when its deletion is certain.
+    """
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._at = 0  # of the last round
-        self._epoch = tape.started  # by the servers' clocks: figures also age while nobody answers
+        self._at = 0  # unix time of the last poll
+        self._epoch = tape.started  # on the servers' clocks, so data also ages while none replies
         self._streams: dict[str, Stream] = {}
         self._consumers: dict[str, Consumer] = {}
         self._entries: dict[Key, Entry] = {}  # of the consumers
         self._told: dict[str, Mapping[str, Group]] = {STREAM: {}, CONSUMER: {}}
 
-    def heard(self, now: Round) -> None:
-        """Put one round on the tape."""
-        scrape = Scrape(home=_name(now.account, now.domain), complete=now.complete and "streams" in now.seen)
-        scrape.gaps = sorted({g for g in now.gaps if not now.complete or re.search("(?i)stream|consumer", g)})
-        away = absent(now)
-        scrape.meta = list(_meta(now, away))
-        self._streams = self._streams_of(now, away, scrape.complete)
-        self._consumers, self._entries = self._consumers_of(now, away), now.consumers
-        if at := max([now.at, *(entry.at for entry in now.streams.values())]):
+    def heard(self, poll: Round) -> None:
+        """Append a Snap for each changed or deleted stream and consumer, then a Snap "scrape"."""
+        scrape = Scrape(
+            home=_name(poll.account, poll.domain), complete=poll.complete and "streams" in poll.seen
+        )
+        scrape.gaps = sorted(
+            {g for g in poll.gaps if not poll.complete or re.search("(?i)stream|consumer", g)}
+        )
+        away = absent(poll)
+        scrape.meta = list(_meta(poll, away))
+        self._streams = self._streams_of(poll, away, scrape.complete)
+        self._consumers, self._entries = self._consumers_of(poll, away), poll.consumers
+        if at := max([poll.at, *(entry.at for entry in poll.streams.values())]):
             self._epoch = at - self._tape.now()
         self._at = scrape.at = int(self._epoch + self._tape.now())
         self._changes(STREAM, self._streams)
-        self._changes(CONSUMER, {name: self._short(one) for name, one in self._consumers.items()})
+        self._changes(CONSUMER, {name: self._short(consumer) for name, consumer in self._consumers.items()})
         self._append(SCRAPE, scrape)
 
-    def _streams_of(self, now: Round, away: Container[str], complete: bool) -> dict[str, Stream]:
-        found = {_name(*key): _stream(key, entry, away) for key, entry in now.streams.items()}
-        missing = {_name(*key) for key in now.missing}
+    def _streams_of(self, poll: Round, away: Container[str], complete: bool) -> dict[str, Stream]:
+        """Return the poll's streams by name, plus unreported ones that may still exist, as leaderless."""
+        streams = {_name(*key): _stream(key, entry, away) for key, entry in poll.streams.items()}
+        missing = {_name(*key) for key in poll.missing}
         for name, last in self._streams.items():
-            if name not in found and (name in missing or not complete or _out_of_reach(last, away)):
-                found[name] = self._unanswered(last)
-        return {name: Stream(name=name, counted=False) for name in sorted(missing)} | found
+            if name not in streams and (name in missing or not complete or _out_of_reach(last, away)):
+                streams[name] = self._unanswered(last)
+        return {name: Stream(name=name, counted=False) for name in sorted(missing)} | streams
 
-    def _consumers_of(self, now: Round, away: Container[str]) -> dict[str, Consumer]:
-        found: dict[str, Consumer] = {}
-        for key, entry in now.consumers.items():
-            one = _consumer(key, entry, away)
-            if entry is self._entries.get(key):  # it was not its stream's turn
-                one.stale = int(entry.at)
-            if parent(one.name) in self._streams:
-                found[one.name] = one
+    def _consumers_of(self, poll: Round, away: Container[str]) -> dict[str, Consumer]:
+        """Return the poll's consumers by name, plus unreported ones that may still exist, as leaderless."""
+        consumers: dict[str, Consumer] = {}
+        for key, entry in poll.consumers.items():
+            consumer = _consumer(key, entry, away)
+            if entry is self._entries.get(key):  # its stream's consumers were not listed in this poll
+                consumer.stale = int(entry.at)
+            if parent(consumer.name) in self._streams:
+                consumers[consumer.name] = consumer
         # A stream still counts a consumer without a leader; in JSZ only those on its own server.
-        untold = Counter({name: stream.consumer_count for name, stream in self._streams.items()})
-        untold.subtract(map(parent, found))
-        left = (last for name, last in self._consumers.items() if name not in found)
-        for last in sorted(left, key=lambda one: bool(one.leader) and one.leader not in away):
+        unlisted = Counter({name: stream.consumer_count for name, stream in self._streams.items()})
+        unlisted.subtract(map(parent, consumers))
+        unreported = (last for name, last in self._consumers.items() if name not in consumers)
+        for last in sorted(
+            unreported, key=lambda consumer: bool(consumer.leader) and consumer.leader not in away
+        ):
             stream = parent(last.name)
-            if stream in self._streams and (untold[stream] > 0 or _out_of_reach(last, away)):
-                untold[stream] -= 1
-                found[last.name] = self._unanswered(last)
-        return found
+            if stream in self._streams and (unlisted[stream] > 0 or _out_of_reach(last, away)):
+                unlisted[stream] -= 1
+                consumers[last.name] = self._unanswered(last)
+        return consumers
 
     def _unanswered(self, last: G) -> G:
+        """Return a copy of a stream's or consumer's last counters, marked stale and without a leader."""
         if not last.leader:
             return last
         return replace(last, leader="", followers=last.members, lagging={}, stale=last.stale or self._at)
 
-    def _short(self, one: Consumer) -> Consumer:
-        end = self._streams[parent(one.name)].last_seq
-        return replace(one, position=None) if one.position == (end, end) else one
+    def _short(self, consumer: Consumer) -> Consumer:
+        """Return the consumer without its `position` if it is fully caught up, else unchanged."""
+        end = self._streams[parent(consumer.name)].last_seq
+        return replace(consumer, position=None) if consumer.position == (end, end) else consumer
 
-    def _changes(self, what: str, now: Mapping[str, Group]) -> None:
-        told, self._told[what] = self._told[what], now
-        for name in sorted(told.keys() - now.keys()):
-            self._append(what, {"name": name, "gone": True})
-        for name, one in now.items():
-            if one != told.get(name):
-                self._append(what, one)
+    def _changes(self, kind: str, current: Mapping[str, Group]) -> None:
+        """Append a Snap for each asset that is gone or differs from the last call, and remember `current`."""
+        previous, self._told[kind] = self._told[kind], current
+        for name in sorted(previous.keys() - current.keys()):
+            self._append(kind, {"name": name, "gone": True})
+        for name, asset in current.items():
+            if asset != previous.get(name):
+                self._append(kind, asset)
 
-    def _append(self, what: str, data: object) -> None:
+    def _append(self, kind: str, data: object) -> None:
+        """Append a Snap of this kind with `data` converted to plain types."""
         t = round(self._tape.now(), 3)
-        self._tape.append(Snap(t=t, source="survey", what=what, data=msgspec.to_builtins(data)))
+        self._tape.append(Snap(t=t, source="survey", what=kind, data=msgspec.to_builtins(data)))
 
 
 def _name(*parts: str) -> str:
+    """Return the non-empty parts joined with dots."""
     return ".".join(filter(None, parts))
 
 
-def _out_of_reach(one: Group, away: Container[str]) -> bool:
-    return bool(one.members) and all(name in away for name in one.members)
+def _out_of_reach(group: Group, away: Container[str]) -> bool:
+    """Return whether a group has members, and all of them are absent servers."""
+    return bool(group.members) and all(name in away for name in group.members)
 
 
 def _group(name: str, entry: Entry, away: Container[str]) -> dict[str, Any]:
+    """Return an asset's Group fields: name and leader, and if replicated its followers and their state."""
     if not (peers := entry.get("cluster.replicas")):
         return {"name": name, "leader": entry.server}
     return {
@@ -121,21 +139,23 @@ def _group(name: str, entry: Entry, away: Container[str]) -> dict[str, Any]:
     }
 
 
-def _meta(now: Round, away: Container[str]) -> Iterator[Group]:
-    for domain in sorted({entry.info["domain"] for entry in now.meta}):
-        group = [entry for entry in now.meta if entry.info["domain"] == domain]
+def _meta(poll: Round, away: Container[str]) -> Iterator[Group]:
+    """Yield the meta group of each JetStream domain; without a leader it lists only followers."""
+    for domain in sorted({entry.info["domain"] for entry in poll.meta}):
+        group = [entry for entry in poll.meta if entry.info["domain"] == domain]
         if leader := next((entry for entry in group if entry.get("cluster.leader") == entry.server), None):
             yield Group(**_group(domain, leader, away))
         else:
             yield Group(name=domain, followers=sorted(entry.server for entry in group))
 
 
-def _figures(said: Json, *names: str) -> dict[str, Any]:
-    """The server writes "no limit" as -1 or 0, or leaves it out."""
-    return {name: max(0, said.get(name, 0)) for name in names}
+def _figures(data: Json, *names: str) -> dict[str, Any]:
+    """Return the named fields as non-negative numbers; "no limit" (-1, 0 or missing) becomes 0."""
+    return {name: max(0, data.get(name, 0)) for name in names}
 
 
 def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
+    """Return the tape's Stream counters for a stream's report."""
     state, config, mirror = entry.get("state") or {}, entry.config, entry.get("mirror")
     origins = [_origin(key, origin, bool(mirror)) for origin in entry.origins]
     subjects = config.get("subjects") or []
@@ -146,7 +166,7 @@ def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
         first_ts=int(unix_time(state.get("first_ts"))),
         last_ts=int(unix_time(state.get("last_ts"))),
         rate=round(max(0, entry.delta("state.last_seq")) / entry.span, 2) if entry.span >= 1 else 0.0,
-        origins=sorted(origins, key=lambda one: (one.stream, one.name, one.filters)),
+        origins=sorted(origins, key=lambda origin: (origin.stream, origin.name, origin.filters)),
         retention=config.get("retention", ""),
         subjects=subjects if len(subjects) <= SUBJECTS else [*subjects[:SUBJECTS], "…"],
         discard=config.get("discard", "old"),
@@ -154,21 +174,26 @@ def _stream(key: Key, entry: Entry, away: Container[str]) -> Stream:
     )
 
 
-def _origin(key: Key, said: Json, mirror: bool) -> Origin:
-    upstream = origin_key(key, said)
-    filters = [said.get("filter_subject"), *(one.get("src") for one in said.get("subject_transforms") or [])]
-    heard = 0 <= said.get("active", 0) / 1e9 <= CONTACT
+def _origin(key: Key, info: Json, mirror: bool) -> Origin:
+    """Return the tape's Origin for a mirror or source report; a silent one gets the error "no contact"."""
+    upstream = origin_key(key, info)
+    filters = [
+        info.get("filter_subject"),
+        *(transform.get("src") for transform in info.get("subject_transforms") or []),
+    ]
+    in_contact = 0 <= info.get("active", 0) / 1e9 <= CONTACT
     return Origin(
-        stream=said["name"],
+        stream=info["name"],
         name=_name(*upstream) if upstream else "",
         mirror=mirror,
-        filters=[one for one in filters if one],
-        lag=said.get("lag", 0),
-        error=(said.get("error") or {}).get("description") or ("" if heard else "no contact"),
+        filters=[subject for subject in filters if subject],
+        lag=info.get("lag", 0),
+        error=(info.get("error") or {}).get("description") or ("" if in_contact else "no contact"),
     )
 
 
 def _consumer(key: Key, entry: Entry, away: Container[str]) -> Consumer:
+    """Return the tape's Consumer counters for a consumer's report."""
     return Consumer(
         **_group(_name(*key), entry, away),
         **_figures(entry.info, "num_pending", "num_ack_pending", "num_redelivered"),

@@ -1,6 +1,6 @@
-"""The consumers of other JetStream domains, which deliver to an account's subscribers over leafnode links.
+"""Find consumers in other JetStream domains, which deliver to an account's subscribers over leafnodes.
 
-A round has them only if the system account spans those links.
+A poll includes them only if the system account spans those links.
 """
 
 from __future__ import annotations
@@ -27,22 +27,26 @@ def reachable(reports: Round, account: str) -> set[str]:
     return domains - {""}
 
 
-async def with_all_consumers(observer: Observer, known: Round, domains: set[str]) -> Round:
-    """Return a copy of `known` with the consumers that it lacks of the observer's account in `domains`."""
-    covered = {domain for _, domain, _ in known.accounts} | {known.domain}
+async def with_all_consumers(observer: Observer, poll: Round, domains: set[str]) -> Round:
+    """Return a copy of `poll` with the account's consumers in `domains` added, requesting those it lacks."""
+    covered = {domain for _, domain, _ in poll.accounts} | {poll.domain}
     reports = await asyncio.gather(*(_read(observer, domain) for domain in domains - covered))
     return dataclasses.replace(
-        known,
-        consumers={key: entry for report in (*reports, known) for key, entry in report.consumers.items()},
-        consumers_hidden=known.consumers_hidden or any(r.consumers_hidden or not r.complete for r in reports),
+        poll,
+        consumers={key: entry for report in (*reports, poll) for key, entry in report.consumers.items()},
+        consumers_hidden=poll.consumers_hidden or any(r.consumers_hidden or not r.complete for r in reports),
     )
 
 
 async def _read(observer: Observer, domain: str) -> Round:
+    """Return one domain's streams and consumers from its JetStream API; empty if it is unreachable.
+
+    The result has `consumers_hidden` set without permission, and is incomplete after an error.
+    """
     report, prefix = Round(domain=domain), f"$JS.{domain}.API"
     if not all(observer.may(f"{prefix}.STREAM.{request}") for request in ("NAMES", "LIST")):
         return Round(consumers_hidden=True)
-    try:  # an empty page, since only "no responders" tells a domain out of reach from a slow one
+    try:  # request an empty page: only "no responders" distinguishes unreachable from slow
         await observer.client.request(f"{prefix}.STREAM.NAMES", b'{"offset": 1000000000}', PATIENCE)
     except nats.errors.NoRespondersError:
         return report

@@ -1,6 +1,6 @@
-"""Whether listening or reading would take messages away from their consumers.
+"""Check whether subscribing or reading would take messages away from their consumers.
 
-A push consumer delivers as soon as anybody subscribes to its deliver subject. Those messages then count as
+A push consumer delivers as soon as any client subscribes to its deliver subject. Those messages then count as
 delivered, and without an ack policy as consumed: an interest stream or work queue removes them.
 """
 
@@ -12,7 +12,7 @@ from natslab._util.subjects import matches, overlaps
 from natslab.sources.diagnosis.reports import Key, Round
 
 
-def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -> list[Key]:
+def push_consumers(poll: Round, account: str | None, subjects: Sequence[str]) -> list[Key]:
     """Return the push consumers that could deliver to a subscription of `account` on one of `subjects`.
 
     `account` is None where it is not known. Another account's consumer can be reached through an import,
@@ -20,7 +20,7 @@ def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -
     """
     return [
         key
-        for key, entry in known.consumers.items()
+        for key, entry in poll.consumers.items()
         if (target := entry.get("config.deliver_subject"))
         and any(
             (account in (None, key.account) and matches(subject, target))
@@ -30,29 +30,29 @@ def push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -
     ]
 
 
-def with_push_consumers(known: Round, account: str | None, subjects: Sequence[str]) -> str:
+def with_push_consumers(poll: Round, account: str | None, subjects: Sequence[str]) -> str:
     """Return why a subscription to `subjects` may take a push consumer's messages; "" if it cannot."""
-    if keys := push_consumers(known, account, subjects):
-        target = known.consumers[keys[0]].get("config.deliver_subject")
+    if keys := push_consumers(poll, account, subjects):
+        target = poll.consumers[keys[0]].get("config.deliver_subject")
         consumer = f"{keys[0].stream} > {keys[0].consumer}"
         return f"a subscriber of {target} takes messages of the push consumer {consumer}"
-    if known.consumers_hidden or not known.complete:
+    if poll.consumers_hidden or not poll.complete:
         return "not all consumers can be seen, so the subscription might take a push consumer's messages"
     return ""
 
 
-def with_retention(known: Round, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
+def with_retention(poll: Round, account: str | None, stream: str | None, subjects: Sequence[str]) -> str:
     """Return why a temporary consumer may change a stream, named or found by `subjects`; "" if it cannot."""
-    found = False
-    for key, entry in known.streams.items():
+    matched = False
+    for key, entry in poll.streams.items():
         stored = entry.config.get("subjects") or []
-        meant = key.stream == stream if stream else any(overlaps(a, b) for a in subjects for b in stored)
-        if meant and account in (None, key.account):
-            found = True
+        selected = key.stream == stream if stream else any(overlaps(a, b) for a in subjects for b in stored)
+        if selected and account in (None, key.account):
+            matched = True
             if (retention := entry.config.get("retention")) != "limits":
                 return (
                     f"a consumer changes what the {retention} stream {key.stream} keeps (--direct uses none)"
                 )
-    if found or (known.complete and not known.consumers_hidden):
+    if matched or (poll.complete and not poll.consumers_hidden):
         return ""
     return "the stream's retention cannot be seen, so a consumer might change what it keeps"

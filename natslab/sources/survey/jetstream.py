@@ -1,6 +1,6 @@
-"""Collecting streams and consumers: from JSZ with the system account, else from the account's JetStream API.
+"""Collect streams and consumers: from JSZ with the system account, else from the account's JetStream API.
 
-JSZ is one request, and neither counted nor audited as use of the API.
+JSZ takes one request, and is neither counted nor audited as API use.
 """
 
 from __future__ import annotations
@@ -21,58 +21,67 @@ from natslab.sources.survey.paging import Pager
 
 JSZ = "$SYS.REQ.SERVER.PING.JSZ"
 PATIENCE = 6.0  # seconds; a list takes 4 while one of its streams is on a dead server
-TURN = 3  # streams whose consumers are listed in a round that nobody asked for
+TURN = 3  # streams whose consumers are listed in a background poll
 AT_ONCE = 8  # requests to the API
-COUNTED_STREAMS, COUNTED_SUBJECTS = 20, 2000  # streams whose subjects are counted in a round; of one stream
+COUNTED_STREAMS, COUNTED_SUBJECTS = 20, 2000  # subject counts: streams per poll, subjects per stream
 
 
-async def from_jsz(pager: Pager, now: Round, last: Round, *, config: bool) -> None:
-    """All accounts' streams and consumers. Without `config`, which triples the cost, the last one holds."""
+async def from_jsz(pager: Pager, poll: Round, last: Round, *, config: bool) -> None:
+    """Request JSZ, and fill `poll` with all accounts' streams, consumers, meta groups and usage.
+
+    Without `config`, which triples the cost, the previous configurations are reused.
+    """
     body = {"accounts": True, "streams": True, "consumer": True, "config": config}
-    answers = await pager.request("JSZ", body)
+    replies = await pager.request("JSZ", body)
     followed: set[Key] = set()
-    for answer in answers:
-        server, data = answered(now, answer), answer.get("data") or {}
-        at, domain = unix_time(data.get("now")), str(now.servers.get(server, {}).get("domain", ""))
+    for reply in replies:
+        server, data = answered(poll, reply), reply.get("data") or {}
+        at, domain = unix_time(data.get("now")), str(poll.servers.get(server, {}).get("domain", ""))
         if data and not data.get("disabled"):
-            now.seen |= {"streams", "consumers"}
+            poll.seen |= {"streams", "consumers"}
         if data.get("meta_cluster"):
-            now.meta.append(Entry(server, at, {"cluster": data["meta_cluster"], "domain": domain}))
+            poll.meta.append(Entry(server, at, {"cluster": data["meta_cluster"], "domain": domain}))
         for account in data.get("account_details") or []:
-            now.names[account["id"]] = account.get("name", "")
-            accounts.add_from_jsz(now, server, domain, at, account)
+            poll.names[account["id"]] = account.get("name", "")
+            accounts.add_from_jsz(poll, server, domain, at, account)
             if pager.is_partial(server, "streams"):
-                now.partial.add((account["id"], domain))
+                poll.partial.add((account["id"], domain))
             for stream in account.get("stream_detail") or []:
                 key = Key(account["id"], domain, stream["name"])
-                for one in stream.pop("consumer_detail", None) or []:
-                    if _leads(server, one):
+                for info in stream.pop("consumer_detail", None) or []:
+                    if _leads(server, info):
                         _keep(
-                            now.consumers, last.consumers, key._replace(consumer=one["name"]), server, at, one
+                            poll.consumers,
+                            last.consumers,
+                            key._replace(consumer=info["name"]),
+                            server,
+                            at,
+                            info,
                         )
-                    elif not one["cluster"].get("leader"):
-                        now.leaderless[key._replace(consumer=one["name"])] = Entry(server, at, one)
+                    elif not info["cluster"].get("leader"):
+                        poll.leaderless[key._replace(consumer=info["name"])] = Entry(server, at, info)
                 if _leads(server, stream):
-                    _keep(now.streams, last.streams, key, server, at, stream)
+                    _keep(poll.streams, last.streams, key, server, at, stream)
                 else:
                     followed.add(key)
-                    now.followers.setdefault(key, []).append(
+                    poll.followers.setdefault(key, []).append(
                         Entry(server, at, {"state": stream.get("state")})
                     )
     leaders = last.missing | {key: entry.server for key, entry in last.streams.items()}
-    lost = {key for key, server in leaders.items() if server in now.silent}
-    now.missing = {key: leaders.get(key, "") for key in (followed | lost) - now.streams.keys()}
-    if len(answers) < max(1, len(now.varz)):
-        now.missing.clear()
-        _unanswered(now, "Not every server told of its streams in time.")
-    elif any(pager.is_partial(server, "consumers") for server in now.servers):
-        now.missing.clear()
-        now.complete = False  # the pager names what it left out
-    elif "streams" not in now.seen:
-        now.gaps.append("No streams: JetStream is not enabled.")
+    lost = {key for key, server in leaders.items() if server in poll.silent}
+    poll.missing = {key: leaders.get(key, "") for key in (followed | lost) - poll.streams.keys()}
+    if len(replies) < max(1, len(poll.varz)):
+        poll.missing.clear()
+        _unanswered(poll, "Not every server told of its streams in time.")
+    elif any(pager.is_partial(server, "consumers") for server in poll.servers):
+        poll.missing.clear()
+        poll.complete = False  # the pager names what it left out
+    elif "streams" not in poll.seen:
+        poll.gaps.append("No streams: JetStream is not enabled.")
 
 
 def _leads(server: str, info: Json) -> bool:
+    """Return whether `server` leads the reported asset, or the asset has neither leader nor replicas."""
     cluster = info.get("cluster") or {}
     return cluster.get("leader") == server or not (cluster.get("leader") or cluster.get("replicas"))
 
@@ -80,118 +89,128 @@ def _leads(server: str, info: Json) -> bool:
 def _keep(
     table: dict[Key, Entry], last: dict[Key, Entry], key: Key, server: str, at: float, info: Json
 ) -> None:
+    """Store a report in `table` under `key`, linked to its entry in `last` as history."""
     table[key] = Entry(server, at, info)
     table[key].follows(last.get(key))
 
 
-def _unanswered(now: Round, gap: str) -> None:
-    now.complete = False
-    now.gaps.append(gap)
+def _unanswered(poll: Round, gap: str) -> None:
+    """Mark the poll as incomplete, and add `gap` as the reason."""
+    poll.complete = False
+    poll.gaps.append(gap)
 
 
-async def missing(account: Observer, prefix: str, now: Round) -> None:
-    """Streams that were on a dead server before natslab looked: only their names are left."""
+async def missing(account: Observer, prefix: str, poll: Round) -> None:
+    """Add streams that STREAM.NAMES lists but no server reported to `poll.missing`.
+
+    For a stream whose server died before the first poll, only the name is left.
+    """
     async for page in _pages(account, prefix, "STREAM.NAMES", timeout=0.5):
         for name in page.get("streams") or []:
-            key = Key(account.account, now.domain, name)
-            if key not in now.streams:
-                now.missing.setdefault(key, "")
+            key = Key(account.account, poll.domain, name)
+            if key not in poll.streams:
+                poll.missing.setdefault(key, "")
 
 
 async def from_api(
-    account: Observer, prefix: str, now: Round, last: Round, *, whole: bool, max_reply: int | None = None
+    account: Observer, prefix: str, poll: Round, last: Round, *, whole: bool, max_reply: int | None = None
 ) -> None:
-    """One account's. Consumers cost a request for each stream: unless `whole`, the streams take turns.
+    """Fill `poll` with one account's streams and consumers from its JetStream API.
 
-    `max_reply` is the size in bytes that a list from behind a leafnode should not exceed.
+    Consumers cost one request per stream, so unless `full`, the streams take turns. `max_reply` is the size
+    in bytes that a list from behind a leafnode should not exceed.
     """
     subject = f"{prefix}.STREAM.LIST"
     if not account.may(subject):
-        now.gaps.append(f"No streams: this login may not ask {subject}.")
-        now.complete &= not account.info.get("jetstream")
+        poll.gaps.append(f"No streams: this login may not ask {subject}.")
+        poll.complete &= not account.info.get("jetstream")
         return
     async for page in _pages(account, prefix, "STREAM.LIST", max_reply=max_reply):
         why = (page.get("error") or {}).get("description", "")
-        if "not enabled" in why or not (page or account.info.get("jetstream") or last.streams or now.domain):
-            now.gaps.append("No streams: JetStream is not enabled for this account.")
+        if "not enabled" in why or not (page or account.info.get("jetstream") or last.streams or poll.domain):
+            poll.gaps.append("No streams: JetStream is not enabled for this account.")
             return
         if why or not page:
-            _unanswered(now, f"No streams: {why or f'nobody answers {subject}'}.")
+            _unanswered(poll, f"No streams: {why or f'nobody answers {subject}'}.")
             return
-        now.seen |= {"streams", "consumers"}
-        for one in page.get("streams") or []:
-            key = Key(account.account, now.domain, one["config"]["name"])
-            _keep(now.streams, last.streams, key, _leader(account, one), unix_time(one.get("ts")), one)
-            if (one.get("cluster") or {}).get("replicas") and not one["cluster"].get("leader"):
-                del now.streams[key]
-                now.missing[key] = ""
-        now.missing |= {Key(account.account, now.domain, name): "" for name in page.get("missing") or []}
-    await _consumers(account, prefix, now, last, whole, max_reply)
+        poll.seen |= {"streams", "consumers"}
+        for info in page.get("streams") or []:
+            key = Key(account.account, poll.domain, info["config"]["name"])
+            _keep(poll.streams, last.streams, key, _leader(account, info), unix_time(info.get("ts")), info)
+            if (info.get("cluster") or {}).get("replicas") and not info["cluster"].get("leader"):
+                del poll.streams[key]
+                poll.missing[key] = ""
+        poll.missing |= {Key(account.account, poll.domain, name): "" for name in page.get("missing") or []}
+    await _consumers(account, prefix, poll, last, whole, max_reply)
 
 
 async def _consumers(
-    account: Observer, prefix: str, now: Round, last: Round, whole: bool, max_reply: int | None
+    account: Observer, prefix: str, poll: Round, last: Round, full: bool, max_reply: int | None
 ) -> None:
-    having = [key for key, entry in now.streams.items() if entry.get("state.consumer_count")]
-    allowed = [key for key in having if account.may(f"{prefix}.CONSUMER.LIST.{key.stream}")]
-    if len(allowed) < len(having):
-        now.consumers_hidden = True
-        now.gaps.append(f"Not all consumers: this login may not ask {prefix}.CONSUMER.LIST.*")
+    """Fill `poll.consumers` by CONSUMER.LIST; unless `full`, refresh only the stalest streams' consumers."""
+    with_consumers = [key for key, entry in poll.streams.items() if entry.get("state.consumer_count")]
+    allowed = [key for key in with_consumers if account.may(f"{prefix}.CONSUMER.LIST.{key.stream}")]
+    if len(allowed) < len(with_consumers):
+        poll.consumers_hidden = True
+        poll.gaps.append(f"Not all consumers: this login may not ask {prefix}.CONSUMER.LIST.*")
     if len(allowed) > TURN:
-        now.gaps.append("Consumers are read in turns; with a login of the system account, all at once.")
+        poll.gaps.append("Consumers are read in turns; with a login of the system account, all at once.")
     listed = {key.stream: entry.at for key, entry in last.consumers.items()}
     allowed.sort(key=lambda key: listed.get(key.stream, 0.0))
-    later = set() if whole else {key.stream for key in allowed[TURN:]}
-    now.consumers |= {key: entry for key, entry in last.consumers.items() if key.stream in later}
-    room = asyncio.Semaphore(AT_ONCE)
+    later = set() if full else {key.stream for key in allowed[TURN:]}
+    poll.consumers |= {key: entry for key, entry in last.consumers.items() if key.stream in later}
+    slots = asyncio.Semaphore(AT_ONCE)
 
-    async def of(stream: Key) -> None:
-        async with room:
+    async def list_consumers(stream: Key) -> None:
+        """Request one stream's consumers, and store them in `poll.consumers`."""
+        async with slots:
             async for page in _pages(account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply):
                 if not page or page.get("missing"):
-                    _unanswered(now, "Not every consumer answered in time.")
-                for one in page.get("consumers") or []:
-                    key = stream._replace(consumer=one["name"])
+                    _unanswered(poll, "Not every consumer answered in time.")
+                for info in page.get("consumers") or []:
+                    key = stream._replace(consumer=info["name"])
                     _keep(
-                        now.consumers,
+                        poll.consumers,
                         last.consumers,
                         key,
-                        _leader(account, one),
-                        unix_time(one.get("ts")),
-                        one,
+                        _leader(account, info),
+                        unix_time(info.get("ts")),
+                        info,
                     )
 
-    await asyncio.gather(*(of(key) for key in allowed if key.stream not in later))
+    await asyncio.gather(*(list_consumers(key) for key in allowed if key.stream not in later))
 
 
 def _leader(account: Observer, info: Json) -> str:
+    """Return an asset's leader, or the name of the connected server if it reports none."""
     return str((info.get("cluster") or {}).get("leader") or account.info.get("server_name", ""))
 
 
-async def count_subjects(account: Observer, prefix: str, now: Round, last: Round) -> None:
-    """Count the messages on each subject of the streams with filtered consumers, the busiest streams first.
+async def count_subjects(account: Observer, prefix: str, poll: Round, last: Round) -> None:
+    """Fill `poll.subject_counts` for the streams with filtered consumers, the busiest streams first.
 
     Only these counts show how many messages a filter matches.
     """
     deliveries: Counter[Key] = Counter()
-    for key, entry in now.consumers.items():
-        if key[:2] == (account.account, now.domain) and entry.filters:
+    for key, entry in poll.consumers.items():
+        if key[:2] == (account.account, poll.domain) and entry.filters:
             idle = not entry.get("delivered.consumer_seq") and not entry.get("num_pending")
             if idle or entry.is_filtered_and_read:
                 deliveries[key._replace(consumer="")] += entry.get("delivered.consumer_seq")
-    most = COUNTED_SUBJECTS
+    max_subjects = COUNTED_SUBJECTS
     if is_behind_leafnode(account.client, prefix):
-        most = min(most, account.client.max_payload // 512)
+        max_subjects = min(max_subjects, account.client.max_payload // 512)
     streams = [
         key
         for key, _ in deliveries.most_common()
-        if key in now.streams and 0 < now.streams[key].get("state.num_subjects") <= most
+        if key in poll.streams and 0 < poll.streams[key].get("state.num_subjects") <= max_subjects
     ]
 
     async def count(key: Key) -> None:
+        """Request one stream's per-subject counts, and store them in `poll.subject_counts`."""
         info = await account.ask(f"{prefix}.STREAM.INFO.{key.stream}", {"subjects_filter": ">"}) or {}
         if "state" in info:
-            _keep(now.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
+            _keep(poll.subject_counts, last.subject_counts, key, "", unix_time(info.get("ts")), info)
 
     await asyncio.gather(*map(count, streams[:COUNTED_STREAMS]))
 
@@ -199,18 +218,20 @@ async def count_subjects(account: Observer, prefix: str, now: Round, last: Round
 async def _pages(
     account: Observer, prefix: str, subject: str, timeout: float = PATIENCE, max_reply: int | None = None
 ) -> AsyncIterator[Json]:
-    """The pages of a list; an empty one where no answer came."""
+    """Yield the pages of a JetStream API list request; an empty dict if there is no reply."""
 
     async def names(subject: str) -> list[str]:
+        """Return all stream or consumer names from a paged NAMES request."""
         pages = _pages(account, prefix, subject, timeout)
         return [name async for page in pages for name in page.get("streams") or page.get("consumers") or []]
 
     async def info(subject: str) -> Json | None:
+        """Return the reply to an INFO request, or None if it failed."""
         reply = await account.ask(f"{prefix}.{subject}") or {}
         return reply if "config" in reply else None
 
-    if whole := await list_singly(account.client, prefix, subject, names, info, max_reply):
-        yield whole
+    if combined := await list_singly(account.client, prefix, subject, names, info, max_reply):
+        yield combined
         return
     offset = 0
     while True:

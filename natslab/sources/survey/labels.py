@@ -6,21 +6,21 @@ from typing import Any
 
 
 class ServerLabels:
-    """The first server with a name keeps it. Others are labelled NAME@CLUSTER."""
+    """Assigns unique server labels: the first server with a name keeps it, others become NAME@CLUSTER."""
 
     def __init__(self) -> None:
         self._owners: dict[str, str] = {}  # name -> cluster
         self._clashing: set[str] = set()  # clusters with a relabelled server
 
     def label(self, name: str, cluster: str) -> str:
-        """Return the label of the server with that name in that cluster."""
+        """Return the label of the server with that name in that cluster, registering it on first use."""
         if self._owners.setdefault(name, cluster) == cluster:
             return name
         self._clashing.add(cluster)
         return f"{name}@{cluster}"
 
     def apply(self, reply: dict[str, Any]) -> None:
-        """Put labels in place of the names in a server's reply, and keep its own name as `server_name`."""
+        """Replace a reply's server names with labels, in place; `server_name` keeps the real name."""
         server = reply["server"]
         cluster = server.get("cluster") or server.get("domain") or ""
         server["server_name"], server["name"] = server["name"], self.label(server["name"], cluster)
@@ -28,6 +28,7 @@ class ServerLabels:
             self._relabel_peers(reply.get("data"), cluster)
 
     def _relabel_peers(self, data: Any, cluster: str) -> None:
+        """Replace every leader and replica name in nested report data with its label, in place."""
         if isinstance(data, dict):
             if isinstance(data.get("leader"), str):
                 data["leader"] = self.label(data["leader"], cluster)

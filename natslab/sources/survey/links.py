@@ -1,4 +1,4 @@
-"""Collecting the links between servers, from ROUTEZ, GATEWAYZ and LEAFZ where VARZ leaves them open."""
+"""Collect the links between servers from ROUTEZ, GATEWAYZ and LEAFZ, where VARZ is not enough."""
 
 from __future__ import annotations
 
@@ -12,37 +12,40 @@ from natslab.sources.survey.paging import Pager
 _KINDS = {"ROUTEZ": "route", "GATEWAYZ": "gateway", "LEAFZ": "leafnode"}
 
 
-async def collect(system: Observer, pager: Pager, now: Round) -> None:
-    """Fill `now.links`. A single cluster with all its routes costs no request."""
-    reports = now.varz.values()
+async def collect(system: Observer, pager: Pager, poll: Round) -> None:
+    """Request the needed link reports and fill `poll.links`; a fully routed single cluster needs none."""
+    reports = poll.varz.values()
     needed = {
-        "ROUTEZ": any(_lacks_a_route(now, name) for name in now.varz),
+        "ROUTEZ": any(_lacks_a_route(poll, name) for name in poll.varz),
         "GATEWAYZ": any((varz.get("gateway") or {}).get("name") for varz in reports),
         "LEAFZ": any(varz.get("leafnodes") for varz in reports),
     }
 
     async def read(report: str) -> None:
+        """Request one kind of link report and add its links to `poll`, or note the missing permission."""
         if not system.may(f"$SYS.REQ.SERVER.PING.{report}"):
-            now.unchecked.append(f"single {_KINDS[report]} connections, which need {report}")
+            poll.unchecked.append(f"single {_KINDS[report]} connections, which need {report}")
             return
         for reply in await pager.request(report):
             if "data" in reply:
-                now.link_reports.add((server_of(reply), _KINDS[report]))
-                now.links += _links(now, server_of(reply), reply["data"])
+                poll.link_reports.add((server_of(reply), _KINDS[report]))
+                poll.links += _links(poll, server_of(reply), reply["data"])
 
     await asyncio.gather(*(read(report) for report, wanted in needed.items() if wanted))
 
 
-def _lacks_a_route(now: Round, name: str) -> bool:
-    cluster = now.servers[name].get("cluster")
-    members = sum(now.servers[other].get("cluster") == cluster for other in now.varz)
-    return bool(cluster and now.varz[name].get("remotes", 0) < members - 1)
+def _lacks_a_route(poll: Round, name: str) -> bool:
+    """Return whether a server has fewer route peers than its cluster has other responding members."""
+    cluster = poll.servers[name].get("cluster")
+    members = sum(poll.servers[peer].get("cluster") == cluster for peer in poll.varz)
+    return bool(cluster and poll.varz[name].get("remotes", 0) < members - 1)
 
 
-def _links(now: Round, server: str, data: Json) -> Iterator[ServerLink]:
+def _links(poll: Round, server: str, data: Json) -> Iterator[ServerLink]:
+    """Yield a ServerLink for each route peer, outbound gateway and leafnode in a server's report."""
     for peer in {route.get("remote_name", "") for route in data.get("routes") or []}:  # a pool for each peer
         yield ServerLink(server, "route", peer)
-    names = {info.get("id"): name for name, info in now.servers.items()}
+    names = {info.get("id"): name for name, info in poll.servers.items()}
     for cluster, gateway in (data.get("outbound_gateways") or {}).items():
         peer_id = (gateway.get("connection") or {}).get("name")
         yield ServerLink(server, "gateway", names.get(peer_id, ""), cluster=cluster)

@@ -1,6 +1,6 @@
-"""An observer: one login on one connection, which asks only what its permissions allow and counts the cost.
+"""A monitoring client that sends only the requests that its permissions allow, and counts their cost.
 
-Each refused publish is an error in the operator's log, so nothing is probed: USER.INFO tells the rules.
+Each refused publish is an error in the operator's log, so nothing is probed: USER.INFO provides the rules.
 """
 
 from __future__ import annotations
@@ -27,22 +27,23 @@ from natslab.sources.survey.paging import ROLL_CALL, Pager
 from natslab.sources.survey.user_info import USER_INFO, request_user_info
 from natslab.tape.permissions import Operation, Permissions, Right, Rules
 
-PATIENCE = 2.0  # seconds for an answer that is small
-GAP = 0.15  # seconds of silence after which no unexpected answer is waited for
+PATIENCE = 2.0  # seconds for a small reply
+GAP = 0.15  # seconds of silence after which no further unexpected replies are awaited
 
 Json = dict[str, Any]
 
 
 class Observer:
-    """Asks over `client`, and lives on its loop."""
+    """Sends permitted monitoring requests over one client connection. Runs on that client's loop."""
 
     def __init__(self, client: Client) -> None:
         self.client = client
         self.account = ""
         self.system = False
-        #: What each server that has answered says of itself, however late: name, cluster, domain, ver, time.
+        #: The `server` block of each server's latest reply, even a late one: name, cluster, domain, ver,
+        #: time.
         self.servers: dict[str, Json] = {}
-        self.lame_ducks: dict[str, float] = {}  # server id -> when it said that it leaves
+        self.lame_ducks: dict[str, float] = {}  # server id -> when it announced lame duck mode
         self._permissions = Permissions()
         self._labels = ServerLabels()
         if cluster := self.info.get("cluster"):  # the server that it is connected to keeps its name
@@ -54,7 +55,11 @@ class Observer:
         self._error: Exception | None = None
 
     async def start(self, system: bool | None = None) -> None:
-        """Learn who this is, and unless it is said whether of the system account. Raises ClientError."""
+        """Subscribe to the reply inbox, and request the user's account and permissions.
+
+        If `system` is None, also detect whether this is the system account. Raises ClientError if the inbox
+        or USER.INFO is not permitted.
+        """
         self._error = self.client.last_error
         await self.client.subscribe(f"{self._inbox}.*", cb=self._came)
         if await self._refused():
@@ -63,56 +68,68 @@ class Observer:
                 f"This login may not subscribe to {prefix}.>, where answers would come.",
                 "Name one that it may use with --inbox-prefix, or see the users in: %natslab attach --help",
             )
-        asking = asyncio.ensure_future(self._identify())
+        identifying = asyncio.ensure_future(self._identify())
         try:
             if await self._refused():
                 raise ClientError(
                     f"This login may not ask {USER_INFO}, so natslab asks nothing else.",
                     "Ask your admin for a read-only user; the lines for it: %natslab attach --help",
                 )
-            await asking
+            await identifying
         finally:
-            asking.cancel()
-        # No report names the system account, but in any other nobody answers this.
+            identifying.cancel()
+        # No report names the system account, but only there does this request get a reply.
         self.system = bool(await self.ask("$SYS.REQ.SERVER.PING.VARZ")) if system is None else system
 
     async def hear_lame_ducks(self) -> None:
-        """That event is the last word of a server: for minutes it then serves clients, and looks dead."""
+        """Subscribe to lame duck events and record them in `lame_ducks`, if this observer may.
 
-        async def heard(msg: Msg) -> None:
+        After that event a server serves clients for minutes, but looks dead to monitoring.
+        """
+
+        async def on_event(msg: Msg) -> None:
             self.lame_ducks[msg.subject.split(".")[2]] = time.monotonic()
 
         if self.system and self.may(LAME_DUCKS, "subscribe"):
-            await self.client.subscribe(LAME_DUCKS, cb=heard)
+            await self.client.subscribe(LAME_DUCKS, cb=on_event)
 
     async def _identify(self) -> None:
+        """Request USER.INFO, and store the user's account and permissions if it is answered."""
         reply = await request_user_info(lambda: self.ask(USER_INFO), self.info.get("server_id", ""))
         if user := reply.get("data"):
             self.account = str(user.get("account", self.account))
             self._permissions = Permissions.read(user.get("permissions"))
 
     async def _refused(self) -> bool:
+        """Flush the connection, and return whether a new permissions violation has been received."""
         for _ in range(2):  # nats-py's first PING overtakes what is still buffered
             await self.client.flush()
         return self._violated()
 
     def _violated(self) -> bool:
+        """Return whether the client's last error is a permissions violation not seen by earlier calls."""
         before, self._error = self._error, self.client.last_error
         return self._error is not before and "permissions violation" in str(self._error).lower()
 
     async def refresh(self) -> None:
-        """After a refusal, learn the permissions anew: a reload may have changed them."""
+        """After a permissions violation, request the permissions again, since a reload may have changed them.
+
+        If that request is refused too, stop publishing altogether.
+        """
         if self._violated():
             await self._identify()
             if self._violated():
                 self._permissions = Permissions(publish=Rules(deny=(">",)))
 
     def may(self, subject: str, verb: Operation = "publish") -> bool:
-        """Whether its permissions allow to publish, or to subscribe, there."""
+        """Return whether the known permissions allow `verb` ("publish" or "subscribe") on `subject`."""
         return self._permissions.allows(Right(verb, subject))
 
     async def permit(self, subject: str) -> None:
-        """Raise ClientError where the server would refuse a publish: to a request that looks like silence."""
+        """Raise ClientError if the user may not publish to `subject`, after rechecking its permissions.
+
+        Without this check, a refused request would look like a timeout.
+        """
         if self.may(subject) or self._permissions.responses:  # these come and go with each request
             return
         await self._identify()  # a reload may have allowed it
@@ -124,13 +141,13 @@ class Observer:
 
     @property
     def info(self) -> Json:
-        """The INFO of the server that it is connected to."""
+        """The INFO of the server that the client is connected to."""
         return self.client._server_info
 
     def spent(self) -> tuple[int, int]:
-        """Requests, and bytes of answers, in the last minute."""
-        recent = [one for one in tuple(self._spent) if time.monotonic() - one[0] < 60]
-        return sum(one[1] for one in recent), sum(one[2] for one in recent)
+        """Return (requests sent, reply bytes received) in the last minute."""
+        recent = [entry for entry in tuple(self._spent) if time.monotonic() - entry[0] < 60]
+        return sum(entry[1] for entry in recent), sum(entry[2] for entry in recent)
 
     async def roll_call(self, report: str) -> list[Json]:
         """Return the identity of each server that answers requests for `report`, without the report."""
@@ -153,6 +170,7 @@ class Observer:
             servers = await self.roll_call(report)
 
         async def send(subject: str, body: Mapping[str, Any], expect: Collection[str]) -> list[Json]:
+            """Send one request for the pager, and return the replies that come from servers."""
             # A roll call may have missed a slow member of a cluster.
             gap = 0 if expect and (varz or "server_name" in body) else GAP
             replies = await self.gather(subject, body, expect=expect, gap=gap, timeout=timeout)
@@ -163,7 +181,7 @@ class Observer:
     async def ask(
         self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = PATIENCE
     ) -> Json | None:
-        """The first answer, if there is one."""
+        """Send a request, and return the first reply's JSON; None if there is none or it is not permitted."""
         return next(iter(await self.gather(subject, body, gap=0, timeout=timeout)), None)
 
     async def gather(
@@ -175,47 +193,50 @@ class Observer:
         gap: float = GAP,
         timeout: float = PATIENCE,
     ) -> list[Json]:
-        """Scatter-gather: the answers of the servers in `expect` (names or ids), and others until a `gap`.
+        """Send a request, and return the JSON of all replies (scatter-gather).
 
-        None at all where asking is not allowed, nobody listens, or the connection is lost.
+        Waits up to `timeout` seconds for the servers in `expect` (names or ids), and for others until `gap`
+        seconds of silence. Returns [] if the request is not permitted, has no responders, or the connection
+        is lost.
         """
         if not (self.may(subject) and self.client.is_connected):
             return []
         reply = f"{self._inbox}.{next(self._numbers)}"
-        came = self._open[reply] = asyncio.Queue()
-        answers: list[Json] = []
+        queue = self._open[reply] = asyncio.Queue()
+        replies: list[Json] = []
         awaited, end = set(expect), time.monotonic() + timeout
         zipped = {"Accept-Encoding": "gzip"} if subject.startswith("$SYS.") else None
         self._spent.append((time.monotonic(), 1, 0))
         try:
             await self.client.publish(subject, json.dumps(body).encode() if body else b"", reply, zipped)
             while True:
-                left = end - time.monotonic()
-                async with asyncio.timeout(left if awaited or not answers else min(gap, left)):
-                    said = await came.get()
-                if said is None:
-                    return answers
-                answers.append(said)
-                if name := server_of(said):
-                    awaited -= {name, said["server"].get("id")}
+                remaining = end - time.monotonic()
+                async with asyncio.timeout(remaining if awaited or not replies else min(gap, remaining)):
+                    data = await queue.get()
+                if data is None:
+                    return replies
+                replies.append(data)
+                if name := server_of(data):
+                    awaited -= {name, data["server"].get("id")}
         except (TimeoutError, nats.errors.Error):
-            return answers
+            return replies
         finally:
             del self._open[reply]
 
     async def _came(self, msg: Msg) -> None:
+        """Count and decode a reply, record its server, and queue it for `gather` (None for a 503)."""
         self._spent.append((time.monotonic(), 0, len(msg.data)))
-        said = decode_reply(msg.data)
-        if said is not None and server_of(said):
-            self._labels.apply(said)
-            self.servers[server_of(said)] = said["server"]
-        if msg.subject in self._open and (said is not None or (msg.headers or {}).get("Status") == "503"):
-            self._open[msg.subject].put_nowait(said)
+        reply = decode_reply(msg.data)
+        if reply is not None and server_of(reply):
+            self._labels.apply(reply)
+            self.servers[server_of(reply)] = reply["server"]
+        if msg.subject in self._open and (reply is not None or (msg.headers or {}).get("Status") == "503"):
+            self._open[msg.subject].put_nowait(reply)
 
 
-def server_of(answer: Json) -> str:
-    """The name of the server whose answer this is; "" for that of a service, or of the JetStream API."""
-    server = answer.get("server")
+def server_of(reply: Json) -> str:
+    """Return the name of the server that sent a reply; "" for a service's or the JetStream API's reply."""
+    server = reply.get("server")
     return str(server.get("name", "")) if isinstance(server, dict) else ""
 
 

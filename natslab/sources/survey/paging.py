@@ -26,7 +26,7 @@ Json: TypeAlias = dict[str, Any]
 #: Publishes a request and returns the compressed replies: subject, body, names of the servers to wait for.
 Send: TypeAlias = Callable[[str, Mapping[str, Any], Collection[str]], Awaitable[list[Json]]]
 
-#: Every server answers this malformed filter with a short error that carries its identity. Unlike VARZ it
+#: Every server replies to this malformed filter with a short error that carries its identity. Unlike VARZ, it
 #: needs no permission beyond that for the report itself.
 ROLL_CALL: Json = {"server_name": 0}
 #: Reports of a fixed, small size.
@@ -47,7 +47,7 @@ _JSZ_DETAILS = ("accounts", "streams", "consumer", "config", "account")
 
 
 class _NoReply(Exception):
-    """A server did not answer, or answered with the error in `reply`."""
+    """A server did not reply (`reply` is None), or replied with the error in `reply`."""
 
     def __init__(self, reply: Json | None) -> None:
         self.reply = reply
@@ -106,13 +106,14 @@ class Pager:
         return any(report in text and server_name in names for text, names in self._omitted.items())
 
     def _is_near(self, server: Json) -> bool:
-        """Whether replies of that server reach the client over routes and gateways only."""
+        """Return whether a server's replies reach the client over routes and gateways only."""
         cluster = server.get("cluster")
         if server["id"] == self._info.get("server_id") or (cluster and cluster == self._info.get("cluster")):
             return True
         return cluster in self._supercluster()
 
     def _supercluster(self) -> set[str]:
+        """Return the names of the client's cluster and of all clusters connected to it by gateways."""
         names = {self._info["cluster"]} if self._info.get("cluster") else set()
         gateways = [report.get("gateway") or {} for report in self._varz.values()]
         groups = [
@@ -146,6 +147,7 @@ class Pager:
         slots = asyncio.Semaphore(_CONCURRENT_SERVERS)
 
         async def from_server(server: Json) -> list[Json]:
+            """Return one server's reply, which may be an error, in a list; [] if it does not reply."""
             async with slots:
                 try:
                     return [await self._from_server(server, report, options)]
@@ -159,10 +161,11 @@ class Pager:
         return [reply for group in replies for reply in group]
 
     def _ping(self, report: str) -> str:
+        """Return the subject on which all servers receive requests for `report`."""
         return f"$SYS.REQ.{self._scope}.PING.{report}"
 
     def _selects_no_leaf(self, filters: Json, but: str = "") -> bool:
-        """Whether no server behind a leafnode link answers that filter, except the one with the id `but`."""
+        """Return whether the filters match no server behind a leafnode link, ignoring the id `but`."""
         return not any(
             # Before 2.12 a server ignores exact_match and looks for a substring.
             _matches(server, filters, exact=release(server.get("ver", "")) >= (2, 12))
@@ -171,6 +174,7 @@ class Pager:
         )
 
     async def _from_cluster(self, name: str, members: list[Json], report: str, options: Json) -> list[Json]:
+        """Request an unpaged report from all servers of one cluster, and return their replies."""
         body = options | {"cluster": name, "exact_match": True}
         replies = await self._send(self._ping(report), body, [server["name"] for server in members])
         replies = [reply for reply in replies if reply["server"].get("cluster") == name]
@@ -179,6 +183,7 @@ class Pager:
         return replies
 
     async def _from_server(self, server: Json, report: str, options: Json) -> Json:
+        """Return one server's report, paged if the server is behind a leafnode link. Raises _NoReply."""
         if server["id"] not in self._behind_leafnode:
             reply = await self._ask(server, report, options)
             return await self._add_accounts(reply, options) if report == "JSZ" else reply
@@ -191,7 +196,7 @@ class Pager:
         return await self._unpaged(server, report, options)
 
     async def _ask(self, server: Json, report: str, options: Json) -> Json:
-        """Send one request to one server. Raises _NoReply unless it answers with data."""
+        """Send one request to one server, and return its reply. Raises _NoReply unless it contains data."""
         direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
         filters = {key: value for key in (*_FILTERS, "domain") if (value := _field(server, key))}
         selective = self._selects_no_leaf(filters, but=server["id"])
@@ -211,14 +216,18 @@ class Pager:
         return reply
 
     def _omit(self, server: Json, description: str) -> None:
+        """Record that `description` was not read from `server`, for `omitted`."""
         self._omitted.setdefault(description, set()).add(server["name"])
 
     def _capacity(self, item_size: int) -> int:
-        """How many items of that size fit into one reply."""
+        """Return how many items of `item_size` bytes fit into one reply; at least 1."""
         return max(1, (self.max_payload - _ENVELOPE) // item_size)
 
     async def _pages(self, server: Json, report: str, options: Json, field: str, page_size: int) -> Json:
-        """Request `field` of a report in pages, from the offset and up to the limit in `options`."""
+        """Request `field` of a report in pages, and return the last reply with all items merged into it.
+
+        It starts at the offset and stops at the limit in `options`.
+        """
         start, wanted = options.get("offset", 0), options.get("limit") or _SERVER_PAGE
         items: list[Json] = []
         while True:
@@ -233,7 +242,10 @@ class Pager:
                 return reply
 
     async def _connections(self, server: Json, options: Json) -> Json:
-        """List the connections first: their subscription counts tell how to page the subscriptions."""
+        """Return a server's CONNZ, requested in pages; subscriptions that cannot fit are omitted.
+
+        Connections are listed first, because their subscription counts determine how to page the rest.
+        """
         plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
         reply = await self._pages(server, "CONNZ", plain, "connections", self._capacity(CONNECTION))
         # A connection that closes between two pages moves the others.
@@ -272,6 +284,7 @@ class Pager:
         return selections, len(oversized)
 
     async def _subscriptions(self, server: Json, options: Json) -> Json:
+        """Return a server's SUBSZ, with any subscription list requested in pages and deduplicated."""
         if not options.get("subscriptions"):
             return await self._ask(server, "SUBSZ", options)
         page_size = self._capacity(SUBSCRIPTION)
@@ -285,14 +298,14 @@ class Pager:
         return reply
 
     async def _add_accounts(self, reply: Json, options: Json) -> Json:
-        """Complete a JSZ reply with the accounts beyond its first page."""
+        """Request the accounts beyond a JSZ reply's first page, add them to `reply`, and return it."""
         data = reply.get("data") or {}
         accounts = data.get("account_details") or []
         if len(accounts) == _SERVER_PAGE < data.get("total", 0) and "limit" not in options:
             rest = options | {"offset": _SERVER_PAGE, "limit": data["total"]}
             try:
-                more = await self._pages(reply["server"], "JSZ", rest, "account_details", _SERVER_PAGE)
-                accounts += more["data"]["account_details"]
+                page = await self._pages(reply["server"], "JSZ", rest, "account_details", _SERVER_PAGE)
+                accounts += page["data"]["account_details"]
             except _NoReply:
                 self._omit(
                     reply["server"], f"the streams and consumers of accounts after the first {_SERVER_PAGE}"
@@ -300,7 +313,10 @@ class Pager:
         return reply
 
     async def _jetstream(self, server: Json, options: Json) -> Json:
-        """JSZ pages accounts, but not the streams of one account: ask for as much detail as fits."""
+        """Return a server's JSZ with as much detail as fits in `max_payload`, and record what is omitted.
+
+        JSZ pages accounts, but not the streams of one account.
+        """
         summary = await self._ask(server, "JSZ", {k: v for k, v in options.items() if k not in _JSZ_DETAILS})
         totals = summary["data"]
         if totals.get("disabled") or not any(map(options.get, _JSZ_DETAILS)):
@@ -312,6 +328,7 @@ class Pager:
         consumers = totals.get("consumers", 0) if options.get("consumer") else 0
 
         async def accounts(changes: Json) -> Json:
+            """Return the JSZ reply with account details, with `changes` applied to the request's options."""
             body = {"limit": totals.get("total") or 1 << 20} | options | changes
             if options.get("account"):
                 return await self._ask(server, "JSZ", body)
@@ -336,7 +353,10 @@ class Pager:
         return reply
 
     async def _unpaged(self, server: Json, report: str, options: Json) -> Json:
-        """Request a report that has no pages, if it fits; failing that, without its subscriptions."""
+        """Return a report that cannot be paged: whole if it fits, else without its subscriptions.
+
+        If even that may not fit, record the omission and raise _NoReply.
+        """
         if report in ("ROUTEZ", "GATEWAYZ", "LEAFZ"):
             varz = self._varz.get(server["id"], {})
             if varz.get("leafnodes", 0) + varz.get("routes", 0) <= self._capacity(SUBSCRIPTION):
@@ -374,12 +394,12 @@ class Pager:
 
 
 def _field(server: Json, key: str) -> str:
-    """The value that the filter `key` is compared with. An observer may have put a label into "name"."""
+    """Return the server's value for the filter `key`, or ""; its real name is preferred to a label."""
     return str(server.get(key) or (server["name"] if key == "server_name" else ""))
 
 
 def _matches(server: Json, filters: Mapping[str, Any], exact: bool = False) -> bool:
-    """Whether a server answers a request with these filters, as nats-server decides it."""
+    """Return whether a server would reply to a request with these filters, as nats-server decides it."""
     for key in _FILTERS:
         wanted, actual = filters.get(key), _field(server, key)
         if wanted and (wanted != actual if exact else wanted not in actual):
@@ -389,10 +409,10 @@ def _matches(server: Json, filters: Mapping[str, Any], exact: bool = False) -> b
 
 
 def _count_subscriptions(data: Any) -> int:
-    """Add up the subscription counts anywhere in a report."""
+    """Return the sum of the subscription counts anywhere in a report."""
     if isinstance(data, list):
         return sum(map(_count_subscriptions, data))
     if not isinstance(data, dict):
         return 0
-    own = (data.get(key) for key in ("subscriptions", "num_subs"))
-    return sum(n for n in own if isinstance(n, int)) + sum(map(_count_subscriptions, data.values()))
+    counts = (data.get(key) for key in ("subscriptions", "num_subs"))
+    return sum(n for n in counts if isinstance(n, int)) + sum(map(_count_subscriptions, data.values()))

@@ -1,7 +1,7 @@
-"""A bounded sample of an account's traffic: which subjects are published, and which of them nobody hears.
+"""A bounded sample of an account's traffic: which subjects are published, and which have no subscriber.
 
-No report tells that. Payloads are dropped unread. While it listens, a request that nobody else hears ends in
-a timeout instead of *no responders*: so it is taken only when a person asks.
+No report shows that. Payloads are dropped unread. During a sample, a request without another subscriber ends
+in a timeout instead of *no responders*, so a sample is taken only when the user asks for one.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from natslab.sources.survey import connections, interference
 from natslab.sources.survey.observer import Observer
 from natslab.tape.subject import matches, overlaps
 
-COUNT, SECONDS = 600, 10.0  # unless a person says otherwise
+COUNT, SECONDS = 600, 10.0
 MOST, LONGEST = 100_000, 60.0
 PREFIXES = 20
 
@@ -28,105 +28,123 @@ PREFIXES = 20
 async def take(
     account: Observer,
     system: Observer | None,
-    known: Round,
+    poll: Round,
     patterns: Sequence[str],
     count: int,
     seconds: float,
 ) -> Sample:
-    """Listen to `patterns`, or to the prefixes in use, until either limit. Raises NatslabError."""
+    """Subscribe to `patterns`, or the prefixes in use, for `count` messages or `seconds`; return the sample.
+
+    Raises NatslabError if the limits or patterns are invalid, or sampling could disturb a push consumer.
+    """
     if not (0 < count <= MOST and 0 < seconds <= LONGEST):
         raise CommandError(f"A sample has at most {MOST:,} messages and {LONGEST:g} s.", "Ask for less.")
-    heard = await _interest(account, system, known)
-    heard |= {
+    interest = await _interest(account, system, poll)
+    interest |= {
         subject
-        for key, stream in known.streams.items()
+        for key, stream in poll.streams.items()
         if key.account == account.account
         for subject in stream.config.get("subjects") or []
     }
-    chosen = _checked(account, patterns) if patterns else _prefixes(account, heard, known)
-    if why := interference.with_push_consumers(known, account.account, chosen):
+    chosen = _checked(account, patterns) if patterns else _prefixes(account, interest, poll)
+    if why := interference.with_push_consumers(poll, account.account, chosen):
         raise CommandError(f"A sample cannot be taken here: {why}.", "Name subjects that leave that one out.")
     counts, requests = await _listen(account, chosen, count, seconds)
-    heard |= await _interest(account, system, known)
-    wild = [one for one in heard if "*" in one or ">" in one]
-    unheard = [
+    interest |= await _interest(account, system, poll)
+    wild = [pattern for pattern in interest if "*" in pattern or ">" in pattern]
+    unsubscribed = [
         subject
         for subject in sorted(counts)
-        if subject not in heard and not is_inbox(subject) and not any(matches(one, subject) for one in wild)
+        if subject not in interest
+        and not is_inbox(subject)
+        and not any(matches(pattern, subject) for pattern in wild)
     ]
-    lost = set(unheard)
-    askers = {inbox: subject for inbox, subject in sorted(requests) if subject in lost}
+    lost = set(unsubscribed)
+    failed = {inbox: subject for inbox, subject in sorted(requests) if subject in lost}
     return Sample(
-        known.at, account.account, chosen, dict(counts), unheard, askers, {inbox for inbox, _ in requests}
+        poll.at, account.account, chosen, dict(counts), unsubscribed, failed, {inbox for inbox, _ in requests}
     )
 
 
 def _checked(account: Observer, patterns: Sequence[str]) -> list[str]:
+    """Return the patterns as a list. Raises NatslabError if one is too broad, overlaps or is denied."""
     for i, pattern in enumerate(patterns):
         if pattern[:1] in "*>_$":
             raise CommandError(
                 f"Listening to {pattern} would take in other clients' answers, or the server's own subjects.",
                 "Begin with a word of your own: %natslab sample 'orders.>'",
             )
-        if any(overlaps(pattern, other) for other in patterns[:i]):
+        if any(overlaps(pattern, earlier) for earlier in patterns[:i]):
             raise CommandError(f"{pattern} overlaps another of these subjects.", "Name each part once.")
         if not account.may(pattern, "subscribe"):
             raise ClientError(f"This login may not subscribe to {pattern}.", "Attach with one that may.")
     return list(patterns)
 
 
-def _prefixes(account: Observer, heard: set[str], known: Round) -> list[str]:
-    """The commonest first tokens, but none under which answers travel or push consumers deliver."""
-    firsts = Counter(subject.partition(".")[0] for subject in sorted(heard) if subject[0] not in "*>$")
-    inboxes = {subject.partition(".")[0] for subject in heard if is_inbox(subject)}
-    found = [f"{first}.>" for first, _ in firsts.most_common() if first not in inboxes]
-    found = [prefix for prefix in found if not interference.push_consumers(known, account.account, [prefix])]
-    if not found:
+def _prefixes(account: Observer, interest: set[str], poll: Round) -> list[str]:
+    """Return "<token>.>" for the commonest first tokens in `interest`, avoiding inboxes and push consumers.
+
+    Raises CommandError if there are none, and ClientError if none may be subscribed to.
+    """
+    firsts = Counter(subject.partition(".")[0] for subject in sorted(interest) if subject[0] not in "*>$")
+    inboxes = {subject.partition(".")[0] for subject in interest if is_inbox(subject)}
+    prefixes = [f"{first}.>" for first, _ in firsts.most_common() if first not in inboxes]
+    prefixes = [
+        prefix for prefix in prefixes if not interference.push_consumers(poll, account.account, [prefix])
+    ]
+    if not prefixes:
         raise CommandError(
             "No subscription or stream tells where to listen.", "Say it: %natslab sample 'orders.>'"
         )
-    allowed = [one for one in found if account.may(one, "subscribe")]
-    return _checked(account, sorted(allowed[:PREFIXES]) or found)
+    allowed = [prefix for prefix in prefixes if account.may(prefix, "subscribe")]
+    return _checked(account, sorted(allowed[:PREFIXES]) or prefixes)
 
 
-async def _interest(account: Observer, system: Observer | None, known: Round) -> set[str]:
-    """What clients and leafnodes of the account subscribe to. Raises ClientError unless all is known."""
-    asked = system or account
+async def _interest(account: Observer, system: Observer | None, poll: Round) -> set[str]:
+    """Request and return the subjects that the account's clients and leafnodes subscribe to.
+
+    Raises ClientError unless the list is complete.
+    """
+    observer = system or account
     body = {"acc": account.account, "subscriptions_detail": True, "limit": MOST}
-    pager = await asked.pager("CONNZ", known.varz if system else None)
-    answers = await connections.connz(asked, pager, Round(), body)
+    pager = await observer.pager("CONNZ", poll.varz if system else None)
+    replies = await connections.connz(observer, pager, Round(), body)
     if pager.omitted:
         raise ClientError(f"A sample could accuse wrongly. {pager.omitted[0]}")
-    if len(answers) < (1 if system else connections.servers_named(account)):
+    if len(replies) < (1 if system else connections.servers_named(account)):
         raise ClientError(
             "Not every server tells this login who subscribes, so a sample could accuse wrongly.",
             "Attach with a login of the system account too: --system CONTEXT",
         )
-    return {sub["subject"] for entry in connections.entries(asked, answers) for sub in entry.subscriptions}
+    return {sub["subject"] for entry in connections.entries(observer, replies) for sub in entry.subscriptions}
 
 
 async def _listen(
     account: Observer, patterns: list[str], count: int, seconds: float
 ) -> tuple[Counter[str], set[tuple[str, str]]]:
-    """Messages by subject; and inbox and subject of the requests among them."""
+    """Subscribe to `patterns` until `count` messages or `seconds`, with an equal share for each.
+
+    Returns (message counts by subject, {(inbox pattern, subject)} of the requests among them).
+    """
     requests = set()
     counts: Counter[str] = Counter()
     share = max(1, count // len(patterns))  # so that a busy prefix does not hide the others
-    left, full = share * len(patterns), asyncio.Event()
+    remaining, full = share * len(patterns), asyncio.Event()
 
-    async def came(msg: Msg) -> None:
-        nonlocal left
+    async def on_message(msg: Msg) -> None:
+        """Count a message, note its inbox if it is a request, and signal when the sample is full."""
+        nonlocal remaining
         counts[msg.subject] += 1
         if msg.reply:
             requests.add((f"{msg.reply.rpartition('.')[0]}.*", msg.subject))
-        left -= 1
-        if not left:
+        remaining -= 1
+        if not remaining:
             full.set()
 
     subs = []
     try:
         for pattern in patterns:
-            subs.append(await account.client.subscribe(pattern, cb=came))
+            subs.append(await account.client.subscribe(pattern, cb=on_message))
             await subs[-1].unsubscribe(limit=share)  # the server itself ends it
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(full.wait(), seconds)

@@ -1,4 +1,4 @@
-"""The servers of an attached NATS and their links as events, from each round of reports."""
+"""Turn polls of an attached system into events about its servers and the links between them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _Kind = Literal["route", "gateway", "leafnode"]
 
 
 class Servers:
-    """Puts Server, Link and the Snap "varz" on the tape when they change."""
+    """Appends Server and Link events, and the Snap "varz", when they change between polls."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
@@ -26,24 +26,29 @@ class Servers:
         self._varz: dict[str, Json] = {}
         self._links: dict[tuple[str, str], _Kind] = {}
 
-    def heard(self, now: Round) -> None:
-        """Tell what has changed. When nobody answers it may be our connection: that says nothing of them."""
-        if not now.servers:
+    def heard(self, poll: Round) -> None:
+        """Append events for the servers, links and VARZ counters that changed since the last poll.
+
+        Does nothing if no server replied, since our own connection may be at fault.
+        """
+        if not poll.servers:
             return
-        away, links = absent(now), _links(now)
-        # A leafnode with a system account of its own answers nothing, but its link names it.
-        beyond = {name for pair in links for name in pair} - {*now.servers, *away}
-        for name in sorted({*now.servers, *away, *beyond, *self._told}, key=natural):
-            if name in now.servers:
-                self._tell(name, "up", now.servers[name])
+        away, links = absent(poll), _links(poll)
+        # A leafnode with its own system account does not reply, but its link names it.
+        link_only = {name for pair in links for name in pair} - {*poll.servers, *away}
+        for name in sorted({*poll.servers, *away, *link_only, *self._told}, key=natural):
+            if name in poll.servers:
+                self._tell(name, "up", poll.servers[name])
             elif name in away:
                 self._tell(name, "down", {"cluster": away[name].cluster})
-            elif name in beyond:
+            elif name in link_only:
                 self._tell(name, "up", {})
-            elif name not in now.silent:
+            elif name not in poll.silent:
                 self._tell(name, "removed", {})
                 del self._told[name]
-        varz = {name: {key: said.get(key, 0) for key in _VARZ} for name, said in sorted(now.varz.items())}
+        varz = {
+            name: {key: report.get(key, 0) for key in _VARZ} for name, report in sorted(poll.varz.items())
+        }
         t = self._tape.now()
         for name, data in varz.items():
             if data != self._varz.get(name):
@@ -56,6 +61,7 @@ class Servers:
         self._varz, self._links = varz, links
 
     def _tell(self, name: str, state: _State, said: Json) -> None:
+        """Append a Server event, unless its state and version equal the last ones emitted."""
         version = said.get("ver", "")
         if self._told.get(name) != (state, version):
             self._told[name] = state, version
@@ -76,10 +82,10 @@ class Servers:
             )
 
 
-def _links(now: Round) -> dict[tuple[str, str], _Kind]:
-    """All connected pairs of servers. Of a leafnode link the leaf comes first."""
-    links: dict[tuple[str, str], _Kind] = dict.fromkeys(_routes(now), "route")
-    for link in now.links:
+def _links(poll: Round) -> dict[tuple[str, str], _Kind]:
+    """Return {(server, server): link kind} for all connected pairs; in a leafnode link the leaf is first."""
+    links: dict[tuple[str, str], _Kind] = dict.fromkeys(_routes(poll), "route")
+    for link in poll.links:
         if link.peer in ("", link.server):
             continue
         if link.kind == "leafnode":
@@ -88,33 +94,36 @@ def _links(now: Round) -> dict[tuple[str, str], _Kind]:
             a, b = sorted((link.server, link.peer), key=natural)
             links[a, b] = link.kind
     # Without LEAFZ, a hub's CONNZ still names its leafnodes; a leaf's own has no name for the hub.
-    for entry in now.leafnodes.values():
-        if entry.client_name and (entry.server, "leafnode") not in now.link_reports:
+    for entry in poll.leafnodes.values():
+        if entry.client_name and (entry.server, "leafnode") not in poll.link_reports:
             links.setdefault((entry.client_name, entry.server), "leafnode")
-    return links | dict.fromkeys(_inferred_gateways(now), "gateway")
+    return links | dict.fromkeys(_inferred_gateways(poll), "gateway")
 
 
-def _inferred_gateways(now: Round) -> set[tuple[str, str]]:
-    """Without GATEWAYZ: one pair for each configured gateway over which a cluster has answered."""
-    first = {now.servers[name].get("cluster"): name for name in sorted(now.varz, key=natural, reverse=True)}
+def _inferred_gateways(poll: Round) -> set[tuple[str, str]]:
+    """Return one server pair for each configured gateway to a responding cluster, if GATEWAYZ is missing."""
+    first = {poll.servers[name].get("cluster"): name for name in sorted(poll.varz, key=natural, reverse=True)}
     pairs = set()
     for name in first.values():
-        remotes = (now.varz[name].get("gateway") or {}).get("gateways") or []
-        for remote in () if (name, "gateway") in now.link_reports else remotes:
+        remotes = (poll.varz[name].get("gateway") or {}).get("gateways") or []
+        for remote in () if (name, "gateway") in poll.link_reports else remotes:
             if first.get(remote["name"], name) != name:
                 a, b = sorted((name, first[remote["name"]]), key=natural)
                 pairs.add((a, b))
     return pairs
 
 
-def _routes(now: Round) -> set[tuple[str, str]]:
-    """VARZ only counts a server's peers: one that has as many as there are has a route to each."""
+def _routes(poll: Round) -> set[tuple[str, str]]:
+    """Return the pairs of servers in a cluster where at least one has routes to all its responding peers.
+
+    VARZ only counts a server's peers, and does not name them.
+    """
     clusters: dict[str, list[str]] = {}
-    for name in sorted(now.varz.keys() & now.servers.keys(), key=natural):
-        clusters.setdefault(now.servers[name].get("cluster", ""), []).append(name)
+    for name in sorted(poll.varz.keys() & poll.servers.keys(), key=natural):
+        clusters.setdefault(poll.servers[name].get("cluster", ""), []).append(name)
     return {
         pair
         for cluster, names in clusters.items()
         for pair in itertools.combinations(names, 2)
-        if cluster and any(now.varz[name].get("remotes", 0) >= len(names) - 1 for name in pair)
+        if cluster and any(poll.varz[name].get("remotes", 0) >= len(names) - 1 for name in pair)
     }

@@ -1,4 +1,4 @@
-"""The services of an attached NATS as a Snap: their answers to $SRV.STATS, without data of their own."""
+"""Turn the $SRV.STATS replies of an attached system's services into a Snap, without their custom data."""
 
 from __future__ import annotations
 
@@ -6,33 +6,36 @@ from natslab.sources.diagnosis.reports import Json, Round
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-FEW = 50  # endpoints that are told in each round; of more, one a second
+FEW = 50  # each endpoint beyond this delays the next Snap of changed counts by a second
 
 _ENDPOINT = ("subject", "queue_group", "num_requests", "num_errors", "processing_time", "last_error")
 
 
 class Services:
-    """Puts the Snap "services" on the tape when an instance came or went, or counts have changed."""
+    """Appends the Snap "services" when a service instance appears or disappears, or its counts change."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
         self._told: dict[str, Json] = {}
         self._due = 0.0
 
-    def heard(self, now: Round) -> None:
-        """Tell what has changed."""
-        if not now.services and not now.complete:
+    def heard(self, poll: Round) -> None:
+        """Append a Snap "services" if the instances changed, or their counts did and the next Snap is due."""
+        if not poll.services and not poll.complete:
             return  # it may be our connection
-        found = {id: _statistics(entry.info) for id, entry in sorted(now.services.items())}
+        instances = {id: _statistics(entry.info) for id, entry in sorted(poll.services.items())}
         t = self._tape.now()
-        if found.keys() != self._told.keys() or (found != self._told and t >= self._due):
-            endpoints = sum(len(one["endpoints"]) for one in found.values())
-            self._told, self._due = found, t + endpoints - FEW
+        if instances.keys() != self._told.keys() or (instances != self._told and t >= self._due):
+            endpoints = sum(len(instance["endpoints"]) for instance in instances.values())
+            self._told, self._due = instances, t + endpoints - FEW
             self._tape.append(
-                Snap(t=t, source="survey", what="services", data={"instances": [*found.values()]})
+                Snap(t=t, source="survey", what="services", data={"instances": [*instances.values()]})
             )
 
 
-def _statistics(said: Json) -> Json:
-    endpoints = [{key: one[key] for key in _ENDPOINT if one.get(key)} for one in said.get("endpoints") or []]
-    return {key: said.get(key, "") for key in ("name", "id", "version")} | {"endpoints": endpoints}
+def _statistics(reply: Json) -> Json:
+    """Return the name, id, version and non-empty endpoint counters in a $SRV.STATS reply."""
+    endpoints = [
+        {key: stats[key] for key in _ENDPOINT if stats.get(key)} for stats in reply.get("endpoints") or []
+    ]
+    return {key: reply.get(key, "") for key in ("name", "id", "version")} | {"endpoints": endpoints}

@@ -1,4 +1,4 @@
-"""The survey: rounds of reports, the verdict on each, and the Snap "overview" that tells it."""
+"""The survey: polls monitoring reports, diagnoses each poll, and appends the Snap "overview"."""
 
 from __future__ import annotations
 
@@ -28,20 +28,21 @@ from natslab.tape.event import Snap
 from natslab.tape.overview import Cost, Node, Overview
 from natslab.tape.tape import Tape
 
-EVERY = 30.0  # seconds between two rounds
-LAB = 2.0  # the same in a lab
-SECOND = 10.0  # until the second one: the first differences
-FIRST = 0.7  # seconds after which what is there of the first round is told
+EVERY = 30.0  # seconds
+LAB = 2.0  # seconds
+SECOND = 10.0  # seconds until the second poll, which yields the first deltas
+FIRST = 0.7  # seconds after which a partial overview of the first poll is emitted
 
 
 class Survey:
-    """Asks a NATS for its reports every so many seconds. Lives on natslab's loop.
+    """Polls a NATS system's monitoring reports periodically and diagnoses them. Runs on natslab's loop.
 
     Parameters
     ----------
-    system, account: the logins, at least one of them.
-    home: the account in which lines run, where it has no observer.
-    domain, prefix: the JetStream domain that lines mean, and the subject of its API.
+    system, account: observers in the system account and in another account; at least one is required.
+    every: seconds between polls.
+    home: the account that commands run in, if it has no observer.
+    domain, prefix: the JetStream domain that commands use, and the subject prefix of its API.
     """
 
     def __init__(
@@ -56,11 +57,11 @@ class Survey:
         prefix: str = "$JS.API",
     ) -> None:
         self.system, self.account = system, account
-        self.observers = [one for one in (system, account) if one is not None]
+        self.observers = [observer for observer in (system, account) if observer is not None]
         self.every = every
         self.round = Round()
         self.overview = Overview()
-        #: Told each whole round, for what else belongs on the tape.
+        #: Notified with each finished poll, so that other events can be derived from it.
         self.polled: Listeners[[Round]] = Listeners()
         self._tape = tape
         self._home = account.account if account else home
@@ -74,7 +75,7 @@ class Survey:
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
-        """Begin; returns when there is an overview, of a first round that may still be under way."""
+        """Start polling, and return once there is an overview, which is partial if the first poll is slow."""
         self._task = asyncio.create_task(self._follow())
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._told.wait(), FIRST)
@@ -83,60 +84,73 @@ class Survey:
             self._tell(dataclasses.replace(self._coming, complete=False, gaps=gaps))
 
     async def stop(self) -> None:
-        """End."""
+        """Stop polling."""
         while self._task is not None and not self._task.done():
             self._task.cancel()  # more than once: nats-py may swallow it
             await asyncio.wait({self._task}, timeout=0.1)
 
     async def _follow(self) -> None:
+        """Poll at each interval until cancelled; an exception becomes an incomplete overview."""
         pause = min(SECOND, self.every)
         while True:
             try:
                 await self.poll(whole=not self.round.seen, older=min(SECOND, self.every) / 2)
-            except Exception as e:  # an old verdict must not stand as that of now
+            except Exception as e:  # old findings must not pass for current ones
                 self._tell(Round(complete=False, gaps=[f"A report was not understood: {e!r}."]))
             await self._rest(pause)
             pause = self.every
 
     async def _rest(self, seconds: float) -> None:
-        """Wait so long, or until a connection is lost or back."""
-        end, connected = time.monotonic() + seconds, [one.client.is_connected for one in self.observers]
-        while (left := end - time.monotonic()) > 0:
-            await asyncio.sleep(min(left, 2.0))
-            if connected != [one.client.is_connected for one in self.observers]:
+        """Sleep for `seconds`, or until a connection is lost or restored, which makes the next poll due."""
+        end, connected = (
+            time.monotonic() + seconds,
+            [observer.client.is_connected for observer in self.observers],
+        )
+        while (remaining := end - time.monotonic()) > 0:
+            await asyncio.sleep(min(remaining, 2.0))
+            if connected != [observer.client.is_connected for observer in self.observers]:
                 self._polled = float("-inf")
                 return
 
     async def poll(self, *, whole: bool = True, older: float = 0.0) -> Overview:
-        """One round now, if the last is `older` than so many seconds; not `whole`, as cheap as can be."""
+        """Poll now, unless the last poll is younger than `max_age` seconds, and return the overview.
+
+        A poll updates `latest`, appends the overview if it changed, and notifies `polled`. Unless `full`, it
+        reuses data that rarely changes.
+        """
         async with self._one:
             if time.monotonic() - self._polled >= older:
-                now = self._coming = Round(account=self._home, domain=self._domain)
-                await self._collector.collect(now, self.round, whole)
+                result = self._coming = Round(account=self._home, domain=self._domain)
+                await self._collector.collect(result, self.round, whole)
                 self._polled = time.monotonic()
-                if now.seen:  # else the history stays for when the connection is back
-                    self.round = now
-                self._tell(now)  # first: a view steps to the end of a round, and shows its findings
-                self.polled.notify(now)
+                if result.seen:  # otherwise keep the history until the connection is back
+                    self.round = result
+                self._tell(result)  # first: a view steps to the end of a poll, and shows its findings
+                self.polled.notify(result)
             return self.overview
 
     async def fresh_round(self) -> Round:
-        """Poll now, and return that round even if no server answered."""
+        """Poll now, and return that poll's reports, even if no server responded."""
         await self.poll()
         return self._coming
 
-    async def with_all_consumers(self, known: Round) -> Round:
-        """Return `known` with the account's consumers in the other JetStream domains that it reaches."""
+    async def with_all_consumers(self, poll: Round) -> Round:
+        """Return `poll` with the account's consumers in the other JetStream domains that it can reach."""
         if self.account is None:
-            return known
-        reachable = domains.reachable(known, self.account.account)
-        return await domains.with_all_consumers(self.account, known, reachable)
+            return poll
+        reachable = domains.reachable(poll, self.account.account)
+        return await domains.with_all_consumers(self.account, poll, reachable)
 
     async def sample(self, account: Observer, patterns: Sequence[str], count: int, seconds: float) -> Sample:
-        """Take a sample as that login; what it finds is in the overview for ten minutes."""
-        known = await self.poll()
-        if not known.complete or any(gap.startswith("No streams: this login") for gap in known.gaps):
-            raise ClientError(f"It is not known who listens. {' '.join(known.gaps)}", "See: %natslab doctor")
+        """Take and return a traffic sample as `account`; its findings stay in the overview for ten minutes.
+
+        Polls before and after. Raises NatslabError if the subscribers are not fully known or sampling fails.
+        """
+        overview = await self.poll()
+        if not overview.complete or any(gap.startswith("No streams: this login") for gap in overview.gaps):
+            raise ClientError(
+                f"It is not known who listens. {' '.join(overview.gaps)}", "See: %natslab doctor"
+            )
         reports = await self.with_all_consumers(self.round)
         taken = await sample.take(account, self.system, reports, patterns, count, seconds)
         async with self._one:
@@ -146,13 +160,14 @@ class Survey:
 
     @property
     def cost(self) -> Cost:
-        """What it took of the servers in the last minute."""
-        spent = [one.spent() for one in self.observers]
-        return Cost(len(spent), sum(one[0] for one in spent), sum(one[1] for one in spent))
+        """The survey's load on the servers: its connections, and requests and bytes in the last minute."""
+        spent = [observer.spent() for observer in self.observers]
+        return Cost(len(spent), sum(usage[0] for usage in spent), sum(usage[1] for usage in spent))
 
     def _tell(self, now: Round) -> None:
+        """Diagnose a poll, store the result as `overview`, and append it to the tape if it changed."""
         tables = {"streams": now.streams, "consumers": now.consumers, "connections": now.connections}
-        made = Overview(
+        overview = Overview(
             servers=_nodes(now),
             findings=self.verdict.of(now),
             counts={name: len(table) for name, table in tables.items() if name in now.seen},  # type: ignore[arg-type]
@@ -163,21 +178,21 @@ class Survey:
             unchecked=coverage.unchecked(now) if now.seen else [],
         )
         if self._tape.foreign:
-            made.logins, made.cost = (
-                [(now.name_of(one.account), _sees(one)) for one in self.observers],
+            overview.logins, overview.cost = (
+                [(now.name_of(observer.account), _sees(observer)) for observer in self.observers],
                 self.cost,
             )
-        if made != self.overview and not self._tape.over:
-            data = msgspec.to_builtins(made)
+        if overview != self.overview and not self._tape.over:
+            data = msgspec.to_builtins(overview)
             self._tape.append(Snap(t=self._tape.now(), source="survey", what="overview", data=data))
-        self.overview = made
+        self.overview = overview
         self._told.set()
 
 
 async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
-    """A running survey of a lab, by the system account alone: the learner sees none of its requests.
+    """Start and return a survey of a lab. It uses only the system account, so learners see no requests.
 
-    Raises ServerError when no server answers.
+    Raises ServerError if no server responds.
     """
     observer = Observer(await fleet.system())
     try:
@@ -189,38 +204,43 @@ async def of_lab(fleet: Fleet, tape: Tape) -> Survey:
     return survey
 
 
-def _nodes(now: Round) -> list[Node]:
-    clients = Counter(entry.server for entry in now.connections.values())
-    leads = Counter(entry.server for entry in now.streams.values())
-    every = {name: {"cluster": away.cluster} for name, away in absent(now).items()} | now.servers
+def _nodes(poll: Round) -> list[Node]:
+    """Return a Node for each responding or absent server, sorted by cluster and name."""
+    clients = Counter(entry.server for entry in poll.connections.values())
+    leads = Counter(entry.server for entry in poll.streams.values())
+    servers = {name: {"cluster": absence.cluster} for name, absence in absent(poll).items()} | poll.servers
     nodes = [
         Node(
             name,
-            said.get("cluster", ""),
-            said.get("ver", ""),
-            name in now.servers,
+            info.get("cluster", ""),
+            info.get("ver", ""),
+            name in poll.servers,
             clients[name],
             leads[name],
         )
-        for name, said in every.items()
+        for name, info in servers.items()
     ]
     return sorted(nodes, key=lambda node: (node.cluster, natural(node.name)))
 
 
-def _old(now: Round) -> list[str]:
-    old = sorted(name for name, said in now.servers.items() if release(said.get("ver", "")) < (2, 11))
+def _old(poll: Round) -> list[str]:
+    """Return a list with one sentence naming the servers too old for tracing (before 2.11), or []."""
+    old = sorted(name for name, info in poll.servers.items() if release(info.get("ver", "")) < (2, 11))
     return [f"No traces on {listed(old)}: they need nats-server 2.11."] if old else []
 
 
 def _sees(observer: Observer) -> str:
+    """Return a phrase for what an observer may monitor, e.g. "its own streams and clients"."""
     if observer.system:
-        asks = {"servers": "VARZ", "streams": "JSZ", "clients": "CONNZ"}
-        may = [what for what, report in asks.items() if observer.may(f"$SYS.REQ.SERVER.PING.{report}")]
-        return f"{listed(may)} of all accounts"
-    asks = {
+        requests = {"servers": "VARZ", "streams": "JSZ", "clients": "CONNZ"}
+        allowed = [
+            topic for topic, report in requests.items() if observer.may(f"$SYS.REQ.SERVER.PING.{report}")
+        ]
+        return f"{listed(allowed)} of all accounts"
+    requests = {
         "streams": "$JS.API.STREAM.LIST",
         "clients": "$SYS.REQ.ACCOUNT.PING.CONNZ",
         "services": "$SRV.STATS",
     }
-    may = [what for what, subject in asks.items() if observer.may(subject)]
-    return f"its own {listed(may)}" if may else "nothing"
+    allowed = [topic for topic, subject in requests.items() if observer.may(subject)]
+    return f"its own {listed(allowed)}" if allowed else "nothing"

@@ -1,6 +1,6 @@
-"""Single messages of an attached NATS: those that a line traces, and a sample of an account's `msg_trace`.
+"""Message traces of an attached system: those that a command requests, and samples of `msg_trace`.
 
-A trace carries all headers of its message. Only their names go on the tape; it has no payload.
+A trace carries all headers of its message, but only their names go on the tape. It has no payload.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from natslab.sources.trace_report import Journey, Names, Report
 from natslab.tape.event import Pub
 from natslab.tape.tape import Tape
 
-REPORTS = 50  # after so many the server ends a subscription
-MESSAGES = 3  # that are told of them
-GATHER = 0.3  # seconds for the reports of other servers
-PACE = 5.0  # events a second, in the long run
+REPORTS = 50  # the server ends a sampling subscription after this many
+MESSAGES = 3  # emitted per batch of reports
+GATHER = 0.3  # seconds to wait for the other servers' reports
+PACE = 5.0  # events per second, on average
 
 
 class Traces:
-    """Puts Pub, Hop and End of traced messages on the tape. Lives on natslab's loop."""
+    """Appends Pub, Hop and End events for an attached system's traced messages. Runs on natslab's loop."""
 
     def __init__(self, tape: Tape, clients: Clients) -> None:
         self._tape = tape
@@ -40,23 +40,27 @@ class Traces:
         self._came: asyncio.Queue[bytes] = asyncio.Queue()
 
     def tell(self, reports: Iterable[bytes], *, sampled: bool = False) -> None:
-        """The messages in these reports. A sample cuts ways apart, so of it only whole ones are told."""
-        left = []
+        """Decode raw trace reports, and append the events of up to MAX_MESSAGES messages to the tape.
+
+        Sampling splits traces, so with `sampled` only complete ones are used, and none of inbox subjects.
+        """
+        unused = []
         for report in reports:
             with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):  # untrusted
-                left.append(msgspec.json.decode(report, type=Report))
-        ways = [_way(root, left) for root in tuple(left) if not root.hop and root.events]
+                unused.append(msgspec.json.decode(report, type=Report))
+        paths = [_way(root, unused) for root in tuple(unused) if not root.hop and root.events]
         if sampled:
-            whole = [way for way in ways if len(way) > sum(part.hops for part in way)]
-            ways = [way for way in whole if not is_inbox(way[0].events[0].subj)]
-        for way in ways[:MESSAGES]:
-            self._append(way)
+            complete = [path for path in paths if len(path) > sum(part.hops for part in path)]
+            paths = [path for path in complete if not is_inbox(path[0].events[0].subj)]
+        for path in paths[:MESSAGES]:
+            self._append(path)
 
-    def _append(self, way: list[Report]) -> None:
-        id, journey, t, root = f"t/{next(self._numbers)}", Journey(), self._tape.now(), way[0]
-        # The servers' clocks are not ours: its last step is now.
-        zero = max(step.ts.timestamp() for part in way for step in part.events) - t
-        hops = [hop for part in way for hop in journey.read(id, part, zero, self._names)]
+    def _append(self, path: list[Report]) -> None:
+        """Append a Pub, the Hops and, if the trace is complete, an End for one message's reports."""
+        id, trace, t, root = f"t/{next(self._numbers)}", Journey(), self._tape.now(), path[0]
+        # The servers' clocks differ from ours, so date the last step as now.
+        zero = max(step.ts.timestamp() for part in path for step in part.events) - t
+        hops = [hop for part in path for hop in trace.read(id, part, zero, self._names)]
         if not hops or self._tape.over:
             return
         names = sorted(name for name in root.request.header if not name.startswith("Nats-Trace-"))
@@ -65,17 +69,20 @@ class Traces:
             source="trace",
             place=root.server.name,
             id=id,
-            client=journey.client,
+            client=trace.client,
             subject=hops[0].subject,
             headers=[(name[:80], "") for name in names[:20]],
             traced=True,
             dry="Nats-Trace-Only" in root.request.header,
         )
-        for event in filter(None, (pub, *hops, journey.end(id, zero) if journey.complete else None)):
+        for event in filter(None, (pub, *hops, trace.end(id, zero) if trace.complete else None)):
             self._tape.append(event)
 
     async def listen(self, account: Observer | None, subject: str) -> None:
-        """Sample the traces that come on `subject` from now on. Raises CommandError, ClientError."""
+        """Start sampling the traces published on `subject`, in the background.
+
+        Raises CommandError for an unsuitable subject, and ClientError without an account that may subscribe.
+        """
         tokens = set(subject.split("."))
         if (
             tokens & {"", "*", ">"}
@@ -98,24 +105,28 @@ class Traces:
         self._task = asyncio.create_task(self._follow(account, await self._subscribe(account, subject)))
 
     async def stop(self) -> None:
-        """End."""
+        """Stop sampling traces."""
         while self._task is not None and self._task.cancel():  # more than once: nats-py may swallow it
             await asyncio.wait({self._task}, timeout=0.1)
 
     async def _subscribe(self, account: Observer, subject: str) -> Subscription:
+        """Return a new subscription to `subject` that the server ends after MAX_REPORTS messages."""
         sub = await account.client.subscribe(subject, cb=self._hear)
         await sub.unsubscribe(limit=REPORTS)
         return sub
 
     async def _hear(self, msg: Msg) -> None:
+        """Queue the payload of a trace report."""
         self._came.put_nowait(msg.data)
 
     async def _follow(self, account: Observer, sub: Subscription) -> None:
-        with contextlib.suppress(nats.errors.ConnectionClosedError):  # the overview says so
+        """Repeatedly collect a batch of reports, emit it, pause to limit the event rate, and resubscribe."""
+        with contextlib.suppress(nats.errors.ConnectionClosedError):  # the overview reports that
             while True:
                 first = await self._came.get()
                 await asyncio.sleep(GATHER)
-                with contextlib.suppress(nats.errors.BadSubscriptionError):  # it had its limit
+                # it already reached its limit
+                with contextlib.suppress(nats.errors.BadSubscriptionError):
                     await sub.unsubscribe()
                 head = self._tape.head
                 self.tell(
@@ -125,21 +136,28 @@ class Traces:
                 sub = await self._subscribe(account, sub.subject)
 
 
-def _way(root: Report, left: list[Report]) -> list[Report]:
-    """`root` and the reports that follow from it, which are taken out of `left`.
+def _way(root: Report, unused: list[Report]) -> list[Report]:
+    """Return `root` and the downstream reports of the same message, and remove the latter from `unused`.
 
-    All messages share one destination and have no id: a part is known by its hop, headers and subject.
+    All messages share one destination and have no id, so reports are matched by hop, traceparent and subject.
     """
-    way = [root]
-    for part in way:
+    path = [root]
+    for part in path:
         subjects = {subject for step in part.events for subject in (step.subj, step.to)}
         for hop in (step.hop for step in part.events if step.hop):
-            alike = [one for one in left if one.hop == hop and one.events and _parent(one) == _parent(root)]
-            if found := next((one for one in alike if one.events[0].subj in subjects), None):
-                left.remove(found)
-                way.append(found)
-    return way
+            alike = [
+                report
+                for report in unused
+                if report.hop == hop and report.events and _parent(report) == _parent(root)
+            ]
+            if match := next((report for report in alike if report.events[0].subj in subjects), None):
+                unused.remove(match)
+                path.append(match)
+    return path
 
 
 def _parent(report: Report) -> list[str]:
-    return next((said for name, said in report.request.header.items() if name.lower() == "traceparent"), [])
+    """Return the values of a traced message's traceparent header; [] if it has none."""
+    return next(
+        (values for name, values in report.request.header.items() if name.lower() == "traceparent"), []
+    )

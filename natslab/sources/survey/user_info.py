@@ -1,4 +1,4 @@
-"""Requesting the connected user's account and permissions from the server."""
+"""Request the connected user's account and permissions from the server."""
 
 from __future__ import annotations
 

@@ -1,1 +1,1 @@
-"""What an eavesdropper between a client and its server sees."""
+"""Event source for the raw traffic between a client and its server, as an eavesdropper sees it."""

@@ -21,30 +21,31 @@ _FIELD = re.compile(r'(?i)("(pass|auth_token|jwt|sig)"\s*:\s*")(?:[^"\\]|\\.)+')
 
 
 class Frame(NamedTuple):
-    """A NATS operation, or with `tls` a record. `text` is how it begins; of a record in hex."""
+    """A NATS operation, or a TLS record if `tls` is set. `text` is its beginning, in hex for a record."""
 
     op: str
     size: int
     text: str
     tls: bool = False
-    secret: str = ""  # what was readable in it, and is masked: password, token or JWT
+    secret: str = ""  # the kind of secret that was masked: password, token or JWT
 
 
 class Dissector:
-    """Of one direction of one connection."""
+    """Splits the byte stream of one direction of one connection into frames."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
 
     def feed(self, data: bytes) -> Iterator[Frame]:
-        """The frames that are whole with these bytes."""
+        """Buffer `data`, and yield each frame that is now complete, with its secrets masked."""
         self._buffer += data
         while 0 < (size := self._next_size()) <= len(self._buffer):
-            whole = bytes(self._buffer[:size])
+            raw = bytes(self._buffer[:size])
             del self._buffer[:size]
-            yield _frame(whole)
+            yield _frame(raw)
 
     def _next_size(self) -> int:
+        """Return the size in bytes of the next frame, which may exceed the buffer; 0 without a full line."""
         buffer = self._buffer
         if buffer and buffer[0] in _RECORDS:
             return 5 + int.from_bytes(buffer[3:5])
@@ -54,15 +55,16 @@ class Dissector:
 
 
 def _frame(data: bytes) -> Frame:
+    """Return the Frame for one complete operation or TLS record, truncated and with secrets masked."""
     if data[0] in _RECORDS:
         return Frame(_RECORDS[data[0]], len(data), data[:HEX].hex(" "), tls=True)
-    known = _OPERATION.match(data)
-    if known is None:
-        return Frame("unknown", len(data), "")  # nor is it known where its secrets are
-    op, secret = known[1].decode().upper(), ""
+    match = _OPERATION.match(data)
+    if match is None:
+        return Frame("unknown", len(data), "")  # no text, since it may hold secrets
+    op, secret = match[1].decode().upper(), ""
     text = (data if op == "CONNECT" else data[: 10 * TEXT]).decode(errors="replace").removesuffix("\r\n")
     if op == "CONNECT":
         fields = {name.lower() for _, name in _FIELD.findall(text)}
-        secret = next((word for name, word in _SECRETS.items() if name in fields), "")
+        secret = next((label for name, label in _SECRETS.items() if name in fields), "")
     text = redaction.hidden(_FIELD.sub(rf"\1{redaction.MASK}", text))
     return Frame(op, len(data), text[:TEXT], secret=secret)

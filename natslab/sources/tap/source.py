@@ -1,4 +1,4 @@
-"""Leads named clients through taps, and puts what passes on the tape as the Snap "frame"."""
+"""Route named clients through taps, and append their traffic to the tape as the Snap "frame"."""
 
 from __future__ import annotations
 
@@ -12,21 +12,21 @@ from natslab.sources.tap.dissector import Dissector
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-FRAMES = 1000  # that are told of one direction of a connection; the rest passes unseen
+FRAMES = 1000  # emitted per direction of a connection; later ones pass unrecorded
 
 
 class Taps:
-    """One tap for each tapped client and server; none before somebody asks."""
+    """The lab's taps (recording proxies): one for each tapped client name and server, opened on demand."""
 
-    def __init__(self, fleet: Fleet, hub: ClientRegistry, tape: Tape) -> None:
+    def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
-        self._hub = hub
+        self._hub = registry
         self._tape = tape
         self._taps: list[Tap] = []
         self._numbers = itertools.count(1)
 
     async def add(self, *clients: str) -> None:
-        """From now on, clients of these names connect through a tap."""
+        """Open a tap to every server for each client name; their later connections go through it."""
         for client, server in itertools.product(clients, self._fleet.servers.values()):
             detours = self._hub.detours.setdefault(client, {})
             if (url := f"nats://127.0.0.1:{server.port}") not in detours:
@@ -35,24 +35,27 @@ class Taps:
                 self._taps.append(tap)
 
     async def stop(self) -> None:
-        """Close them all."""
+        """Close all taps."""
         while self._taps:
             self._taps.pop().close()
 
     def _called(self, client: str, server: str) -> tuple[Sees, Sees]:
-        who = {"connection": next(self._numbers), "client": client}
-        return self._teller(server, who | {"sent": True}), self._teller(server, who | {"sent": False})
+        """Number a new tapped connection, and return its (sent, received) data callbacks."""
+        fields = {"connection": next(self._numbers), "client": client}
+        return self._teller(server, fields | {"sent": True}), self._teller(server, fields | {"sent": False})
 
-    def _teller(self, server: str, who: dict[str, object]) -> Sees:
-        dissector, left = Dissector(), FRAMES
+    def _teller(self, server: str, fields: dict[str, object]) -> Sees:
+        """Return a callback that dissects bytes and appends up to MAX_FRAMES Snaps "frame" with `fields`."""
+        dissector, remaining = Dissector(), FRAMES
 
-        def sees(data: bytes) -> None:
-            nonlocal left
-            for frame in itertools.islice(dissector.feed(data), left):
-                left -= 1
-                told = who | frame._asdict() | {"last": not left}
+        def record(data: bytes) -> None:
+            """Append a Snap "frame" for each frame that `data` completes, until MAX_FRAMES is reached."""
+            nonlocal remaining
+            for frame in itertools.islice(dissector.feed(data), remaining):
+                remaining -= 1
+                details = fields | frame._asdict() | {"last": not remaining}
                 self._tape.append(
-                    Snap(t=self._tape.now(), source="tap", place=server, what="frame", data=told)
+                    Snap(t=self._tape.now(), source="tap", place=server, what="frame", data=details)
                 )
 
-        return sees
+        return record
