@@ -1,15 +1,15 @@
-"""The drawing kit: views make scenes with it. It knows no NATS.
+"""The drawing kit with which views build scenes. It is independent of NATS.
 
-scene    the vocabulary: Scene, its marks, flights, legend, and the classes that give them their looks
-pen      a mark in one short call: label, rect, circle, path
-glyphs   signs that several views and the legend share
-shapes   SVG paths: rounded ways, crosses, a shape at its place
-text     how wide words are; foreign text made harmless and cut to its room
-layout   places: columns, rows, room for words
-header, legend    what every picture has around the marks of its view
-svg      a scene as a still picture
+scene    the vocabulary: Scene, its marks, flights, legend, and the classes that style them
+pen      short constructors for marks: label, rect, circle, path
+glyphs   symbols that several views and the legend share
+shapes   SVG paths: rounded polylines, crosses, translation
+text     measuring text; sanitising untrusted text and cutting it to a width
+layout   positions: columns, rows, collision checks
+header, legend    the marks that surround a view's own in every picture
+svg      rendering a scene as a static image
 
-What is imported here is for programs that draw a scene of their own.
+The names imported here are for programs that draw their own scenes.
 """
 
 from natslab.drawing.pen import label

@@ -1,4 +1,4 @@
-"""Graphs in DOT, the language of Graphviz, with the words of its Python package."""
+"""Build graphs in Graphviz's DOT language, with an API like that of the graphviz package."""
 
 from __future__ import annotations
 
@@ -8,30 +8,31 @@ HEAD = "rankdir=LR; node [shape=box, style=rounded]"
 
 
 def quoted(*lines: str) -> str:
-    """Foreign text as a DOT string, of one line or several."""
+    """Return untrusted text as a quoted, escaped DOT string, with one line for each argument."""
     return '"' + "\\n".join(plain(line).replace("\\", "\\\\").replace('"', '\\"') for line in lines) + '"'
 
 
 class Graph:
-    """A graph; names and labels are foreign text, other attributes are written as they are."""
+    """A DOT graph builder; names and labels are escaped, other attributes are written verbatim."""
 
     def __init__(self, name: str, head: str = HEAD, *, directed: bool = True) -> None:
         self.arrow = "->" if directed else "--"
         self.lines = [f"{'digraph' if directed else 'graph'} {name} {{", f"  {head};"]
 
     def node(self, name: str, *label: str, **attributes: object) -> None:
-        """A node with a label of some lines; without any it shows its name."""
+        """Add a node with the given label lines; without any, it shows its name."""
         self._add(quoted(name), {"label": quoted(*label), **attributes} if label else attributes)
 
     def edge(self, tail: str, head: str, **attributes: object) -> None:
-        """An edge from one node to another."""
+        """Add an edge from `tail` to `head`; a `label` attribute is escaped."""
         if isinstance(text := attributes.get("label"), str):
             attributes["label"] = quoted(text)
         self._add(f"{quoted(tail)} {self.arrow} {quoted(head)}", attributes)
 
-    def _add(self, what: str, attributes: dict[str, object]) -> None:
-        looks = ", ".join(f"{name}={value}" for name, value in attributes.items())
-        self.lines.append(f"  {what} [{looks}];" if looks else f"  {what};")
+    def _add(self, statement: str, attributes: dict[str, object]) -> None:
+        """Append a DOT statement line, with its attributes in brackets if there are any."""
+        options = ", ".join(f"{name}={value}" for name, value in attributes.items())
+        self.lines.append(f"  {statement} [{options}];" if options else f"  {statement};")
 
     def __str__(self) -> str:
         return "\n".join([*self.lines, "}"])

@@ -1,4 +1,4 @@
-"""Signs: what means the same looks the same, wherever it is drawn."""
+"""Glyphs shared by several views and the legend, so that the same meaning always looks the same."""
 
 from __future__ import annotations
 
@@ -9,16 +9,18 @@ from natslab.drawing.pen import Pen, circle, path, rect
 from natslab.drawing.scene import Circle, Mark
 from natslab.drawing.shapes import cross, placed, px
 
-ON = "edge ground round none"  # what stands on a filled sign
+ON = "edge ground round none"  # classes for strokes drawn on top of a filled glyph
 
 
 def legend_sign(glyph: str, key: str, x: float, y: float, classes: str) -> list[Mark]:
-    """The sign of a legend's entry around (x, y), 14 wide; `scene.Legend` has the names."""
+    """Return the marks of a glyph named in `scene.Legend`, 14 px wide and centred on (x, y)."""
 
-    def shape(d: str, classes: str = classes, width: float = 1, part: str = "g", **more: Any) -> Mark:
-        return path(f"{key}/{part}", placed(d, x, y), classes, width, **more)
+    def shape(d: str, classes: str = classes, width: float = 1, part: str = "g", **extra: Any) -> Mark:
+        """Return a path mark for `d`, moved from the origin to the glyph's centre."""
+        return path(f"{key}/{part}", placed(d, x, y), classes, width, **extra)
 
     def disc(r: float, classes: str = classes, width: float = 1) -> Mark:
+        """Return a circle mark of radius `r` at the glyph's centre."""
         return circle(f"{key}/g", x, y, r, classes, width)
 
     ink = "edge ink none"
@@ -51,8 +53,8 @@ def legend_sign(glyph: str, key: str, x: float, y: float, classes: str) -> list[
             return [square, shape("M-2.4 -2.4L2.4 2.4M2.4 -2.4L-2.4 2.4", ON, 1.5, "s")]
         case "box":
             box = "M6 -6H-4A2 2 0 0 0 -6 -4V4A2 2 0 0 0 -4 6H6"
-            what = "M-1.7 -1.7A2.1 2.1 0 1 1 0.4 0.3V1.3M0.4 3.4V3.6"
-            return [shape(box, width=1.5), shape(what, "edge ink round none", 1.4, "s")]
+            question = "M-1.7 -1.7A2.1 2.1 0 1 1 0.4 0.3V1.3M0.4 3.4V3.6"
+            return [shape(box, width=1.5), shape(question, "edge ink round none", 1.4, "s")]
         case "bar":
             return [rect(f"{key}/g", x - 7, y - 5, 9, 10, classes, 2), shape("M5 -7.5V7.5", ink, 2, "s")]
         case "lost":
@@ -71,26 +73,26 @@ def legend_sign(glyph: str, key: str, x: float, y: float, classes: str) -> list[
 
 
 def port(key: str, x: float, y: float, strong: bool = True, r: float = 4.5) -> Circle:
-    """Where a way begins or ends; not `strong` where nothing goes."""
+    """Return the small hollow circle where a message path begins or ends; faint unless `strong`."""
     ink, width = ("ink2", 1.5) if strong else ("ink3", 1)
     return circle(key, x, y, r, f"edge {ink} base-ground", width)
 
 
-def pips(key: str, x: float, y: float, count: int, most: int, high: float = 9) -> list[Mark]:
-    """A gauge of `most` pips from (x, y) on, of which `count` are filled; one every 7 pixels."""
+def pips(key: str, x: float, y: float, count: int, total: int, height: float = 9) -> list[Mark]:
+    """Return a gauge of `total` small bars starting at (x, y), 7 px apart, with the first `count` filled."""
     return [
-        rect(f"{key}/{i}", x + 7 * i, y, 5, high, "fill ink" if i < count else "fill line", 1)
-        for i in range(most)
+        rect(f"{key}/{i}", x + 7 * i, y, 5, height, "fill ink" if i < count else "fill line", 1)
+        for i in range(total)
     ]
 
 
 def message(
     key: str, state: str, x: float, y: float, r: float, *, level: float | None = None, small: bool = False
 ) -> list[Mark]:
-    """What a message is to its consumer, around (x, y).
+    """Return the glyph for a message's delivery `state` (e.g. "acked", "flight"), centred on (x, y).
 
-    `level`: 0 to 1, how much of its time a delivered message has left, or a nak of its delay; None
-    where that is not known. `small`: settled, so that it recedes.
+    `level` is the fraction (0 to 1) of the ack wait or nak delay that is left; None if unknown. `small`
+    shrinks a finished message, so that it recedes.
     """
     if state in ("acked", "settled"):
         return _done(key, x, y, r * 0.72 if small else r * 1.05, tick=not small and r >= 6)
@@ -108,6 +110,7 @@ def message(
 
 
 def _done(key: str, x: float, y: float, r: float, *, tick: bool) -> list[Mark]:
+    """Return the marks of an acked message: a filled circle, with a check mark if `tick`."""
     pen = Pen(key)
     pen.circle("o", x, y, r, "done fill")
     if tick:
@@ -118,6 +121,7 @@ def _done(key: str, x: float, y: float, r: float, *, tick: bool) -> list[Mark]:
 
 
 def _dead(key: str, state: str, x: float, y: float, half: float) -> list[Mark]:
+    """Return a filled square with a cross if `state` is "terminated", else with an exclamation mark."""
     pen = Pen(key)
     pen.path("o", _square(x, y, half, min(2.5, half / 2)), "dead fill")
     if state == "terminated":
@@ -129,7 +133,7 @@ def _dead(key: str, state: str, x: float, y: float, half: float) -> list[Mark]:
 
 
 def _square(x: float, y: float, h: float, r: float) -> str:
-    """A square with round corners as a path, so that a ring around it is round."""
+    """Return the SVG path of a rounded square with half-side `h`; as a path, its selection ring is round."""
     a, b, c, d = x - h, x + h, y - h, y + h
     arc = f"A{px(r)} {px(r)} 0 0 1"
     return (
@@ -139,12 +143,13 @@ def _square(x: float, y: float, h: float, r: float) -> str:
 
 
 def _triangle(x: float, y: float, r: float) -> str:
-    """A triangle that stands around (x, y)."""
+    """Return the SVG path of an upward-pointing triangle centred on (x, y)."""
     half, low = 1.04 * r, px(y + 0.8 * r)
     return f"M{px(x)} {px(y - 0.98 * r)}L{px(x + half)} {low}L{px(x - half)} {low}Z"
 
 
 def _retry(key: str, state: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
+    """Return the triangle of an expired or nak'd message; its top `level` (remaining delay) is hollow."""
     width = 1.75 if r >= 6 else 1.25
     if state == "expired":
         pen = Pen(key)
@@ -167,6 +172,7 @@ def _retry(key: str, state: str, x: float, y: float, r: float, level: float | No
 
 
 def _flight(key: str, x: float, y: float, r: float, level: float | None) -> list[Mark]:
+    """Return the marks of an unacked message: a ring filled up to `level`, or as inferred if None."""
     ring = circle(f"{key}/o", x, y, r, "flight edge base-ground", 1.75 if r >= 6 else 1.25)
     if level is None:
         return [ring, circle(f"{key}/level", x, y, r, "flight fill inferred")]
@@ -175,7 +181,7 @@ def _flight(key: str, x: float, y: float, r: float, level: float | None) -> list
         return [ring, circle(f"{key}/level", x, y, r, "flight fill")]
     if level <= 0.015:
         return [ring]
-    height = y + r - 2 * r * level  # where the surface is
+    height = y + r - 2 * r * level  # y of the fill level
     half = math.sqrt(max(0.0, r * r - (height - y) ** 2))
     large = 1 if level > 0.5 else 0
     d = f"M{px(x - half)} {px(height)}A{px(r)} {px(r)} 0 {large} 0 {px(x + half)} {px(height)}Z"

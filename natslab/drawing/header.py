@@ -1,4 +1,4 @@
-"""What stands above a view's own marks: name and servers, the sentence, and the note under it."""
+"""The marks above a view's own: the header with title and servers, the headline, and the note below it."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from natslab.drawing.scene import HEAD, RISE, WIDTH, Group, Mark, Scene
 from natslab.drawing.shapes import placed
 from natslab.drawing.text import shorten, text_width, wrapped
 
-BUTTONS = 142  # room for the stage's buttons in a narrow header
+BUTTONS = 142  # reserved for the renderer's buttons in a narrow header
 WIDE_BUTTONS = 260  # and in a wide one
-BADGE = 86  # width of the badge of a NATS that is not ours
+BADGE = 86  # of the badge for an external system
 
 
 def header(scene: Scene) -> list[Mark]:
-    """Name, servers and sources of a scene as marks; the stage adds its buttons at the right."""
+    """Return the marks for a scene's title, servers and data sources; the renderer adds its buttons."""
     marks: list[Mark] = [label("head/name", 24, 28, scene.title, "t14 w6")]
     x = 24 + text_width(scene.title, "t14 w6") + 14
     dots = scene.servers[:9]
@@ -28,17 +28,17 @@ def header(scene: Scene) -> list[Mark]:
         marks.append(Group(key=f"head/{name}", marks=[_server(f"head/sign/{name}", state, x)], title=title))
         x += 13
     n = len(scene.servers)
-    words = f"{scene.lab} · {count_of(n, 'server')}" if n else f"{scene.lab} · no server"
-    room = scene.width - BUTTONS - x
-    if scene.foreign and (not n or text_width(words, "t12") > min(room, 220)):
-        words = shorten(scene.lab, 220, "t12")
+    text = f"{scene.lab} · {count_of(n, 'server')}" if n else f"{scene.lab} · no server"
+    max_width = scene.width - BUTTONS - x
+    if scene.foreign and (not n or text_width(text, "t12") > min(max_width, 220)):
+        text = shorten(scene.lab, 220, "t12")
     if scene.width != WIDTH:
-        words = shorten(words, room, "t12")
-    marks.append(label("head/lab", x, 28, words, "t12 ink2"))
-    x += text_width(words, "t12") + 18
+        text = shorten(text, max_width, "t12")
+    marks.append(label("head/lab", x, 28, text, "t12 ink2"))
+    x += text_width(text, "t12") + 18
     crowded = scene.foreign and x + 21 + text_width(scene.sources, "t12") > WIDTH - WIDE_BUTTONS
     if scene.sources and (scene.width != WIDTH or crowded):
-        # Only an eye, which says it to who points at it.
+        # Show only the eye icon, with the text as its tooltip.
         if x + 14 <= scene.width - BUTTONS:
             title = f"{scene.sources[:1].upper()}{scene.sources[1:]}."
             marks.append(Group(key="head/sources", marks=_eye(x), title=title))
@@ -48,6 +48,7 @@ def header(scene: Scene) -> list[Mark]:
 
 
 def _badge(x: float) -> Mark:
+    """Return the "not ours" badge with a padlock, whose left edge is at `x`."""
     pen = Pen("head/not ours")
     pen.rect("pill", x, 13, BADGE, 21, "edge ink none", 10.5, width=1.25)
     pen.path("shackle", placed("M-2.2 0V-2A2.2 2.2 0 0 1 2.2 -2V0", x + 14, 22.5), "edge ink none", 1.25)
@@ -57,7 +58,7 @@ def _badge(x: float) -> Mark:
 
 
 def _server(key: str, state: str, x: float) -> Mark:
-    """A dot while it is up, else a sign of what it is."""
+    """Return a server's status icon: a dot if running, a pause sign, a ring if starting, else a cross."""
     if state in ("up", "lame duck"):
         return circle(key, x, 23.5, 4, "fill ink2")
     if state == "frozen":
@@ -68,17 +69,18 @@ def _server(key: str, state: str, x: float) -> Mark:
 
 
 def _eye(x: float) -> list[Mark]:
+    """Return the marks of the eye icon that precedes the data sources, with its left edge at `x`."""
     d = f"M{x:g} 23.8C{x + 3.5:g} 18.2 {x + 10.5:g} 18.2 {x + 14:g} 23.8"
     d += f"C{x + 10.5:g} 29.4 {x + 3.5:g} 29.4 {x:g} 23.8Z"
     return [path("head/eye", d, "edge ink3 none"), circle("head/pupil", x + 7, 23.8, 1.9, "fill ink3")]
 
 
 def headline(scene: Scene) -> list[Mark]:
-    """The sentence and the note of a scene as marks."""
+    """Return the marks for a scene's headline (`sentence`) and note; wrapped if the scene is narrow."""
     if scene.width != WIDTH:
         return _stacked(scene)
     marks: list[Mark] = []
-    base = 76 if scene.note else 84  # one line alone stands in the middle of the room for two
+    base = 76 if scene.note else 84  # a single line is centred in the space for two
     if scene.sentence:
         runs = [(t, ("t15 w6 " if "mono" in c else "t16 w5 ") + c) for t, c in scene.sentence]
         marks.append(label("sentence", 24, base, [(t, c.strip()) for t, c in runs]))
@@ -89,19 +91,19 @@ def headline(scene: Scene) -> list[Mark]:
 
 
 def _stacked(scene: Scene) -> list[Mark]:
-    """The words of a narrow scene: at most two lines each."""
-    room = scene.width - 48
-    said = wrapped(
-        [(t, f"{'t14 w6' if 'mono' in c else 't15 w5'} {c}".strip()) for t, c in scene.sentence], room, 2
+    """Return a narrow scene's headline and note as one group each, wrapped to at most two lines."""
+    max_width = scene.width - 48
+    sentence = wrapped(
+        [(t, f"{'t14 w6' if 'mono' in c else 't15 w5'} {c}".strip()) for t, c in scene.sentence], max_width, 2
     )
-    more = wrapped([(t, f"t12 ink2 {c}".strip()) for t, c in scene.note], room, 2)
-    lines = [("sentence", line, 20) for line in said if line]
-    lines += [("note", line, 17 if i else 21) for i, line in enumerate(more) if line]
+    note = wrapped([(t, f"t12 ink2 {c}".strip()) for t, c in scene.note], max_width, 2)
+    lines = [("sentence", line, 20) for line in sentence if line]
+    lines += [("note", line, 17 if i else 21) for i, line in enumerate(note) if line]
     y = HEAD - RISE + 28.0
     marks: dict[str, list[Mark]] = {}
     for i, (key, runs, pitch) in enumerate(lines):
         y += pitch if i else 0
-        held = marks.setdefault(key, [])
-        held.append(label(f"{key}/{len(held)}", 24, y, runs))
-    low = max(0.0, (HEAD - RISE + 86 - y) / 2)  # fewer lines stand in the middle of their room
-    return [Group(key=key, marks=held, y=min(low, 14)) for key, held in marks.items()]
+        labels = marks.setdefault(key, [])
+        labels.append(label(f"{key}/{len(labels)}", 24, y, runs))
+    offset = max(0.0, (HEAD - RISE + 86 - y) / 2)  # centre the lines if there are fewer than four
+    return [Group(key=key, marks=labels, y=min(offset, 14)) for key, labels in marks.items()]

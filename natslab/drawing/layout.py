@@ -1,4 +1,4 @@
-"""Deterministic places: the same input always lands at the same spot."""
+"""Deterministic layout helpers: the same input always gives the same positions."""
 
 from __future__ import annotations
 
@@ -8,44 +8,46 @@ Point = tuple[float, float]
 Box = tuple[float, float, float, float]  # left, top, right, bottom
 
 
-def columns(wants: Sequence[float], room: float, gaps: tuple[float, float]) -> tuple[list[float], float]:
-    """Widths of columns side by side in `room` pixels, and the gap between them.
+def columns(
+    preferred: Sequence[float], available: float, gaps: tuple[float, float]
+) -> tuple[list[float], float]:
+    """Return (column widths, gap) for columns side by side in `available` pixels.
 
-    Each gets what it `wants` if that leaves at least the smaller of `gaps` between them; the gap
-    grows up to the larger. Otherwise the widest columns give way first.
+    `gaps` is (minimum, maximum). Each column gets its `preferred` width if the minimum gap still fits, and
+    the gap grows up to the maximum. Otherwise the widest columns shrink first.
     """
-    if not wants:
+    if not preferred:
         return [], gaps[1]
-    least, most = gaps
-    left = room - sum(wants)
-    if left >= least * (len(wants) - 1):
-        return list(wants), min(most, left / max(1, len(wants) - 1))
-    room -= least * (len(wants) - 1)
-    low, high = 0.0, max(wants)
+    min_gap, max_gap = gaps
+    spare = available - sum(preferred)
+    if spare >= min_gap * (len(preferred) - 1):
+        return list(preferred), min(max_gap, spare / max(1, len(preferred) - 1))
+    available -= min_gap * (len(preferred) - 1)
+    low, high = 0.0, max(preferred)
     for _ in range(24):
         cap = (low + high) / 2
-        if sum(min(w, cap) for w in wants) > room:
+        if sum(min(w, cap) for w in preferred) > available:
             high = cap
         else:
             low = cap
-    return [min(w, low) for w in wants], least
+    return [min(w, low) for w in preferred], min_gap
 
 
 def around(count: int, centre: float, pitch: float, top: float, bottom: float) -> list[float]:
-    """Places of `count` things below each other, a middle one at `centre`, inside `top` to `bottom`."""
+    """Return the y of `count` items `pitch` apart, centred on `centre` but shifted into top..bottom."""
     first = centre - pitch * ((count - 1) // 2)
     first = min(first, bottom - pitch * (count - 1))
     return [max(first, top) + pitch * i for i in range(count)]
 
 
 def hits(box: Box, taken: Iterable[Box]) -> bool:
-    """Whether a box lies over one of the others."""
+    """Return whether `box` overlaps any of the boxes in `taken`."""
     x0, y0, x1, y1 = box
     return any(a < x1 and x0 < c and b < y1 and y0 < d for a, b, c, d in taken)
 
 
 def crosses(a: Point, b: Point, box: Box) -> bool:
-    """Whether the line from `a` to `b`, which is not upright, passes through a box."""
+    """Return whether the segment from `a` to `b` passes through `box`; always False if it is vertical."""
     (x0, y0), (x1, y1) = sorted((a, b))
     left, right = max(x0, box[0]), min(x1, box[2])
     if left > right or x0 == x1:
@@ -55,7 +57,7 @@ def crosses(a: Point, b: Point, box: Box) -> bool:
 
 
 def straight(points: Sequence[Point]) -> list[Point]:
-    """The same line without points that lie between their neighbours."""
+    """Return the points without duplicates and without the inner points of horizontal or vertical runs."""
     out: list[Point] = []
     for p in points:
         if out and abs(p[0] - out[-1][0]) < 0.01 and abs(p[1] - out[-1][1]) < 0.01:

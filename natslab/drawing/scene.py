@@ -1,14 +1,13 @@
-"""A Scene: what a view looks like now, as keyed marks and flights, in a closed vocabulary.
+"""The Scene: a view's current picture as keyed marks and flights, in a closed vocabulary.
 
-The browser's stage draws and animates any Scene by key; `to_svg` draws the same one as a still.
-A mark's `key` names the entity, not the place (`srv/n1`, `msg/c/1/5@w1`), so that it can move.
-`classes` come from the closed list below, which is also the list of selectors of
-`static/stage.css`; colours live only there. Coordinates are pixels of a picture that is 900 wide, or
-480 for a narrow place.
+The browser's renderer draws and animates any Scene by key; `to_svg` draws it as a static image. A mark's
+`key` names the entity, not its position (`srv/n1`, `msg/c/1/5@w1`), so that it can move. `classes` come from
+the closed list below, which matches the selectors of `static/stage.css`; colours are defined only there.
+Coordinates are pixels in a picture that is 900 wide, or 480 if narrow.
 
-A scene's marks begin at y = 110, below its header and its words, and leave the foot free: header,
-sentence, note and legend are added to them. In a narrow picture the words take more lines, and
-upwards: it begins at y = -30, and the marks of a view stay where they are.
+A scene's own marks begin at y = 110, below the header and the text, and leave the bottom free: header,
+headline, note and legend are added to them. In a narrow picture the text takes more lines and grows upwards:
+the picture begins at y = -30, and the view's marks stay where they are.
 """
 
 from __future__ import annotations
@@ -19,27 +18,26 @@ from typing import Any, Literal, TypeAlias
 import msgspec
 
 WIDTH = 900
-NARROW = 480  # the width for a place that has less than 720 pixels
-RISE = 30  # by how much a narrow picture begins higher: its words take two more lines
+NARROW = 480  # the width when less than 720 pixels are available
+RISE = 30  # how much higher a narrow picture begins, for two more lines of text
 HEAD = 44  # height of the header
-RECENTLY = 1.5  # seconds for which a message's flight is offered
+RECENTLY = 1.5  # seconds for which a message's flight stays in the scene
 
 #: State of a message or operation; nothing else has a colour. Sets the colour of fill/edge/on.
 STATES = frozenset("stored flight done retry dead".split())
-#: How we know; `seen` is the default and has no class.
+#: How a fact is known; `seen` is the default and has no class.
 PROVENANCE = frozenset("inferred bet stale open diff".split())
-#: Neutral colours: inks, lines, and grounds. They set the colour of fill/edge like a state does.
+#: Neutral colours: inks, lines and backgrounds. They set the colour of fill/edge as a state does.
 NEUTRALS = frozenset("ink ink2 ink3 line hair ground floor panel panel2 raised odd even".split())
-#: How the colour is used. fill: inside; edge: stroke; on: text that stands on a state's fill;
-#: base-X: inside is ground X whatever the edge is; none: nothing inside.
+#: How the colour is used. fill: inside; edge: stroke; on: text on top of a state's fill; base-X: the inside
+#: is background X whatever the edge is; none: no fill.
 PAINT = frozenset("fill edge on none base-ground base-floor base-panel base-panel2 base-raised".split())
-#: Type.
+#: Typography.
 TYPE = frozenset("t11 t12 t13 t14 t15 t16 t20 mono w5 w6 num middle end strike under".split())
-#: Everything else. halo: a ground-coloured outline keeps it legible; way: a path a message takes;
-#: ring: the selection; ghost: removed or not yet; wall: a cut wire; faint: 30 %; later: 50 %;
-#: button: a click does the mark's first action; menu: a click shows its actions beside it;
-#: card: a click selects the mark, and the picture itself draws what there is to say of it;
-#: level: moves on evenly until the next frame.
+#: Everything else. halo: a background-coloured outline for legibility; way: a message's path; ring: the
+#: selection; ghost: removed or not yet there; wall: a cut link; faint: 30 %; later: 50 %; button: a click
+#: runs the mark's first action; menu: a click shows its actions beside it; card: a click selects the mark,
+#: and the view draws its details; level: animated linearly until the next frame.
 ROLES = frozenset(
     "halo way ring ghost wall faint later shadow dash dots round button menu level card".split()
 )
@@ -47,31 +45,33 @@ CLASSES = STATES | PROVENANCE | NEUTRALS | PAINT | TYPE | ROLES
 
 
 class Action(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a click may do: the line that a learner would type for it."""
+    """An action that a click can run, as the command (`line`) that a learner would type."""
 
     line: str  # e.g. "natslab kill n2"
     label: str
-    key: str = ""  # one letter that does it while the mark's menu is open
+    key: str = ""  # shortcut letter while the mark's menu is open
     sign: str = ""  # one character before the label in a menu
-    cross: bool = False  # a line that a person draws across the mark does it too
-    reads: bool = False  # it changes nothing: its output is shown, and a NATS that is not ours has it too
+    cross: bool = False  # dragging across the mark also triggers it
+    reads: bool = False  # read-only: its output is shown, and external systems offer it too
 
 
 class _Mark(msgspec.Struct, kw_only=True, omit_defaults=True, tag_field="kind"):
+    """The fields shared by all marks (drawable elements) of a scene."""
+
     key: str
     classes: str = ""
     title: str = ""  # a sentence: tooltip, aria-label, inspector
-    state: dict[str, Any] = {}  # the few facts behind it; the table row is made from the same
+    state: dict[str, Any] = {}  # the underlying data, also used for its table row
     actions: list[Action] = []
     opacity: float = 1.0
     light: list[str] = []  # keys that light up together with this one on hover
-    at: int = 0  # the event that it tells of: a click goes back there
-    #: What became of it, for the inspector: (from, to, class, words) in tape seconds; a moment has from = to.
+    at: int = 0  # the tape event that it shows; a click jumps there
+    #: Its history, for the inspector: (from, to, class, text) in tape seconds; an instant has from = to.
     life: list[tuple[float, float, str, str]] = []
 
 
 class Rect(_Mark, tag="rect", kw_only=True, omit_defaults=True):
-    """A rectangle; `r` rounds its corners, `width` is the stroke's."""
+    """A rectangle; `r` is its corner radius, and `width` its stroke width."""
 
     x: float
     y: float
@@ -83,7 +83,7 @@ class Rect(_Mark, tag="rect", kw_only=True, omit_defaults=True):
 
 
 class Circle(_Mark, tag="circle", kw_only=True, omit_defaults=True):
-    """A circle around (x, y)."""
+    """A circle centred on (x, y); `width` is its stroke width."""
 
     x: float
     y: float
@@ -98,7 +98,7 @@ class Path(_Mark, tag="path", kw_only=True, omit_defaults=True):
     d: str
     width: float = 1
     dash: str = ""
-    arrow: bool = False  # a head at its end, drawn only while paused and in stills
+    arrow: bool = False  # an arrowhead, drawn only while paused and in static images
 
 
 class Text(_Mark, tag="text", kw_only=True, omit_defaults=True):
@@ -121,12 +121,12 @@ Mark: TypeAlias = Rect | Circle | Path | Text | Group
 
 
 class Flight(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """A message travelling along the path `d`.
+    """A message travelling along the SVG path `d`.
 
-    `t0` and `t1` are its true times in tape seconds (`t1` None: still on its way). The stage animates
-    it once when its key first appears: live in 250 to 600 ms, in a replay as slowly as that goes.
-    Flights with the same `group` are one message: each starts after `delay` (0 to 1) of the group's
-    duration. A still shows a dot at (x, y).
+    `t0` and `t1` are its real times in tape seconds (`t1` is None while in transit). The renderer animates it
+    once, when its key first appears: in 250 to 600 ms when live, and at the replay's speed otherwise. Flights
+    with the same `group` are one message, and each starts after `delay` (0 to 1) of the group's duration. A
+    static image shows a dot at (x, y).
     """
 
     key: str
@@ -136,7 +136,7 @@ class Flight(msgspec.Struct, kw_only=True, omit_defaults=True):
     t0: float
     t1: float | None = None
     end: Literal["delivered", "lost", "refused", "late", "open"] = "delivered"
-    stop: float = 1.0  # how far along the path a lost one came
+    stop: float = 1.0  # fraction of the path that a lost message travelled
     r: float = 8
     classes: str = "flight fill"
     title: str = ""
@@ -144,11 +144,11 @@ class Flight(msgspec.Struct, kw_only=True, omit_defaults=True):
     sign: str = ""  # one to three characters inside it
     delay: float = 0.0
     group: str = ""
-    exact: bool = False  # it takes its true time, however long
+    exact: bool = False  # animate it for its real duration, however long
 
 
 class Legend(msgspec.Struct, frozen=True, omit_defaults=True):
-    """One entry of the legend: the class it explains, the word, and how many marks there are."""
+    """One legend entry: the classes it explains, its glyph, its label (`word`) and the number of marks."""
 
     classes: str
     glyph: Literal[
@@ -157,17 +157,17 @@ class Legend(msgspec.Struct, frozen=True, omit_defaults=True):
     ]  # fmt: skip
     word: str
     count: int | None = None
-    title: str = ""  # the same in a sentence
+    title: str = ""  # tooltip sentence
 
 
 class Burst(msgspec.Struct, frozen=True, omit_defaults=True):
-    """Something that was over too soon to be seen: the stage offers to show it in slow motion."""
+    """A run of events too quick to see live, which the renderer offers to replay in slow motion."""
 
     key: str  # names it, e.g. "election/ORDERS/4"
     words: str  # e.g. "the election of term 4"
-    first: int  # events of the tape
+    first: int  # first and last tape event
     last: int
-    auto: bool = False  # it is worth being shown once without being asked for
+    auto: bool = False  # replay it once automatically
 
 
 class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -175,12 +175,12 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
 
     view: str
     title: str
-    height: float  # where it ends: header included, legend excluded
+    height: float  # header included, legend excluded
     width: int = WIDTH  # or NARROW
     now: float = 0.0
     mode: str = "live"
     lab: str = "lab"
-    foreign: bool = False  # the header says that it is not ours
+    foreign: bool = False  # the header marks the system as external
     servers: list[tuple[str, str]] = []  # (name, state) as at the shown time
     sources: str = ""  # "seen by the server's message trace"
     sentence: list[tuple[str, str]] = []  # runs of the headline; add no type classes but mono
@@ -188,18 +188,18 @@ class Scene(msgspec.Struct, kw_only=True, omit_defaults=True):
     marks: list[Mark] = []
     flights: list[Flight] = []
     legend: list[Legend] = []
-    controls: list[Action] = []  # buttons under the picture, in the live stage only
+    controls: list[Action] = []  # buttons under the picture, in live views only
     leads: str = ""  # the group whose leaders the scrubber shows as bands
     burst: Burst | None = None
 
     @property
     def top(self) -> float:
-        """Where what is below the header begins."""
+        """The y at which the area below the header begins."""
         return HEAD if self.width == WIDTH else HEAD - RISE
 
 
 def walk(marks: Iterable[Mark]) -> Iterator[Mark]:
-    """All marks, depth first, groups before what they hold."""
+    """Yield all marks depth first, each group before its contents."""
     for mark in marks:
         yield mark
         if isinstance(mark, Group):
@@ -207,16 +207,16 @@ def walk(marks: Iterable[Mark]) -> Iterator[Mark]:
 
 
 def read_only(marks: Iterable[Mark]) -> list[Mark]:
-    """The marks without the actions that change something, and without the buttons for those."""
+    """Return copies of the marks with only read-only actions; buttons left without any are dropped."""
     kept: list[Mark] = []
     for mark in marks:
-        actions, classes = [one for one in mark.actions if one.reads], mark.classes.split()
+        actions, classes = [action for action in mark.actions if action.reads], mark.classes.split()
         if "button" in classes and not actions:
             continue
-        changed: dict[str, Any] = {"actions": actions}
+        changes: dict[str, Any] = {"actions": actions}
         if "menu" in classes and not actions:
-            changed["classes"] = " ".join(c for c in classes if c != "menu")
+            changes["classes"] = " ".join(c for c in classes if c != "menu")
         if isinstance(mark, Group):
-            changed["marks"] = read_only(mark.marks)
-        kept.append(msgspec.structs.replace(mark, **changed))
+            changes["marks"] = read_only(mark.marks)
+        kept.append(msgspec.structs.replace(mark, **changes))
     return kept

@@ -1,4 +1,4 @@
-"""Shapes as SVG paths with absolute commands (M L H V C A Z), and back."""
+"""Build and parse SVG paths with absolute commands (M L H V C A Z)."""
 
 from __future__ import annotations
 
@@ -8,33 +8,36 @@ from functools import lru_cache
 
 from natslab.drawing.layout import Point
 
-#: Which way the numbers of a command count: across, down, or not at all.
+#: The axis of each number in a command: x, y, or "-" if it is not a coordinate.
 _AXES = {"M": "xy", "L": "xy", "H": "x", "V": "y", "C": "xyxyxy", "A": "-----xy", "Z": ""}
 
 
 def px(value: float) -> str:
-    """A coordinate in a path: to hundredths of a pixel, as short as it can be."""
+    """Format a coordinate with at most two decimals and no trailing zeros."""
     text = f"{value:.2f}".rstrip("0").rstrip(".")
     return "0" if text == "-0" else text
 
 
 def placed(d: str, x: float, y: float) -> str:
-    """A shape that was written around (0, 0), around (x, y)."""
-    by = {"x": x, "y": y, "-": 0.0}
+    """Return the SVG path `d` moved by (x, y)."""
+    offsets = {"x": x, "y": y, "-": 0.0}
     return "".join(
-        command + " ".join(f"{v + by[axis]:g}" for v, axis in zip(numbers, _AXES[command], strict=True))
+        command + " ".join(f"{v + offsets[axis]:g}" for v, axis in zip(numbers, _AXES[command], strict=True))
         for command, numbers in _commands(d)
     )
 
 
 def cross(x: float, y: float, arm: float) -> str:
-    """A cross around (x, y)."""
+    """Return the SVG path of a diagonal cross centred on (x, y), reaching `arm` pixels along each axis."""
     a, b, c, d = px(x - arm), px(x + arm), px(y - arm), px(y + arm)
     return f"M{a} {c}L{b} {d}M{b} {c}L{a} {d}"
 
 
 def points_path(points: Sequence[Point], r: float = 10) -> str:
-    """An SVG path through `points` with horizontal and vertical legs and round corners."""
+    """Return an SVG path through `points`, whose legs are horizontal or vertical, with corner radius `r`.
+
+    Returns "" for fewer than two points.
+    """
     if len(points) < 2:
         return ""
     out = [f"M{px(points[0][0])} {px(points[0][1])}"]
@@ -57,11 +60,12 @@ def points_path(points: Sequence[Point], r: float = 10) -> str:
 
 
 def _sign(value: float) -> int:
+    """Return -1, 0 or 1 for a negative, zero or positive value."""
     return (value > 0) - (value < 0)
 
 
 def path_points(d: str) -> list[Point]:
-    """The points of a path; a curve's are its ends."""
+    """Return the end point of each command in an SVG path; control points and Z are skipped."""
     points: list[Point] = []
     x = y = 0.0
     for command, numbers in _commands(d):
@@ -79,13 +83,13 @@ def path_points(d: str) -> list[Point]:
 
 @lru_cache(maxsize=512)
 def _commands(d: str) -> list[tuple[str, list[float]]]:
-    """The commands of a path, each with its numbers."""
-    found = re.findall(r"([MLHVCAZ])([^MLHVCAZ]*)", d)
-    return [(command, [float(n) for n in re.findall(r"-?\d+\.?\d*", rest)]) for command, rest in found]
+    """Return an SVG path as a list of (command letter, numbers)."""
+    parts = re.findall(r"([MLHVCAZ])([^MLHVCAZ]*)", d)
+    return [(command, [float(n) for n in re.findall(r"-?\d+\.?\d*", rest)]) for command, rest in parts]
 
 
 def arrow_head(d: str) -> str:
-    """An open arrow head at the end of a path whose last two points are absolute."""
+    """Return the SVG path of an open arrowhead at the end of path `d`; "" if it has under two points."""
     points = path_points(d)
     if len(points) < 2:
         return ""

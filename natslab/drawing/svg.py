@@ -1,4 +1,4 @@
-"""A scene as a still: one self-contained SVG picture."""
+"""Render a scene as a static, self-contained SVG image."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ STATIC = pathlib.Path(__file__).parent / "static"
 
 
 def unknown_classes(scene: Scene) -> set[str]:
-    """Classes used by the scene that the vocabulary does not have."""
+    """Return the classes that a scene uses but that are not in the vocabulary (`CLASSES`)."""
     used: set[str] = set()
     for mark in walk([*header(scene), *headline(scene), *scene.marks, *legend_marks(scene)]):
         used.update(mark.classes.split())
@@ -44,53 +44,54 @@ def unknown_classes(scene: Scene) -> set[str]:
 
 @cache
 def stylesheet() -> str:
-    """The one stylesheet, without comments."""
+    """Return the text of stage.css without comments and blank lines."""
     css = (STATIC / "stage.css").read_text(encoding="utf-8")
     return re.sub(r"\n+", "\n", re.sub(r"(?s)/\*.*?\*/", "", css)).strip()
 
 
 def to_svg(scene: Scene, *, patterns: bool = False, theme: str = "") -> str:
-    """The scene as one self-contained SVG picture; equal scenes give equal bytes.
+    """Return a scene as self-contained SVG text; equal scenes give identical output.
 
-    `patterns` adds a texture to each state beside its colour. `theme` "light" or "dark" fixes
-    the colours; otherwise the reader's preference decides.
+    `patterns` adds a texture to each state's colour. `theme` "light" or "dark" fixes the colours; otherwise
+    the reader's preference decides.
     """
     entries = legend_marks(scene)
     rise = HEAD - scene.top
     height = scene.height + (foot(entries) if entries else 12)
     names = " ".join(c for c in ("natslab", theme, "patterns" if patterns else "") if c)
-    plain = "".join(t for t, _ in scene.sentence)
+    sentence = "".join(t for t, _ in scene.sentence)
     note = "".join(t for t, _ in scene.note)
     above = "".join(_mark(mark) for mark in header(scene))
     body = [f'<g transform="translate(0 {px(-rise)})">{above}</g>' if rise else above]
     body += [_mark(mark) for mark in (*headline(scene), *scene.marks)]
     for i, flight in enumerate(scene.flights):
-        if not any(_covers(other, flight) for other in scene.flights[i + 1 :]):
+        if not any(_covers(later, flight) for later in scene.flights[i + 1 :]):
             body.append(_still_flight(flight))
     if entries:
         inner = "".join(_mark(m) for m in entries)
         body.append(f'<g transform="translate(0 {px(scene.height)})">{inner}</g>')
     drawn = "".join(body)
-    # A page may hold many pictures, and one that is hidden hides its textures from all.
-    own = f"natslab-{zlib.crc32(drawn.encode()):08x}"
-    told = "max-width:100%;height:auto;" + "".join(f"--texture-{s}:url(#{own}-{s});" for s in _TEXTURES)
+    # Texture ids must be unique: on a page with many pictures, a hidden one would hide shared textures.
+    prefix = f"natslab-{zlib.crc32(drawn.encode()):08x}"
+    style = "max-width:100%;height:auto;" + "".join(f"--texture-{s}:url(#{prefix}-{s});" for s in _TEXTURES)
     return (
         f'<svg class="{names}" data-view="{_esc(scene.view)}" xmlns="http://www.w3.org/2000/svg" '
         f'viewBox="0 {px(-rise)} {scene.width} {px(height + rise)}" width="{scene.width}" '
         f'height="{px(height + rise)}" role="img" '
-        f'aria-label="{_esc(f"{scene.title}: {plain} {note}".strip())}" style="{told}">'
-        f"<title>{_esc(scene.title)}: {_esc(plain)}</title>"
+        f'aria-label="{_esc(f"{scene.title}: {sentence} {note}".strip())}" style="{style}">'
+        f"<title>{_esc(scene.title)}: {_esc(sentence)}</title>"
         f"<style>{stylesheet()}</style>"
-        f"{textures(own)}"
+        f"{textures(prefix)}"
         f'<rect class="fill ground" height="{px(height + rise)}" width="{scene.width}"'
         f"{f' y={chr(34)}{px(-rise)}{chr(34)}' if rise else ''}/>{drawn}</svg>"
     )
 
 
-_UNKNOWN = re.compile(r"[\x00-\x08\x0b-\x1f]")  # to XML, however they are written
+_UNKNOWN = re.compile(r"[\x00-\x08\x0b-\x1f]")  # not allowed in XML, even when escaped
 
 
 def _esc(text: str) -> str:
+    """Return text escaped for XML, with control characters and lone surrogates replaced."""
     return html.escape(_UNKNOWN.sub("�", text).encode("utf-8", "replace").decode("utf-8"), quote=True)
 
 
@@ -101,10 +102,10 @@ _TEXTURES = {
 }
 
 
-def textures(own: str) -> str:
-    """The texture of each state that has one, under ids that begin with `own`."""
+def textures(prefix: str) -> str:
+    """Return an SVG <defs> element with a pattern "<prefix>-<state>" for each state that has a texture."""
     out = "".join(
-        f'<pattern id="{own}-{s}" width="6" height="6" patternUnits="userSpaceOnUse">'
+        f'<pattern id="{prefix}-{s}" width="6" height="6" patternUnits="userSpaceOnUse">'
         f'<rect width="6" height="6" class="fill {s}"/>{d}</pattern>'
         for s, d in _TEXTURES.items()
     )
@@ -112,13 +113,15 @@ def textures(own: str) -> str:
 
 
 def _attrs(mark: _Mark, extra: dict[str, str]) -> str:
-    given = {"class": mark.classes, "data-key": mark.key, **extra}
+    """Return a mark's class, key, opacity and `extra` as sorted XML attributes, omitting empty ones."""
+    attributes = {"class": mark.classes, "data-key": mark.key, **extra}
     if mark.opacity != 1.0:
-        given["opacity"] = px(mark.opacity)
-    return "".join(f' {k}="{_esc(v)}"' for k, v in sorted(given.items()) if v)
+        attributes["opacity"] = px(mark.opacity)
+    return "".join(f' {k}="{_esc(v)}"' for k, v in sorted(attributes.items()) if v)
 
 
 def _mark(mark: Mark) -> str:
+    """Return the SVG markup for a mark, including its tooltip and any children."""
     title = f"<title>{_esc(mark.title)}</title>" if mark.title else ""
     if isinstance(mark, Group):
         move = f"translate({px(mark.x)} {px(mark.y)})" if mark.x or mark.y else ""
@@ -151,24 +154,25 @@ def _mark(mark: Mark) -> str:
 
 
 def _text_classes(mark: Text) -> str:
-    """Classes of the text element: its own, and the anchor that its first run asks for."""
+    """Return the classes of a <text> element: the mark's own, plus its first run's anchor."""
     anchor = {"middle", "end"} & set((mark.runs[0][1] if mark.runs else "").split())
     return " ".join([*mark.classes.split(), *sorted(anchor)])
 
 
 def _covers(over: Flight, under: Flight) -> bool:
-    """Whether nothing is seen of a flight at rest under a later one."""
+    """Return whether, in a static image, the dot of flight `over` completely hides flight `under`."""
     return (over.x, over.y) == (under.x, under.y) and over.r >= under.r and not under.label
 
 
 def _still_flight(flight: Flight) -> str:
+    """Return the SVG markup for a flight in a static image: a dot with its sign and label."""
     title = f"<title>{_esc(flight.title)}</title>" if flight.title else ""
     place = f'cx="{px(flight.x)}" cy="{px(flight.y)}" r="{px(flight.r)}"'
     body = f'<circle class="halo {_esc(flight.classes)}" {place}/>'
     if "edge" in flight.classes.split():
         # Its own outline would be hidden by the halo's.
-        own = f'<circle class="{_esc(flight.classes)}" stroke-width="1.75" {place}/>'
-        body = f'<circle class="halo fill ground" {place}/>{own}'
+        dot = f'<circle class="{_esc(flight.classes)}" stroke-width="1.75" {place}/>'
+        body = f'<circle class="halo fill ground" {place}/>{dot}'
     if flight.sign:
         body += (
             f'<text class="middle" x="{px(flight.x)}" y="{px(flight.y + 4)}">'
@@ -183,7 +187,7 @@ def _still_flight(flight: Flight) -> str:
 
 
 def _sign_classes(flight: Flight) -> str:
-    """Classes of the text inside a dot: legible on what fills it."""
+    """Return the classes for the text inside a flight's dot, chosen to be legible on its fill."""
     names = flight.classes.split()
     state = next((c for c in names if c in STATES), "")
     return f"t11 w6 on {state}".strip() if "fill" in names and state else "t13 w6"

@@ -1,4 +1,4 @@
-"""Words on a picture: measured, made harmless, and cut to their room."""
+"""Measure, sanitise, truncate and wrap text for pictures."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from functools import lru_cache
 
 from natslab._util.text import count_of
 
-Run = tuple[str, str]  # some text, and its classes
-SENTENCE, NOTE = 85, 105  # characters of a headline, and of the note under it, that surely fit
-VALUE = 60  # characters of a payload
+Run = tuple[str, str]  # (text, classes)
+SENTENCE, NOTE = 85, 105  # characters that always fit in a headline, and in the note below it
+VALUE = 60
 MONO_EM = 0.61
 #: Widths in hundredths of an em in DejaVu Sans, the widest common face, by the characters that have them.
 _WIDTHS = {
@@ -25,10 +25,10 @@ SLACK, BOLD, OTHER = 1.04, 1.16, 0.66
 
 @lru_cache(maxsize=8192)
 def text_width(text: str, classes: str) -> float:
-    """Room to reserve for `text` in pixels, never too little in any common font."""
+    """Return the pixels to reserve for `text` in these classes; an upper bound for all common fonts."""
     names = classes.split()
     size = next((int(c[1:]) for c in names if re.fullmatch(r"t\d\d", c)), 13)
-    text = text.replace("\u2068", "").replace("\u2069", "")  # marks of direction: nothing is drawn
+    text = text.replace("\u2068", "").replace("\u2069", "")  # bidi isolates have no width
     # fsum, because sum() rounds differently since Python 3.12, which would move marks between versions.
     if "mono" in names:
         return size * math.fsum(MONO_EM * (2 if _double(c) else 1) for c in text)
@@ -37,17 +37,17 @@ def text_width(text: str, classes: str) -> float:
 
 
 def runs_width(runs: Iterable[Run]) -> float:
-    """The same for several runs on one line."""
+    """Return the pixels to reserve for several (text, classes) runs on one line."""
     return math.fsum(text_width(text, classes) for text, classes in runs)
 
 
 def _double(c: str) -> bool:
-    """Whether a character is as wide as two."""
+    """Return whether a character is twice as wide as usual, as East Asian ones are."""
     return c > "\u10ff" and (c == "�" or unicodedata.east_asian_width(c) in "WF")
 
 
 def shorten(text: str, width: float, classes: str) -> str:
-    """`text`, cut to fit `width` pixels with an ellipsis."""
+    """Return `text` cut with an ellipsis to fit `width` pixels; unchanged if it already fits."""
     if text_width(text, classes) <= width:
         return text
     kept = text[: max(1, int(width / text_width("i", classes)))]
@@ -57,9 +57,9 @@ def shorten(text: str, width: float, classes: str) -> str:
 
 
 def plain(text: str) -> str:
-    """Foreign text for a picture: one line, nothing invisible, at most two accents on a letter."""
+    """Return untrusted text with unprintable characters replaced by �, and at most two accents per letter."""
     if text.isascii() and text.isprintable():
-        return text  # nearly all is
+        return text  # the common case
     out: list[str] = []
     accents = 0
     for c in text:
@@ -70,44 +70,47 @@ def plain(text: str) -> str:
 
 
 def text_of(payload: bytes, size: int) -> str:
-    """The beginning of a payload as text; what is no text becomes its length."""
+    """Return up to 60 characters of a payload as one sanitised line, or e.g. "12 bytes" if it is binary.
+
+    `size` is the full size in bytes, of which `payload` may be only the beginning.
+    """
     raw = payload[: 4 * VALUE]
     text = raw.decode("utf-8", "ignore" if len(payload) > len(raw) or size > len(payload) else "replace")
-    odd = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
-    if odd * 5 > len(text):
+    unprintable = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
+    if unprintable * 5 > len(text):
         return count_of(size, "byte")
     text = plain(re.sub(r"\s+", " ", text.strip()))
     return text if len(text) <= VALUE and size <= len(raw) else text[: VALUE - 1] + "…"
 
 
 def isolate(text: str) -> str:
-    """`text` with marks around it if it runs from right to left, so that it turns nothing else round."""
+    """Return `text` in bidi isolates if it has right-to-left characters, so it cannot reorder other text."""
     if not text.isascii() and any(unicodedata.bidirectional(c) in ("R", "AL", "AN") for c in text):
         return f"\u2068{text}\u2069"
     return text
 
 
-def short_name(text: str, most: int = 18) -> str:
-    """Foreign text as a name of at most `most` characters on one line."""
+def short_name(text: str, max_chars: int = 18) -> str:
+    """Return untrusted text sanitised, and cut with an ellipsis to at most `max_chars` characters."""
     clean = plain(text)
-    return isolate(clean if len(clean) <= most else clean[: most - 1] + "…")
+    return isolate(clean if len(clean) <= max_chars else clean[: max_chars - 1] + "…")
 
 
-def fit(text: str, room: float, classes: str, tail: int = 0) -> str:
-    """Foreign text made plain and cut to `room` pixels with an ellipsis.
+def fit(text: str, max_width: float, classes: str, tail: int = 0) -> str:
+    """Return untrusted text sanitised, and cut with an ellipsis to `max_width` pixels.
 
-    Its last `tail` characters stay, where there is room for both ends.
+    The last `tail` characters are kept after the ellipsis, if both ends fit.
     """
     text = plain(text)
-    if text_width(text, classes) > room:
-        size = max(2, int(room / text_width("i", classes)) - 1)
+    if text_width(text, classes) > max_width:
+        size = max(2, int(max_width / text_width("i", classes)) - 1)
         tail = min(tail, size // 2)
         end = text[len(text) - tail :] if tail else ""
         kept = text[: size - tail]
-        while len(kept) > 1 and text_width(f"{kept}…{end}", classes) > room:
+        while len(kept) > 1 and text_width(f"{kept}…{end}", classes) > max_width:
             kept = kept[:-1]
-        if tail and text_width(f"{kept}…{end}", classes) > room:
-            return fit(text, room, classes)  # no room for both ends
+        if tail and text_width(f"{kept}…{end}", classes) > max_width:
+            return fit(text, max_width, classes)  # both ends do not fit
         cut = f"{kept}…{end}"
         if text_width(cut, classes) < text_width(text, classes):  # "w2" is narrower than "w…"
             text = cut
@@ -115,17 +118,17 @@ def fit(text: str, room: float, classes: str, tail: int = 0) -> str:
 
 
 def fitting(*sentences: str) -> str:
-    """The first of these that fits the headline as it is measured, else the last."""
+    """Return the first sentence whose measured width fits the headline, or else the last one."""
     return next((s for s in sentences if text_width(s, "t16 w5") <= 850), sentences[-1])
 
 
 def brief(*sentences: str) -> str:
-    """The first of these that has no more letters than surely fit the headline, else the last."""
+    """Return the first sentence of at most SENTENCE characters, or else the last one."""
     return next((s for s in sentences if len(s) <= SENTENCE), sentences[-1])
 
 
 def note_of(pieces: Iterable[str]) -> str:
-    """A note of as many of these sentences as fit; the first is there in any case."""
+    """Return the sentences that fit in NOTE characters, joined; the first non-empty one is always kept."""
     note = ""
     for piece in filter(None, pieces):
         if not note or len(note) + 1 + len(piece) <= NOTE:
@@ -134,28 +137,28 @@ def note_of(pieces: Iterable[str]) -> str:
 
 
 def ago(seconds: float) -> str:
-    """How long since, e.g. "6.3 s ago"."""
+    """Format an age as e.g. "6.3 s ago", or from two minutes on as "3 min ago"."""
     return f"{max(0.0, seconds):.1f} s ago" if seconds < 120 else f"{seconds / 60:.0f} min ago"
 
 
-def wrapped(runs: Sequence[Run], width: float, most: int) -> list[list[Run]]:
-    """Runs of text on at most so many lines; what does not fit ends with an ellipsis."""
+def wrapped(runs: Sequence[Run], width: float, max_lines: int) -> list[list[Run]]:
+    """Return the runs as at most `max_lines` lines of `width` pixels; overflow becomes an ellipsis."""
     words = [(word, c) for text, c in runs for word in re.findall(r"\s*\S+|\s+$", text)]
     lines: list[list[Run]] = [[]]
-    room = width
+    remaining = width
     for i, (word, c) in enumerate(words):
-        wide = text_width(word, c)
-        if wide > room and lines[-1] and word[:1].isspace() and len(lines) < most:
-            text, own = lines[-1][-1]
-            lines[-1][-1] = (text + " ", own)
+        word_width = text_width(word, c)
+        if word_width > remaining and lines[-1] and word[:1].isspace() and len(lines) < max_lines:
+            text, classes = lines[-1][-1]
+            lines[-1][-1] = (text + " ", classes)
             lines.append([])
             word = word.lstrip()
-            room, wide = width, text_width(word, c)
-        if wide > room:
+            remaining, word_width = width, text_width(word, c)
+        if word_width > remaining:
             rest = word + "".join(w for w, _ in words[i + 1 :])
             lines[-1] = _cut([*lines[-1], (shorten(rest, width, c).removesuffix("…"), c)], width)
             break
-        room -= wide
+        remaining -= word_width
         if lines[-1] and lines[-1][-1][1] == c:
             word = lines[-1].pop()[0] + word
         lines[-1].append((word, c))
@@ -163,7 +166,7 @@ def wrapped(runs: Sequence[Run], width: float, most: int) -> list[list[Run]]:
 
 
 def _cut(line: list[Run], width: float) -> list[Run]:
-    """A line that is too long, with an ellipsis at its end."""
+    """Return a line of runs shortened to `width` pixels and ending in an ellipsis. Modifies `line`."""
     while len(line) > 1 or len(line[0][0]) > 1:
         text, c = line.pop()
         tried = [*line, (f"{text}…", c)]
