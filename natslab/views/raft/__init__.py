@@ -1,24 +1,24 @@
-"""Raft: who leads, who knows it, and what is safe.
+"""The RAFT view: leadership, elections and committed entries of the lab's RAFT groups.
 
-The members of one RAFT group on a ring, with the real messages of the protocol between them; their logs
-beside it, index by index; who is in reach of whom. A leader has a double ring and an L, a candidate a
-dashed one. The arc around a follower is how long it has heard nothing: somewhere in the pale part of its
-circle it will ask for votes, the server tells nobody when.
+It draws the members of one group on a ring with the real protocol messages between them, their logs
+aligned by index, and which members can reach each other. A leader has a double ring and an L; a candidate
+has a dashed ring. The arc around a follower shows the time since its last append. Its election timeout
+lies somewhere in the pale part of that circle; the server does not reveal the exact value.
 
 For lessons:
 
     g = state.group("ORDERS")           the stream's group; state.group() is the meta group,
                                         state.group("ORDERS", "billing") a consumer's
-    g.leader, g.term                    "n2", 4      who won the newest term
+    g.leader, g.term                    "n2", 4      the winner of the newest term
     g.peers, g.quorum                   ["n1", "n2", "n3"], 2
-    g.commit, g.last                    123, 125     committed; the end of the longest log
-    g.lost                              False        whether a server said that the quorum is lost
+    g.commit, g.last                    123, 125     commit index; last index of the longest log
+    g.lost                              False        whether a server reported quorum loss
     m = g.members["n1"]
-    m.role, m.term, m.voted             "leader", 3, "n1"   in its own words, which may be of before
+    m.role, m.term, m.voted             "leader", 3, "n1"   the member's own view, possibly stale
     m.log.last, m.commit                125, 123
-    g.elections[-1].silence             6.1          seconds that the candidate had heard nothing
+    g.elections[-1].silence             6.1          seconds since the candidate's last append
     g.elections[-1].granted()           ["n2", "n3"]
-    [line.text for line in g.story]     what happened, one sentence each
+    [line.text for line in g.story]     recent events, one sentence each
 """
 
 from natslab.views.raft.film import frame, moments

@@ -1,94 +1,105 @@
-"""Who has a majority, and the story so far."""
+"""Draw the quorum bars and the story lines of the RAFT picture."""
 
 from __future__ import annotations
 
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import text_width
-from natslab.views.raft import focus as facts
+from natslab.views.raft import focus
 from natslab.views.raft.plan import LINE, Plan
 from natslab.views.raft.room import short_names
 from natslab.views.raft.state import Group, Line, State, leader_of
 
-LASTS = 0.1  # seconds from which on a sentence tells of a while
+LASTS = 0.1  # seconds; a story line that lasts this long shows a time range
 
 
 def quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
-    """One bar for each side: filled segments for who is in reach, a line at how many are needed."""
+    """Return the quorum bars of the two largest partitions as one mark; [] below two peers.
+
+    A bar has a filled segment for each reachable member and a line at the quorum size.
+    """
     total = len(group.peers)
     if total < 2:
         return []
-    wide = 42.0 if total <= 3 else 34.0 if total <= 5 else 27.0
-    pitch = wide + 3
-    found = facts.sides(state, group)[:2] or [facts.Side("", [], [], False)]
+    width = 42.0 if total <= 3 else 34.0 if total <= 5 else 27.0
+    pitch = width + 3
+    sides = focus.sides(state, group)[:2] or [focus.Side("", [], [], False)]
     key = "quorum"
     x0 = plan.grid
-    at = x0 + pitch * group.quorum - 1.5
+    quorum_x = x0 + pitch * group.quorum - 1.5
     pen = Pen(key)
-    pen.label("needed", at, plan.bars - 20, "needed", "t12 ink2 middle")
+    pen.label("needed", quorum_x, plan.bars - 20, "needed", "t12 ink2 middle")
     pen.label("head", plan.names, plan.bars + 4, "reach", "t11 ink3")
-    for i, side in enumerate(found):
-        pen.add(*_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, wide, at))
-    words = "; ".join(verdict(state, group, s) for s in found)
-    return [pen.group(f"{words[:1].upper()}{words[1:]}.", state={"needed": group.quorum})]
+    for i, side in enumerate(sides):
+        pen.add(*_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, width, quorum_x))
+    text = "; ".join(verdict(state, group, s) for s in sides)
+    return [pen.group(f"{text[:1].upper()}{text[1:]}.", state={"needed": group.quorum})]
 
 
 def _bar(
-    state: State, group: Group, side: facts.Side, key: str, plan: Plan, y: float, wide: float, at: float
+    state: State,
+    group: Group,
+    side: focus.Side,
+    key: str,
+    plan: Plan,
+    y: float,
+    width: float,
+    quorum_x: float,
 ) -> list[Mark]:
+    """Return the marks of one partition's quorum bar at `y`; `width` is that of one segment."""
     pen = Pen(key)
-    line = [*side.names, *side.silent]
-    called = short_names(group.peers, wide - 2)
+    members = [*side.names, *side.silent]
+    labels = short_names(group.peers, width - 2)
     for k in range(len(group.peers)):
-        name = line[k] if k < len(line) else ""
-        x = plan.grid + (wide + 3) * k
-        inside = k < len(side.names)
-        pen.rect(f"{k}", x, y - 9, wide, 18, "fill ink" if inside else "edge line base-ground", 3)
-        short = called[name] if name else ""
-        if short and text_width(short, "t12 w6") <= wide:
-            classes = "t12 w6 ground middle" if inside else "t12 ink3 middle"
-            pen.label(f"{k}/name", x + wide / 2, y + 4.5, short, classes)
-    pen.path("line", f"M{at:g} {y - 14:g}V{y + 14:g}", "edge ink none", 2)
-    x = plan.grid + (wide + 3) * len(group.peers) + 12
-    words = verdict(state, group, side)
+        name = members[k] if k < len(members) else ""
+        x = plan.grid + (width + 3) * k
+        reachable = k < len(side.names)
+        pen.rect(f"{k}", x, y - 9, width, 18, "fill ink" if reachable else "edge line base-ground", 3)
+        short = labels[name] if name else ""
+        if short and text_width(short, "t12 w6") <= width:
+            classes = "t12 w6 ground middle" if reachable else "t12 ink3 middle"
+            pen.label(f"{k}/name", x + width / 2, y + 4.5, short, classes)
+    pen.path("line", f"M{quorum_x:g} {y - 14:g}V{y + 14:g}", "edge ink none", 2)
+    x = plan.grid + (width + 3) * len(group.peers) + 12
+    text = verdict(state, group, side)
     classes = "t12 w6" if side.enough else "t12"
-    if text_width(words, classes) > plan.end - x:
-        words = words.replace(" and commit", "")
-    pen.label("words", x, y + 4.5, words, classes, room=plan.end - x)
+    if text_width(text, classes) > plan.end - x:
+        text = text.replace(" and commit", "")
+    pen.label("words", x, y + 4.5, text, classes, room=plan.end - x)
     return pen.marks
 
 
-def verdict(state: State, group: Group, side: facts.Side) -> str:
-    """What a side can do."""
-    n = f"{len(side.names)} of {len(group.peers)}"
+def verdict(state: State, group: Group, side: focus.Side) -> str:
+    """Return a partition's size and what it can do, e.g. "2 of 3: can commit"."""
+    size = f"{len(side.names)} of {len(group.peers)}"
     if not side.enough:
-        return f"{n}: cannot commit"
-    right = leader_of(state, group)
-    if right is not None and right.name in side.names:
-        return f"{n}: can commit"
-    return f"{n}: can elect and commit"
+        return f"{size}: cannot commit"
+    leader = leader_of(state, group)
+    if leader is not None and leader.name in side.names:
+        return f"{size}: can commit"
+    return f"{size}: can elect and commit"
 
 
 def when(line: Line) -> str:
-    """The time of a sentence; the last digits of an end do not matter."""
+    """Return a story line's time in seconds, as a range ("1.250–3.4") if it lasted a while."""
     return f"{line.t:.3f}" + (f"–{line.until:.1f}" if line.until - line.t >= LASTS else "")
 
 
 def lines(group: Group, plan: Plan) -> list[Mark]:
-    """The newest sentences of the story; the last one is what just happened."""
-    out: list[Mark] = []
+    """Return one mark for each of the newest story lines, with the last one highlighted."""
+    marks: list[Mark] = []
     shown = group.story[-plan.lines :]
     times = [when(line) for line in shown]
     x = plan.names + max([66.0, *(text_width(t, "mono t11") + 12 for t in times)])
     for i, line in enumerate(shown):
         y = plan.story + LINE * i
-        now = i == len(shown) - 1
+        newest = i == len(shown) - 1
         key = f"line/{line.id}"
         pen = Pen(key)
-        if now:
+        if newest:
             pen.rect("ground", plan.names - 12, y - 15, plan.end - plan.names + 12, 21, "fill panel2", 5)
-        pen.label("t", plan.names, y, times[i], "mono t11 ink2" if now else "mono t11 ink3")
-        classes = "t12 w5" if now else "t12 ink2"
+        pen.label("t", plan.names, y, times[i], "mono t11 ink2" if newest else "mono t11 ink3")
+        classes = "t12 w5" if newest else "t12 ink2"
         pen.label("words", x, y, line.text, classes, room=plan.end - x - 8)
-        out.append(pen.group(f"{line.text}.", at=line.n))
-    return out
+        marks.append(pen.group(f"{line.text}.", at=line.n))
+    return marks

@@ -1,4 +1,4 @@
-"""The filmstrip of an election: healthy, silence, votes, after; the ring and the logs of each, small."""
+"""The filmstrip of an election: small frames of the ring and logs (healthy, silence, votes, after)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
 from natslab.drawing.text import fitting, text_width
 from natslab.views._film import WIDE, Film, Frame, Moment
-from natslab.views.raft import focus as facts
+from natslab.views.raft import focus
 from natslab.views.raft.picture import HOW, SOURCES
 from natslab.views.raft.plan import Column, Plan, columns_of, plan_of
 from natslab.views.raft.ring import Ring, crossed, n
@@ -38,118 +38,130 @@ from natslab.views.raft.story import entries
 from natslab.views.raft.wires import Wires, before, straight
 from natslab.views.raft.words import describe, name_of, verb
 
-SMALL = 0.633  # of the size that it has in the picture
-RADIUS, WIDER = 92.0, 110.0  # of the ring before it is made small; of more than five members
-TROUBLE = frozenset({"server", "wire cut", "wire held", "down"})  # lines after which somebody asks for votes
-QUIET = 1.5  # seconds of silence that have a frame of their own
-OVER = 24.0  # px by which a wall is shorter at each end
+SMALL = 0.633  # relative to the full-size picture
+RADIUS, WIDER = 92.0, 110.0  # ring radius before scaling: up to five members, more than five
+# story line kinds that lead to an election
+TROUBLE = frozenset({"server", "wire cut", "wire held", "down"})
+QUIET = 1.5  # seconds of silence that get their own frame
+OVER = 24.0  # px trimmed from each end of a wall
 LOOKS = {
-    "committed": "done fill edge round",  # its edge makes the corners round
+    "committed": "done fill edge round",  # the stroke rounds the corners
     "stored": "stored edge none",
     "divergent": "dead edge none",
     "missing": "ink3 edge dots none",
     "left out": "ink3 edge dots none",
 }
-CELL, PITCH, ROW, GRID = 11.0, 15.0, 14.0, 44.0  # a cell, from column to column, from row to row, the first
+# cell size, column pitch, row pitch, x of the first column
+CELL, PITCH, ROW, GRID = 11.0, 15.0, 14.0, 44.0
 
 
-# --- which moments ------------------------------------------------------------------------------
+# --- choosing the moments -----------------------------------------------------------------------
 
 
 def moments(state: State) -> Film:
-    """The newest election that another server won than the one that led before."""
-    group = facts.focus(state)
+    """Return the filmstrip of the newest election won after an earlier leader, in the shown group.
+
+    Without such an election the Film has no moments, and its sentence and note explain why.
+    """
+    group = focus.focus(state)
     if group is None:
         sentence, note = describe(state)
         return Film(sentence, note=note if state.of else "Name a group: %natslab picture raft STREAM --film")
-    one = next((e for e in reversed(group.elections) if e.won and e.before), None)
-    if one is None:
-        do = (
+    election = next((e for e in reversed(group.elections) if e.won and e.before), None)
+    if election is None:
+        target = (
             "meta"
             if group.type == "meta"
             else f"leader({','.join(filter(None, (group.stream, group.consumer)))})"
         )
         return Film(
             f"No other server has taken over {name_of(group)} yet: there is nothing to show in frames.",
-            note=f"Let one: %natslab kill {do}, and look again some seconds later.",
+            note=f"Let one: %natslab kill {target}, and look again some seconds later.",
         )
-    trouble = _trouble(group, one)
-    heard = one.t - max(0.0, one.silence)  # all was well when a heartbeat last came
-    began = trouble.t if trouble is not None else heard
-    out = [Moment("healthy", t=min(began - 1e-6, heard))]
-    if one.silence >= QUIET:
-        out.append(Moment("silence", t=max(began, one.t - one.silence / 2)))
-    lead = next((x for x in group.story if x.what == "lead" and x.of == [one.who] and x.n > one.n), None)
-    won = lead.n if lead is not None else one.end
-    grant = next((x.n for x in group.story if x.what == "grant" and one.n < x.n <= won), one.n)
-    out.append(Moment("votes", n=grant))
+    fault = _trouble(group, election)
+    last_heartbeat = election.t - max(0.0, election.silence)  # the group was healthy at this point
+    began = fault.t if fault is not None else last_heartbeat
+    steps = [Moment("healthy", t=min(began - 1e-6, last_heartbeat))]
+    if election.silence >= QUIET:
+        steps.append(Moment("silence", t=max(began, election.t - election.silence / 2)))
+    lead = next(
+        (x for x in group.story if x.what == "lead" and x.of == [election.who] and x.n > election.n), None
+    )
+    won = lead.n if lead is not None else election.end
+    grant = next((x.n for x in group.story if x.what == "grant" and election.n < x.n <= won), election.n)
+    steps.append(Moment("votes", n=grant))
     done = next((x for x in group.story if x.what == "commit" and lead is not None and x.id > lead.id), None)
-    out.append(Moment("after", t=done.t) if done is not None else Moment("after", n=one.settled or won))
-    said, timed = (_said(group, one, trouble, after) for after in ("", _after(one)))
-    return Film(said, timed, _of(group), HOW.get(group.by, SOURCES), out, facts.key_of(group))
+    steps.append(
+        Moment("after", t=done.t) if done is not None else Moment("after", n=election.settled or won)
+    )
+    headline, timed = (_said(group, election, fault, after) for after in ("", _after(election)))
+    return Film(headline, timed, _of(group), HOW.get(group.by, SOURCES), steps, focus.key_of(group))
 
 
-def _trouble(group: Group, one: Election) -> Line | None:
-    """The first line that tells of what led to an election."""
-    found = None
-    for line in reversed([x for x in group.story if x.n < one.n]):
+def _trouble(group: Group, election: Election) -> Line | None:
+    """Return the first story line about a fault of the old leader that led to `election`, or None."""
+    fault = None
+    for line in reversed([x for x in group.story if x.n < election.n]):
         if line.what == "lead":
             break
-        if line.what in TROUBLE and one.before in "|".join(line.of).split("|"):
-            found = line
-    return found
+        if line.what in TROUBLE and election.before in "|".join(line.of).split("|"):
+            fault = line
+    return fault
 
 
-def _after(one: Election) -> str:
-    return f"after {one.silence:.1f} s " if one.silence >= QUIET else ""
+def _after(election: Election) -> str:
+    """Return the silence before an election as "after 6.1 s ", or "" if it was short."""
+    return f"after {election.silence:.1f} s " if election.silence >= QUIET else ""
 
 
-def _said(group: Group, one: Election, trouble: Line | None, after: str) -> str:
-    votes = [v for v in one.granted() if v != one.who]
-    why = f"{trouble.text}; " if trouble is not None else ""
-    asks = f"{after}{one.who} asks for votes in term {one.term}"
-    won = f"leads with {len(votes) + 1} of {len(group.peers)}" if votes else "leads"
-    grant = f"{listed(votes)} {verb(votes, 'grants', 'grant')}, and {one.who} {won}."
-    whole = f"{why}{asks}, {grant}" if votes else f"{why}{asks} and {won}."
-    tried = (whole, f"{why}{asks} and {won}.", f"{asks} and {won}.", f"{one.who} {won}.")
-    return _begins(group, fitting(*tried))
+def _said(group: Group, election: Election, fault: Line | None, after: str) -> str:
+    """Return a headline about a won election: its cause, the votes and the winner, shortened to fit."""
+    voters = [v for v in election.granted() if v != election.who]
+    cause = f"{fault.text}; " if fault is not None else ""
+    request = f"{after}{election.who} asks for votes in term {election.term}"
+    won = f"leads with {len(voters) + 1} of {len(group.peers)}" if voters else "leads"
+    grant = f"{listed(voters)} {verb(voters, 'grants', 'grant')}, and {election.who} {won}."
+    full = f"{cause}{request}, {grant}" if voters else f"{cause}{request} and {won}."
+    variants = (full, f"{cause}{request} and {won}.", f"{request} and {won}.", f"{election.who} {won}.")
+    return _begins(group, fitting(*variants))
 
 
 def _begins(group: Group, text: str) -> str:
-    """Words as a sentence begins; a server's name stays as it is."""
+    """Return `text` with its first letter capitalised, unless its first word is a server name."""
     return text if text.split(" ")[0] in group.peers else text[:1].upper() + text[1:]
 
 
 def _of(group: Group) -> str:
+    """Return a sentence that names the group and its servers, e.g. "ORDERS on n1, n2 and n3." """
     return f"{'The meta group' if group.type == 'meta' else group.title} on {listed(group.peers)}."
 
 
-# --- one of them --------------------------------------------------------------------------------
+# --- drawing one frame --------------------------------------------------------------------------
 
 
 def frame(state: State) -> Frame:
-    """The ring, the logs, and what is going on."""
-    group = facts.focus(state)
+    """Return one filmstrip frame of the shown group: ring, logs, caption and table row; empty if none."""
+    group = focus.focus(state)
     if group is None:
         return Frame([], 0.0, "", {})
     plan = _plan(state, group)
-    room = Room(0.0, plan.right)
-    ring, wires = Ring(state, group, plan, room), Wires(state, group, plan, room)
-    quiet = {m.name for m in group.members.values() if state.now - m.heard >= QUIET}
+    placer = Room(0.0, plan.right)
+    ring, wires = Ring(state, group, plan, placer), Wires(state, group, plan, placer)
+    silent = {m.name for m in group.members.values() if state.now - m.heard >= QUIET}
     marks = _alike(_small(wires.lines()))
     marks += [
         mark
         for mark in _small([*ring.servers(), *wires.barriers()])
-        if "/silence/" not in mark.key or (mark.key.split("/")[1] in quiet and "/tick" not in mark.key)
+        if "/silence/" not in mark.key or (mark.key.split("/")[1] in silent and "/tick" not in mark.key)
     ]
     flights = [_smaller(f) for f in wires.flights()]
-    low = max(y for _, y in plan.places.values()) * SMALL
+    lowest = max(y for _, y in plan.places.values()) * SMALL
     for name in group.peers:
         marks += _name(state, group, plan, name)
-    logs, bottom = _logs(state, group, low + (70 if len(group.peers) < 4 else 56))
-    right = leader_of(state, group)
+    logs, bottom = _logs(state, group, lowest + (70 if len(group.peers) < 4 else 56))
+    leader = leader_of(state, group)
     row = {
-        "Leader": right.name if right is not None else "nobody",
+        "Leader": leader.name if leader is not None else "nobody",
         "Term": amount(max((m.term for m in group.members.values()), default=0)),
         "Committed": amount(group.commit),
         "Votes": _votes(state, group),
@@ -158,24 +170,29 @@ def frame(state: State) -> Frame:
 
 
 def _plan(state: State, group: Group) -> Plan:
-    """The ring in the middle of a frame, before it is made small."""
-    peers, wide = group.peers, WIDE / SMALL
+    """Return the group's layout with the ring centred in a frame, in unscaled coordinates."""
+    peers, width = group.peers, WIDE / SMALL
     plan = plan_of(state, group)
-    out = RADIUS if len(peers) <= 5 else WIDER
-    middle = (wide / 2, out + 52)
+    radius = RADIUS if len(peers) <= 5 else WIDER
+    middle = (width / 2, radius + 52)
     start = -90.0 if len(peers) != 2 else 180.0
     start -= 180 / len(peers) if len(peers) > 3 else 0
     places: dict[str, Point] = {}
     for i, name in enumerate(peers):
         angle = math.radians(start + 360 / len(peers) * i)
-        x, y = middle[0] + out * math.cos(angle), middle[1] + out * math.sin(angle)
+        x, y = middle[0] + radius * math.cos(angle), middle[1] + radius * math.sin(angle)
         places[name] = (round(x, 2), round(y, 2)) if len(peers) > 1 else middle
-    plan.places, plan.centre, plan.r, plan.right = places, middle, 30.0 if len(peers) < 5 else 28.0, wide + 40
+    plan.places, plan.centre, plan.r, plan.right = (
+        places,
+        middle,
+        30.0 if len(peers) < 5 else 28.0,
+        width + 40,
+    )
     return plan
 
 
 def _small(marks: Iterable[Mark]) -> Iterable[Mark]:
-    """Shapes without words, at their place in a frame."""
+    """Yield the circles and paths among `marks`, flattened and scaled to a frame; text is dropped."""
     for mark in marks:
         if isinstance(mark, Marks):
             yield from _small(mark.marks)
@@ -184,7 +201,7 @@ def _small(marks: Iterable[Mark]) -> Iterable[Mark]:
             yield circle(mark.key, x, y, r, mark.classes, min(mark.width, 1.75), dash=mark.dash)
         elif isinstance(mark, Path):
             d = smaller(mark.d)
-            if mark.key.startswith("lost/"):  # a sign keeps its size
+            if mark.key.startswith("lost/"):  # the cross keeps its size
                 xs, ys = zip(*path_points(d), strict=True)
                 d = crossed((min(xs) + max(xs)) / 2, (min(ys) + max(ys)) / 2, 4)
             elif mark.key.startswith("wall/") and len(path_points(d)) == 2:
@@ -194,35 +211,36 @@ def _small(marks: Iterable[Mark]) -> Iterable[Mark]:
 
 
 def _alike(marks: Iterable[Mark]) -> list[Mark]:
-    """Wires that look alike as one path: nobody points at one of them here."""
-    looks: dict[tuple[str, float, str], list[str]] = {}
+    """Return the paths among `marks`, merged into one per style: frames need no mark per link."""
+    by_style: dict[tuple[str, float, str], list[str]] = {}
     for mark in marks:
         if isinstance(mark, Path):
-            looks.setdefault((mark.classes, mark.width, mark.dash), []).append(mark.d)
+            by_style.setdefault((mark.classes, mark.width, mark.dash), []).append(mark.d)
     return [
-        path(f"links/{i}", "".join(some), classes, width, dash=dash)
-        for i, ((classes, width, dash), some) in enumerate(looks.items())
+        path(f"links/{i}", "".join(segments), classes, width, dash=dash)
+        for i, ((classes, width, dash), segments) in enumerate(by_style.items())
     ]
 
 
 def shorter(p: Point, q: Point) -> tuple[Point, Point]:
-    """A wall that ends before the names."""
-    by = min(OVER, math.dist(p, q) / 4)
-    return before(q, p, by), before(p, q, by)
+    """Return the ends of the wall p–q, each moved inwards so that it clears the server names."""
+    trim = min(OVER, math.dist(p, q) / 4)
+    return before(q, p, trim), before(p, q, trim)
 
 
 def smaller(d: str) -> str:
-    """A path at its place in a frame; the flags of an arc stay."""
+    """Return the SVG path `d` scaled to frame size; arc flags are unchanged."""
 
-    def one(match: re.Match[str]) -> str:
+    def scale_command(match: re.Match[str]) -> str:
         command, values = match[1], match[2].split()
         keep = {2, 3, 4} if command == "A" else set()
         return command + " ".join(v if i % 7 in keep else n(float(v) * SMALL) for i, v in enumerate(values))
 
-    return re.sub(r"([MLHVAZ])([^MLHVAZ]*)", one, d)
+    return re.sub(r"([MLHVAZ])([^MLHVAZ]*)", scale_command, d)
 
 
 def _smaller(flight: Flight) -> Flight:
+    """Return a copy of `flight` scaled to frame size, without its number label."""
     return msgspec.structs.replace(
         flight, d=smaller(flight.d), x=round(flight.x * SMALL, 2), y=round(flight.y * SMALL, 2),
         r=min(flight.r, 6.0), sign="" if flight.sign.isdecimal() else flight.sign,
@@ -230,129 +248,146 @@ def _smaller(flight: Flight) -> Flight:
 
 
 def _name(state: State, group: Group, plan: Plan, name: str) -> list[Mark]:
-    """Its term inside a server, who it is and what it does beside it; of many, only who, and inside."""
-    one = group.members.get(name) or Member(name=name)
+    """Return a server's labels in a frame: the term inside its circle, name and role next to it.
+
+    In groups of more than three, the short name goes inside the circle and the role is omitted.
+    """
+    member = group.members.get(name) or Member(name=name)
     x, y = (v * SMALL for v in plan.places[name])
-    key, weak, r = f"srv/{name}", not up(state, name), plan.r * SMALL
-    many, beside = len(group.peers) > 3, plan.places[name][1] < plan.centre[1] - 10
-    ink = " ink3" if weak else ""
+    key, offline, r = f"srv/{name}", not up(state, name), plan.r * SMALL
+    crowded, beside = len(group.peers) > 3, plan.places[name][1] < plan.centre[1] - 10
+    ink = " ink3" if offline else ""
     pen = Pen(key)
-    if one.term and not weak:
-        size = "t12" if many else "t14"
-        pen.label("term", x, y + (11 if many else 5), amount(one.term), f"{size} w6 middle")
-    if many:
+    if member.term and not offline:
+        size = "t12" if crowded else "t14"
+        pen.label("term", x, y + (11 if crowded else 5), amount(member.term), f"{size} w6 middle")
+    if crowded:
         short = short_names(group.peers, 30)[name]
-        # The sign of a server that is down has no room for more.
-        return [*pen.marks, label(f"{key}/name", x, y + r + 13 if weak else y - 3, short, f"t11 middle{ink}")]
-    left, role = x + r + 14, _role(state, group, one)
-    room = WIDE - left - 4 if beside else 60
-    called = name if text_width(name, "t13 w6") <= room else short_names(group.peers, room)[name]
+        # The "down" symbol fills the circle, so the name goes below it.
+        return [
+            *pen.marks,
+            label(f"{key}/name", x, y + r + 13 if offline else y - 3, short, f"t11 middle{ink}"),
+        ]
+    left, role = x + r + 14, _role(state, group, member)
+    max_width = WIDE - left - 4 if beside else 60
+    shown = name if text_width(name, "t13 w6") <= max_width else short_names(group.peers, max_width)[name]
     if beside:
-        pen.label("name", left, y - 2, called, f"t13 w6{ink}")
-        return [*pen.marks, label(f"{key}/role", left, y + 14, role, "t12 ink2", room=room)]
-    text = label(f"{key}/name", x, y + r + 26, called, f"t13 w6{ink} middle")
+        pen.label("name", left, y - 2, shown, f"t13 w6{ink}")
+        return [*pen.marks, label(f"{key}/role", left, y + 14, role, "t12 ink2", room=max_width)]
+    text = label(f"{key}/name", x, y + r + 26, shown, f"t13 w6{ink} middle")
     if role:
         text.runs.append((f"\u2002{role}", "t12 ink2"))
     return [*pen.marks, text]
 
 
-def _role(state: State, group: Group, one: Member) -> str:
-    """What it does, in a word or two."""
-    is_ = state.servers.get(one.name, "up")
-    if is_ not in ("up", "lame duck"):
-        return is_
-    asking = candidate(group)
-    if asking is not None and one.name in asking.answers and asking.answers[one.name].ok is not None:
-        return "grants" if asking.answers[one.name].ok else "refuses"
-    if one.role == "leader":
-        return "old term" if one.term < group.term or asking is not None else "leader"
-    return "asks" if one.role == "candidate" else ""
+def _role(state: State, group: Group, member: Member) -> str:
+    """Return a member's short status ("leader", "asks", "grants", "down", ...); "" for a follower."""
+    status = state.servers.get(member.name, "up")
+    if status not in ("up", "lame duck"):
+        return status
+    election = candidate(group)
+    if (
+        election is not None
+        and member.name in election.answers
+        and election.answers[member.name].ok is not None
+    ):
+        return "grants" if election.answers[member.name].ok else "refuses"
+    if member.role == "leader":
+        return "old term" if member.term < group.term or election is not None else "leader"
+    return "asks" if member.role == "candidate" else ""
 
 
 def _logs(state: State, group: Group, y: float) -> tuple[list[Mark], float]:
-    """The logs, one row for each member, and where they end."""
+    """Return one log row per member, starting at `y`, and the y below the last row."""
     columns = columns_of(state, group)[-int((WIDE - GRID - 8) / PITCH) :]
-    out: list[Mark] = []
+    marks: list[Mark] = []
     short = short_names(group.peers, GRID - 18)
     for name in group.peers:
-        one = group.members.get(name) or Member(name=name)
-        out.append(label(f"log/{name}/name", 14, y + 4, short[name], "t11 ink2"))
-        cells = _cells(state, group, one, columns, y)
-        out.append(Marks(key=f"log/{name}", marks=cells, classes="" if up(state, name) else "stale"))
+        member = group.members.get(name) or Member(name=name)
+        marks.append(label(f"log/{name}/name", 14, y + 4, short[name], "t11 ink2"))
+        cells = _cells(state, group, member, columns, y)
+        marks.append(Marks(key=f"log/{name}", marks=cells, classes="" if up(state, name) else "stale"))
         y += ROW
-    return out, y
+    return marks, y
 
 
-def _cells(state: State, group: Group, one: Member, columns: list[Column], y: float) -> list[Mark]:
-    """The indexes of one log, those of a kind as one path; a dotted line for those that are left out."""
+def _cells(state: State, group: Group, member: Member, columns: list[Column], y: float) -> list[Mark]:
+    """Return a member's log cells as one path per cell status; omitted ranges are dotted lines."""
     kinds: dict[str, list[str]] = {}
     for i, column in enumerate(columns):
         x = GRID + PITCH * i
-        kind = facts.cell(state, group, one, column.a) if column.a == column.b else "left out"
+        kind = focus.cell(state, group, member, column.a) if column.a == column.b else "left out"
         half = CELL / 2 + (1 if kind == "divergent" else -1 if kind == "committed" else 0)
-        a, b, up_, down = n(x + CELL / 2 - half), n(x + CELL / 2 + half), n(y - half), n(y + half)
-        d = f"M{a} {up_}H{b}V{down}H{a}Z"
+        left, right, top, bottom = n(x + CELL / 2 - half), n(x + CELL / 2 + half), n(y - half), n(y + half)
+        d = f"M{left} {top}H{right}V{bottom}H{left}Z"
         if kind == "divergent":
-            d = f"M{n(x + CELL / 2)} {up_}L{b} {n(y)}L{n(x + CELL / 2)} {down}L{a} {n(y)}Z"
+            d = f"M{n(x + CELL / 2)} {top}L{right} {n(y)}L{n(x + CELL / 2)} {bottom}L{left} {n(y)}Z"
         elif kind == "left out":
             d = f"M{n(x + 2)} {n(y)}H{n(x + 9)}"
         kinds.setdefault(kind, []).append(d)
     return [
         path(
-            f"log/{one.name}/{kind.replace(' ', '-')}",
-            "".join(some),
+            f"log/{member.name}/{kind.replace(' ', '-')}",
+            "".join(segments),
             LOOKS[kind],
             2 if kind == "committed" else 1.25,
             dash="3 2" if kind == "stored" else "",
         )
-        for kind, some in kinds.items()
+        for kind, segments in kinds.items()
     ]
 
 
-# --- in words -----------------------------------------------------------------------------------
+# --- captions -----------------------------------------------------------------------------------
 
 
 def _votes(state: State, group: Group) -> str:
-    """How many voted for who asks, or for who leads now."""
-    asked, right = candidate(group), leader_of(state, group)
-    if asked is None and right is not None and len(reach(state, group, right.name)) >= group.quorum:
-        asked = next((e for e in reversed(group.elections) if e.won and e.term == right.term), None)
-    return f"{len(asked.granted())} of {len(group.peers)}" if asked is not None and asked.answers else "-"
+    """Return the votes for the current candidate or leader, e.g. "2 of 3"; "-" if unknown."""
+    election, leader = candidate(group), leader_of(state, group)
+    if election is None and leader is not None and len(reach(state, group, leader.name)) >= group.quorum:
+        election = next((e for e in reversed(group.elections) if e.won and e.term == leader.term), None)
+    return (
+        f"{len(election.granted())} of {len(group.peers)}"
+        if election is not None and election.answers
+        else "-"
+    )
 
 
 def _some(names: list[str]) -> str:
-    named = listed(names)
-    return named if len(names) < 3 and len(named) < 14 else f"{in_words(len(names))} others"
+    """Return one or two short names as a phrase, or else their count, e.g. "three others"."""
+    text = listed(names)
+    return text if len(names) < 3 and len(text) < 14 else f"{in_words(len(names))} others"
 
 
 def _words(state: State, group: Group) -> str:
-    """What is going on, in a line or three."""
-    asking, right = candidate(group), leader_of(state, group)
-    if asking is not None:
-        given = [v for v in asking.granted() if v != asking.who]
-        knows = asking.knows(state.now)
-        said = f"{asking.who} asks for votes in term {asking.term}."
-        if not given:
-            return said
-        late = [v for v in given if v not in knows]
-        grant = f"{_some(given)} {verb(given, 'grants', 'grant')}"
-        return f"{said} {_begins(group, grant)}{f'; {asking.who} does not know it yet' if late else ''}."
-    waits = [p for p in group.peers if up(state, p) and p != group.leader]
+    """Return a frame's caption: the running election, the fault being waited out, or the leader."""
+    election, leader = candidate(group), leader_of(state, group)
+    if election is not None:
+        granted = [v for v in election.granted() if v != election.who]
+        received = election.knows(state.now)
+        text = f"{election.who} asks for votes in term {election.term}."
+        if not granted:
+            return text
+        in_flight = [v for v in granted if v not in received]
+        grant = f"{_some(granted)} {verb(granted, 'grants', 'grant')}"
+        return (
+            f"{text} {_begins(group, grant)}{f'; {election.who} does not know it yet' if in_flight else ''}."
+        )
+    waiting = [p for p in group.peers if up(state, p) and p != group.leader]
     line = next((x for x in reversed(group.story) if x.what in TROUBLE), None)
-    cut = right is not None and len(reach(state, group, right.name)) < group.quorum
-    if (right is None or cut) and line is not None:
-        wait = f"{_some(waits)} {verb(waits, 'waits', 'wait')} ≈ {EARLIEST:g}–{LATEST:g} s"
+    cut = leader is not None and len(reach(state, group, leader.name)) < group.quorum
+    if (leader is None or cut) and line is not None:
+        wait = f"{_some(waiting)} {verb(waiting, 'waits', 'wait')} ≈ {EARLIEST:g}–{LATEST:g} s"
         return f"{_begins(group, line.text)}; {wait}."
-    if right is None:
+    if leader is None:
         return "Nobody leads."
-    last = next((e for e in reversed(group.elections) if e.won and e.who == right.name), None)
+    last = next((e for e in reversed(group.elections) if e.won and e.who == leader.name), None)
     votes = f" with {len(last.granted())} of {len(group.peers)}" if last is not None and last.answers else ""
-    for other in group.members.values():
-        first, end = facts.doomed(state, group, other)
+    for member in group.members.values():
+        first, end = focus.doomed(state, group, member)
         if first:
-            some = f"{verb(range(first, end + 1), 'entry', 'entries')} {entries(first, end)}"
-            return f"{right.name} leads{votes}; {some} on {other.name} will go."
-    away = [p for p in group.peers if p not in reach(state, group, right.name)]
-    if away:
-        return f"{right.name} leads{votes}, without {listed(away)}."
-    return f"{right.name} leads term {right.term}; each second a heartbeat."
+            doomed = f"{verb(range(first, end + 1), 'entry', 'entries')} {entries(first, end)}"
+            return f"{leader.name} leads{votes}; {doomed} on {member.name} will go."
+    unreachable = [p for p in group.peers if p not in reach(state, group, leader.name)]
+    if unreachable:
+        return f"{leader.name} leads{votes}, without {listed(unreachable)}."
+    return f"{leader.name} leads term {leader.term}; each second a heartbeat."

@@ -1,4 +1,4 @@
-"""Which group the picture shows, who stands on which side of it, and what is not safe in it."""
+"""Queries on the RAFT state: the group to show, its partitions, and its uncommitted entries."""
 
 from __future__ import annotations
 
@@ -20,32 +20,35 @@ from natslab.views.raft.state import (
     wire,
 )
 
-RING = 7  # members that a ring has room for
-MOST = 40  # groups in a list; what is well is left out first
-FEW = 20  # groups up to which one of them is shown rather than a list
-BELOW = 6  # groups that have a row under a ring
+RING = 7  # members that fit on a ring
+MOST = 40  # groups in the list; healthy ones are omitted first
+FEW = 20  # with more groups than this, the list is shown instead of a ring
+BELOW = 6  # other groups listed below a ring
 
 
 class Side(msgspec.Struct):
-    """Members that reach each other; `hub` is the one that is counted from."""
+    """The members that are reachable from the member `hub`; `enough` is whether they form a quorum."""
 
     hub: str
-    names: list[str]  # in reach of the hub, itself included
-    silent: list[str]  # on this side of every cut, but frozen
+    names: list[str]  # reachable from the hub, including the hub
+    silent: list[str]  # in this partition, but frozen
     enough: bool
 
 
 def focus(state: State) -> Group | None:
-    """The group that is shown as a ring; None for a list of groups, or when there is none."""
+    """Return the group to draw as a ring, or None to show the group list instead.
+
+    In order: the group named by `state.of`, the selected one, the only replicated stream, the meta group.
+    """
     if state.of:
-        found = [g for g in state.groups.values() if g.type and matches(state.of, g)]
-        return found[-1] if found and 0 < len(found[-1].peers) <= RING else None
+        matching = [g for g in state.groups.values() if g.type and matches(state.of, g)]
+        return matching[-1] if matching and 0 < len(matching[-1].peers) <= RING else None
     chosen = [g for g in state.groups.values() if selected(state.selection, key_of(g))]
     if len(chosen) == 1 and 0 < len(chosen[0].peers) <= RING:
         return chosen[0]
     groups = listed(state)
     streams = [g for g in groups if g.type == "stream" and len(g.peers) > 1]
-    # The one stream is what a lab with one stream is about; of several none is.
+    # A single replicated stream is the obvious focus; among several, none is.
     first = streams[0] if len(streams) == 1 else groups[0] if groups and groups[0].type == "meta" else None
     if first is not None and len(groups) <= FEW and 0 < len(first.peers) <= RING:
         return first
@@ -53,12 +56,12 @@ def focus(state: State) -> Group | None:
 
 
 def key_of(group: Group) -> str:
-    """The key of a group's mark."""
+    """Return the key of a group's mark, "group/<name>"."""
     return f"group/{group.name}"
 
 
 def listed(state: State) -> list[Group]:
-    """All groups: the meta group, then streams with their consumers."""
+    """Return the groups, meta first, then each stream with its consumers; filtered by `state.of`."""
     rank = {"meta": 0, "stream": 1, "consumer": 1}
     groups = [g for g in state.groups.values() if g.type and (not state.of or g.stream == state.of[0])]
     return sorted(
@@ -68,62 +71,62 @@ def listed(state: State) -> list[Group]:
 
 
 def sides(state: State, group: Group) -> list[Side]:
-    """Who can reach whom, the side that can do more first. Members that are down are on no side."""
-    left = [p for p in group.peers if up(state, p)]
+    """Return the group's network partitions, largest first. Members that are down are in none."""
+    remaining = [p for p in group.peers if up(state, p)]
     frozen = [p for p in group.peers if state.servers.get(p) == "frozen"]
     leading = [m.name for m in leaders(state, group)]
-    out: list[Side] = []
-    while left:
-        # The leader counts for its side; else who reaches most.
-        hub = min(left, key=lambda p: (p not in leading, leading.index(p) if p in leading else 0,
+    partitions: list[Side] = []
+    while remaining:
+        # Start from a leader, or else from the member that reaches the most peers.
+        hub = min(remaining, key=lambda p: (p not in leading, leading.index(p) if p in leading else 0,
                                        -len(reach(state, group, p)), group.peers.index(p)))  # fmt: skip
         names = reach(state, group, hub)
         near = [p for p in frozen if _open(state, hub, p)]
-        out.append(Side(hub, names, near, len(names) >= group.quorum))
-        left = [p for p in left if p not in names]
-    if not out and frozen:
-        out = [Side("", [], frozen, False)]
-    return sorted(out, key=lambda s: (-len(s.names), group.peers.index(s.hub) if s.hub else 0))
+        partitions.append(Side(hub, names, near, len(names) >= group.quorum))
+        remaining = [p for p in remaining if p not in names]
+    if not partitions and frozen:
+        partitions = [Side("", [], frozen, False)]
+    return sorted(partitions, key=lambda s: (-len(s.names), group.peers.index(s.hub) if s.hub else 0))
 
 
 def _open(state: State, a: str, b: str) -> bool:
-    """Whether the wire between two servers is whole, whatever they do."""
-    between = wire(state, a, b)
-    return between is None or between.state in ("open", "delayed")
+    """Return whether the link between two servers is neither cut nor held, ignoring server state."""
+    link = wire(state, a, b)
+    return link is None or link.state in ("open", "delayed")
 
 
 def truth(state: State, group: Group) -> Member | None:
-    """Whose log counts: that of the leader of the newest term."""
+    """Return the member whose log is authoritative (the newest term's leader), or None."""
     return leader_of(state, group)
 
 
 def old_leaders(state: State, group: Group) -> list[Member]:
-    """Who says that it leads, in a term that is over."""
+    """Return the running members that still claim to lead in an outdated term."""
     newest = max([group.term, *(e.term for e in group.elections if e.won)], default=0)
     return [m for m in leaders(state, group) if m.term < newest]
 
 
 def cell(state: State, group: Group, member: Member, index: int) -> str:
-    """What an index is in a member's log: committed | stored | divergent | missing."""
+    """Return the status of `index` in a member's log: committed, stored, divergent or missing."""
     if index <= member.commit and index <= member.log.last:
         return "committed"
     if index > member.log.last:
         return "missing"
-    right = truth(state, group)
-    if right is None or right is member or index <= member.log.agrees(right.log):
+    leader = truth(state, group)
+    if leader is None or leader is member or index <= member.log.agrees(leader.log):
         return "stored"
-    # Beyond the end of the leader's log nothing differs yet, but what an old leader wrote will go.
-    return "divergent" if index <= right.log.last or member.log.term(index) < right.term else "stored"
+    # Past the end of the leader's log nothing conflicts yet, but an old leader's entries will be dropped.
+    return "divergent" if index <= leader.log.last or member.log.term(index) < leader.term else "stored"
 
 
 def tail(group: Group, member: Member) -> tuple[int, int]:
-    """What of a member's log it does not know to be committed: first and last; (0, 0) for nothing."""
+    """Return the first and last index that a member has but does not know to be committed, or (0, 0)."""
     first = max(member.commit, 0) + 1
     return (first, member.log.last) if first <= member.log.last else (0, 0)
 
 
 def doomed(state: State, group: Group, member: Member) -> tuple[int, int]:
-    """What of a member's log will go; (0, 0) for nothing."""
+    """Return the first and last index that a member will drop for the leader's entries, or (0, 0)."""
     first, last = tail(group, member)
     if not first:
         return 0, 0
@@ -133,52 +136,52 @@ def doomed(state: State, group: Group, member: Member) -> tuple[int, int]:
 
 
 def holders(group: Group, index: int, term: int) -> list[str]:
-    """Who has the entry of that index and term."""
+    """Return the names of the members whose log has the entry with this index and term."""
     return [p for p in group.peers if p in group.members and group.members[p].log.term(index) == term]
 
 
 def open_entries(state: State, group: Group) -> list[Entry]:
-    """Entries that nobody knows to be committed and that a log still has, by index."""
-    found = [e for e in group.entries.values() if e.done < 0 and holders(group, e.index, e.term)]
-    return sorted(found, key=lambda e: (e.index, e.term))
+    """Return the entries that are in some log but not known to be committed, sorted by index."""
+    pending = [e for e in group.entries.values() if e.done < 0 and holders(group, e.index, e.term)]
+    return sorted(pending, key=lambda e: (e.index, e.term))
 
 
 def behind(state: State, group: Group) -> dict[str, int]:
-    """How many entries each member lacks that the leader has; those that lack none are left out."""
-    right = truth(state, group)
-    if right is None:
+    """Map each lagging follower's name to how many of the leader's entries it lacks; {} if no leader."""
+    leader = truth(state, group)
+    if leader is None:
         return {}
     logs = {p: group.members[p].log if p in group.members else Log() for p in group.peers}
-    lacks = {name: right.log.last - log.agrees(right.log) for name, log in logs.items()}
-    return {name: n for name, n in lacks.items() if n > 0 and name != right.name}
+    lags = {name: leader.log.last - log.agrees(leader.log) for name, log in logs.items()}
+    return {name: n for name, n in lags.items() if n > 0 and name != leader.name}
 
 
-def chosen(state: State, groups: list[Group], most: int = MOST) -> list[Group]:
-    """The groups that have a row: of too many, those in trouble first."""
-    if len(groups) <= most:
+def chosen(state: State, groups: list[Group], limit: int = MOST) -> list[Group]:
+    """Return at most `limit` of `groups` in their order, keeping the meta group and the least healthy."""
+    if len(groups) <= limit:
         return groups
-    trouble = sorted(groups, key=lambda g: -weight(state, g))[:most]
-    names = {g.name for g in trouble}
+    worst = sorted(groups, key=lambda g: -weight(state, g))[:limit]
+    names = {g.name for g in worst}
     return [g for g in groups if g.name in names]
 
 
 def weight(state: State, group: Group) -> int:
-    """How much is the matter with a group."""
+    """Return a group's rank for the list: meta highest, then groups unable to commit, then by lag."""
     if group.type == "meta":
         return 10**12
     return 10**9 if lack(state, group) else max(behind(state, group).values(), default=0)
 
 
 def others(state: State, shown: Group) -> list[Group]:
-    """The groups beside the one that is shown, where none was asked for."""
+    """Return all groups except `shown`; [] if the view is filtered to one group."""
     return [] if state.of else [g for g in listed(state) if g is not shown]
 
 
 def lack(state: State, group: Group) -> str:
-    """What a group would need to commit anything; "" when it can."""
-    right = leader_of(state, group)
+    """Return why a group cannot commit ("no majority", "no leader", ...), or "" if it can."""
+    leader = leader_of(state, group)
     if len(group.peers) > 1 and (group.lost or not any(s.enough for s in sides(state, group))):
         return "no majority"
-    if right is None:
+    if leader is None:
         return "no leader"
-    return "" if len(reach(state, group, right.name)) >= group.quorum else "a leader without a majority"
+    return "" if len(reach(state, group, leader.name)) >= group.quorum else "a leader without a majority"

@@ -1,4 +1,4 @@
-"""How each event changes what the raft view knows."""
+"""Fold tape events into the state of the RAFT view."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from natslab.views.raft.state import Group, State, Wire, pair_of, wanted
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     if isinstance(event, Server):
         _server(state, event)
     fold_common(state, event)
@@ -36,6 +36,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _raft(state: State, event: Raft) -> None:
+    """Apply a RAFT protocol message to its group, if that group is tracked in detail."""
     group = reports.group(state, event.group)
     if group is None or not wanted(state, group) or event.a == event.b:
         return
@@ -47,26 +48,30 @@ def _raft(state: State, event: Raft) -> None:
 
 
 def _commits(group: Group, event: Event) -> None:
-    """Whether more is known to be committed than before."""
-    now = group.commit
+    """If the group's commit index advanced, mark the entries committed and add a story line.
+
+    This also clears `group.lost`. The first call only records the starting point, without a story line.
+    """
+    commit = group.commit
     if group.told < 0:
-        group.told = now
+        group.told = commit
         for entry in group.entries.values():
-            if entry.index <= now:
+            if entry.index <= commit:
                 entry.done = event.t
         return
-    if now <= group.told:
+    if commit <= group.told:
         return
-    who = max(group.members.values(), key=lambda m: m.commit)
-    first, group.told = group.told + 1, now
-    story.committed(group, event, first, now, who.log)
+    member = max(group.members.values(), key=lambda m: m.commit)
+    first, group.told = group.told + 1, commit
+    story.committed(group, event, first, commit, member.log)
     group.lost = False
     for entry in group.entries.values():
-        if first <= entry.index <= now and who.log.term(entry.index) == entry.term:
+        if first <= entry.index <= commit and member.log.term(entry.index) == entry.term:
             entry.done = event.t
 
 
 def _snap(state: State, event: Snap) -> None:
+    """Apply a "group", "raft" or "stream" report to the state; ignore other snapshots."""
     if event.what == "group":
         reports.says_what(state, event)
     elif event.what == "raft":
@@ -80,6 +85,7 @@ def _snap(state: State, event: Snap) -> None:
 
 
 def _leader(state: State, event: Leader) -> None:
+    """Record the leader that a Leader event names, creating its group if needed."""
     group = reports.group(state, event.group)
     if group is None:
         return
@@ -89,27 +95,29 @@ def _leader(state: State, event: Leader) -> None:
 
 
 def _quorum(state: State, event: Quorum) -> None:
+    """Record that a group lost or regained its quorum, with a story line if that is a change."""
     group = reports.group(state, event.group)
     if group is None or group.lost == event.lost:
         return
     group.lost, group.active = event.lost, event.t
     if event.lost:
-        said = f"{event.place or 'a server'} says that " if event.how == "observed" else ""
-        story.tell(group, event, f"{said}the quorum is lost", "quorum")
+        prefix = f"{event.place or 'a server'} says that " if event.how == "observed" else ""
+        story.tell(group, event, f"{prefix}the quorum is lost", "quorum")
     else:
         story.tell(group, event, "there is a quorum again", "quorum")
 
 
 def _server(state: State, event: Server) -> None:
-    was = state.servers.get(event.name, "")
-    if event.state == was:
+    """Apply a server's state change to its groups: add story lines, reset its role, end its elections."""
+    previous = state.servers.get(event.name, "")
+    if event.state == previous:
         return
     text = {
         "down": f"{event.name} is dead" if "kill" in event.why.lower() else f"{event.name} is down",
         "frozen": f"{event.name} is frozen",
         "lame duck": f"{event.name} sends its clients away",
         "removed": f"{event.name} is taken out of the lab",
-        "up": f"{event.name} goes on" if was == "frozen" else f"{event.name} is back",
+        "up": f"{event.name} goes on" if previous == "frozen" else f"{event.name} is back",
     }.get(event.state, "")
     if event.state == "removed":
         state.servers.pop(event.name, None)
@@ -117,9 +125,9 @@ def _server(state: State, event: Server) -> None:
         member = group.members.get(event.name)
         if member is None:
             continue
-        if text and was:
+        if text and previous:
             story.tell(group, event, text, "server", [event.name])
-        if event.state == "up" and was == "frozen":
+        if event.state == "up" and previous == "frozen":
             member.thawed = event.t
         if event.state in ("down", "removed"):
             member.role, member.voted, member.heard = "", "", -1.0
@@ -130,6 +138,7 @@ def _server(state: State, event: Server) -> None:
 
 
 def _link(state: State, event: Link) -> None:
+    """Add, update or remove a link; on a change, reset its lost-message counts and add story lines."""
     key = pair_of(event.a, event.b)
     if event.state == "removed":
         state.wires.pop(key, None)
@@ -143,13 +152,13 @@ def _link(state: State, event: Link) -> None:
     if changed:
         wire.state, wire.since = event.state, event.t
         for group in _between(state, event):
-            for way in (f"{event.a}>{event.b}", f"{event.b}>{event.a}"):
-                group.gone.pop(way, None)
+            for direction in (f"{event.a}>{event.b}", f"{event.b}>{event.a}"):
+                group.gone.pop(direction, None)
             story.wires(state, group, event, f"wire {event.state}", key)
     wire.delay, wire.connected = event.delay, event.connected
     wire.laid = wire.laid or event.connected
 
 
 def _between(state: State, event: Link) -> list[Group]:
-    """The groups with members at both ends."""
+    """Return the groups that have members at both ends of the event's link."""
     return [g for g in state.groups.values() if event.a in g.peers and event.b in g.peers]

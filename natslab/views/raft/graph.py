@@ -1,4 +1,4 @@
-"""The raft view as a graph in DOT: the members of a group, who leads, and which wires carry."""
+"""The RAFT view as a DOT graph: a group's members, its leader and the links between them."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from natslab.views.raft.state import State, leader_of, talk
 
 
 def dot(state: State) -> str:
-    """Leader -> followers where they are in reach; dashed where they are not."""
+    """Return the shown group as DOT source; the leader has a double circle, broken links are dashed."""
     graph = Graph("raft", "layout=circo; node [shape=circle]", directed=False)
     group = focus(state)
     if group is not None:
-        right = leader_of(state, group)
+        leader = leader_of(state, group)
         for name in group.peers:
-            one = group.members.get(name)
-            shape = "doublecircle" if right is not None and name == right.name else "circle"
-            graph.node(name, shape=shape, xlabel=quoted(f"term {one.term}" if one else ""))
+            member = group.members.get(name)
+            shape = "doublecircle" if leader is not None and name == leader.name else "circle"
+            graph.node(name, shape=shape, xlabel=quoted(f"term {member.term}" if member else ""))
         for a, b in itertools.combinations(group.peers, 2):
             graph.edge(a, b, style="solid" if talk(state, a, b) else "dashed")
     return str(graph)

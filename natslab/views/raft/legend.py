@@ -1,4 +1,4 @@
-"""What the marks of the raft picture mean: of each kind that is there, a short word, and a sentence."""
+"""The legend of the RAFT picture: a label and a tooltip for each kind of mark that is drawn."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from natslab.views.raft.wires import Wires
 def legend(
     matrix: Matrix, marks: list[Mark], flights: list[Flight], group: Group, wires: Wires
 ) -> list[Legend]:
-    """One entry for each kind of mark that is there; what is many is counted, what comes and goes is last."""
-    many = matrix.counts.get
+    """Return a legend entry for each kind of mark in the picture, with counts; transient kinds last."""
+    count = matrix.counts.get
     keys = [m.key for m in walk(marks)]
     leader = matrix.right.name if matrix.right is not None else "the leader"
     silence = (
@@ -22,19 +22,19 @@ def legend(
         f"{LATEST:g} s, it asks for votes."
     )
     cells = [
-        Legend("done fill", "square", "committed", many("committed"),
+        Legend("done fill", "square", "committed", count("committed"),
                "A majority has it, and it stays. The number is the term of the entry."),
-        Legend("dead edge none", "diamond", "divergent", many("divergent"),
+        Legend("dead edge none", "diamond", "divergent", count("divergent"),
                "Another entry than the leader has at this index: it will go."),
-        Legend("ink3 edge dots none", "square", "missing", many("missing"),
+        Legend("ink3 edge dots none", "square", "missing", count("missing"),
                "This log is not known to have it."),
-        Legend("done fill stale", "square", "last known", many("silent"),
+        Legend("done fill stale", "square", "last known", count("silent"),
                "What a server that says nothing had when it was last heard."),
-        Legend("done fill", "tick", "acknowledged", many("acked"),
+        Legend("done fill", "tick", "acknowledged", count("acked"),
                "Committed: who published it gets its answer."),
-        Legend("flight edge none", "box", "no answer", many("open"),
+        Legend("flight edge none", "box", "no answer", count("open"),
                "Published, and nobody has answered: it may be stored, or still become so."),
-        Legend("fill ink3", "dot", "of RAFT itself", many("own"),
+        Legend("fill ink3", "dot", "of RAFT itself", count("own"),
                f"An entry without a message, which RAFT itself writes: {', '.join(sorted(matrix.kinds))}."),
     ]  # fmt: skip
     signs = [
@@ -44,25 +44,28 @@ def legend(
         ("quorum/0/line", Legend("fill ink", "bar", "in reach",
                                  title="Who reach each other. As many as reach the line are needed.")),
     ]  # fmt: skip
-    passing = [
-        Legend("stored edge none dash", "square", "stored only", many("stored"),
+    transient = [
+        Legend("stored edge none dash", "square", "stored only", count("stored"),
                "It is in this log, and this server does not know that it is committed."),
-        Legend("flight fill", "half", "on its way", many("way"), "Published, and not committed yet."),
+        Legend("flight fill", "half", "on its way", count("way"), "Published, and not committed yet."),
     ]  # fmt: skip
     cells = [entry for entry in cells if entry.count]
     if any(column.a != column.b for column in matrix.plan.columns):
-        cells = [replace(entry, count=None) for entry in cells]  # some entries are left out of the picture
+        cells = [replace(entry, count=None) for entry in cells]  # some entries are not drawn
     return [
         *cells,
         *(entry for sign, entry in signs if any(sign in key for key in keys)),
         *_messages(flights, group, live=matrix.state.mode == "live"),
         *_lost(flights, group, wires),
-        *(entry for entry in passing if entry.count),
+        *(entry for entry in transient if entry.count),
     ]
 
 
 def _messages(flights: list[Flight], group: Group, *, live: bool) -> list[Legend]:
-    """What flies; live it comes and goes all the time, and its entries stay."""
+    """Return the legend entries for requests and replies in flight.
+
+    In live mode they are shown permanently and without counts, because messages come and go constantly.
+    """
     numbers = sum(f.sign.isdecimal() for f in flights)
     replies = sum(f.sign in ("+", "−") for f in flights)
     requests = sum("fill" in f.classes for f in flights) - numbers
@@ -79,11 +82,11 @@ def _messages(flights: list[Flight], group: Group, *, live: bool) -> list[Legend
 
 
 def _lost(flights: list[Flight], group: Group, wires: Wires) -> list[Legend]:
-    """What was sent and is not there."""
-    open_ = sum(f.sign == "?" and "edge" in f.classes for f in flights)
-    lost = sum(one.total for one in group.gone.values()) if wires.walls else 0
+    """Return the legend entries for unanswered and lost messages, omitting those with a count of 0."""
+    unanswered = sum(f.sign == "?" and "edge" in f.classes for f in flights)
+    lost = sum(counts.total for counts in group.gone.values()) if wires.walls else 0
     kinds = [
-        Legend("flight edge none", "ring", "not answered", open_, "Sent, and no answer was seen."),
+        Legend("flight edge none", "ring", "not answered", unanswered, "Sent, and no answer was seen."),
         Legend("dead edge none round", "lost", "lost at the wall", lost,
                "Sent, and did not come through the wire."),
     ]  # fmt: skip

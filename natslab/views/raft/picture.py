@@ -1,4 +1,4 @@
-"""The raft picture: servers on a ring at the left, their logs at the right, who has a majority, the story."""
+"""Draw the RAFT picture: the ring of servers, their logs, the quorum bars and the story."""
 
 from __future__ import annotations
 
@@ -7,8 +7,7 @@ from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import blank
-from natslab.views.raft import bars, listing
-from natslab.views.raft import focus as facts
+from natslab.views.raft import bars, focus, listing
 from natslab.views.raft.legend import legend
 from natslab.views.raft.matrix import Matrix
 from natslab.views.raft.plan import LEFT, Plan, plan_of
@@ -25,24 +24,24 @@ HOW = {
     "system account": "heard at each server, over the system account",
     "monitoring": "as each server reports it; no messages are seen",
 }
-NOBODY = 1.5  # seconds without a heartbeat from which on an election was no mere hand-over
+NOBODY = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
 
 
 def draw(state: State) -> Scene:
-    """One group as a ring, or a list of groups."""
+    """Return the scene: the focused group as a ring with its logs, or else a list of groups."""
     sentence, note = describe(state)[0], timed(state)[1]
-    group = facts.focus(state)
-    by = next((g.by for g in ([group] if group else state.groups.values()) if g.by), "wire")
-    scene = blank(state, "raft", TITLE, HOW.get(by, SOURCES), sentence, note)
+    group = focus.focus(state)
+    source = next((g.by for g in ([group] if group else state.groups.values()) if g.by), "wire")
+    scene = blank(state, "raft", TITLE, HOW.get(source, SOURCES), sentence, note)
     scene.width = state.width
     if group is None:
         scene.marks, bottom = listing.rows(state)
         scene.height = bottom + 6
         return scene
     plan = plan_of(state, group)
-    room = Room(LEFT, plan.right)
-    ring = Ring(state, group, plan, room)
-    wires = Wires(state, group, plan, room)
+    placer = Room(LEFT, plan.right)
+    ring = Ring(state, group, plan, placer)
+    wires = Wires(state, group, plan, placer)
     matrix = Matrix(state, group, plan)
     names, votes, walls = ring.names(), ring.votes(), wires.barriers()
     scene.flights = wires.flights()
@@ -58,8 +57,8 @@ def draw(state: State) -> Scene:
         *bars.quorum(state, group, plan),
         *bars.lines(group, plan),
     ]
-    more, bottom = listing.also(state, group, plan.bottom)
-    scene.marks += more
+    other_rows, bottom = listing.also(state, group, plan.bottom)
+    scene.marks += other_rows
     scene.height = bottom + 18
     scene.legend = legend(matrix, scene.marks, scene.flights, group, wires)
     scene.leads = group.name
@@ -68,39 +67,40 @@ def draw(state: State) -> Scene:
 
 
 def title(state: State, group: Group, plan: Plan) -> Mark:
-    """What the group is of, who is in it, and who is not."""
-    words = fit(group.title if group.type != "meta" else "Meta group", 190, "t14 w6")
-    text = label("group/title", LEFT, 128, words, "t14 w6")
-    room = plan.right - LEFT - text_width(words, "t14 w6") - 10
-    more = "which streams there are, and where"
+    """Return the heading: the group's name and the servers it is and is not on."""
+    name = fit(group.title if group.type != "meta" else "Meta group", 190, "t14 w6")
+    text = label("group/title", LEFT, 128, name, "t14 w6")
+    max_width = plan.right - LEFT - text_width(name, "t14 w6") - 10
+    detail = "which streams there are, and where"
     if group.type != "meta":
-        more = f"on {names(group.peers)}"
+        detail = f"on {names(group.peers)}"
         others = sorted((s for s in state.servers if s not in group.peers), key=natural)
         if others:
-            apart = (f"{more}, not on {names(others)}", f"{more}, not on {len(others)} others")
-            more = next((m for m in apart if text_width(m, "t12") <= room), apart[1])
-    text.runs.append((f"\u2002{fit(more, room, 't12')}", "t12 ink3"))
+            variants = (f"{detail}, not on {names(others)}", f"{detail}, not on {len(others)} others")
+            detail = next((m for m in variants if text_width(m, "t12") <= max_width), variants[1])
+    text.runs.append((f"\u2002{fit(detail, max_width, 't12')}", "t12 ink3"))
     return text
 
 
 def names(peers: list[str]) -> str:
-    """Servers in a few words."""
+    """Return server names as a phrase: "n1 to n5", "n1, n2 and n3" or "no server"."""
     if len(peers) > 4 and peers == [f"n{i}" for i in range(1, len(peers) + 1)]:
         return f"{peers[0]} to {peers[-1]}"
     return listed(peers) if peers else "no server"
 
 
 def burst(group: Group) -> Burst | None:
-    """The newest election that is over."""
-    for one in reversed(group.elections):
-        if one.won:
-            last = one.settled or one.end
-            of = group.title
+    """Return the newest won election as a Burst to replay in slow motion, or None."""
+    for election in reversed(group.elections):
+        if election.won:
+            last = election.settled or election.end
+            name = group.title
             return Burst(
-                key=f"election/{group.name}/{one.term}",
-                words=f"the election of term {one.term}" + ("" if group.type == "meta" else f" of {of}"),
-                first=one.n - 1,
+                key=f"election/{group.name}/{election.term}",
+                words=f"the election of term {election.term}"
+                + ("" if group.type == "meta" else f" of {name}"),
+                first=election.n - 1,
                 last=last,
-                auto=bool(one.settled) and bool(one.before) and one.silence >= NOBODY,
+                auto=bool(election.settled) and bool(election.before) and election.silence >= NOBODY,
             )
     return None

@@ -1,4 +1,4 @@
-"""What stands where in the raft picture: servers on the ring, indexes in columns, rows below each other."""
+"""Compute the layout of the RAFT picture: ring positions, log columns and rows."""
 
 from __future__ import annotations
 
@@ -11,76 +11,77 @@ from natslab._util.text import amount
 from natslab.drawing.layout import Point
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
-from natslab.views.raft import focus as facts
+from natslab.views.raft import focus
 from natslab.views.raft.state import Entry, Group, State, up
 
 RADIUS = 146.0
-LEFT, NAMES, GRID, END = 24.0, 456.0, 504.0, 876.0  # ring begins; names, columns begin; all ends
-RING_END, NEAR_END = 436.0, NARROW - 24.0  # the ring ends; everything ends in a narrow picture
+LEFT, NAMES, GRID, END = 24.0, 456.0, 504.0, 876.0  # x of the ring, row names, first column, right edge
+RING_END, NEAR_END = 436.0, NARROW - 24.0  # right edge of the ring; of a narrow picture
 HEAD, LANE, ROW, FIRST, APART = 137.0, 28.0, 32.0, 206.0, 10.0
-CELL, PITCH, GAP = 22.0, 31.0, 20.0  # a cell, from column to column, a column that stands for several
-COLUMNS = 8  # at most
-WIDEST = 118.0  # a name
-LINES, FEWER, LINE = 8, 5, 22.0  # sentences of the story, in a narrow picture, and their distance
+CELL, PITCH, GAP = 22.0, 31.0, 20.0  # cell size, column pitch, width of an omitted range
+COLUMNS = 8
+WIDEST = 118.0  # px
+LINES, FEWER, LINE = 8, 5, 22.0  # story lines when wide, when narrow, and their pitch
 
 
 class Column(msgspec.Struct, array_like=True):
-    """One index, or those from `a` to `b` that are left out."""
+    """A log column: one index if `a == b`, otherwise the omitted range from `a` to `b`."""
 
     a: int
     b: int
-    x: float = 0.0  # its middle
+    x: float = 0.0  # centre
 
 
 class Plan(msgspec.Struct):
-    """The places of one picture."""
+    """The layout of one group's picture, in pixels."""
 
-    places: dict[str, Point]  # of the members
-    r: float  # of a member
+    places: dict[str, Point]  # centre of each member's circle
+    r: float  # radius of a member's circle
     centre: Point
-    right: float  # where the ring's part ends
-    names: float  # where the names of the rows begin
-    end: float  # where everything ends
+    right: float  # right edge of the ring area
+    names: float  # x of the row names
+    end: float  # right edge of the picture
     head: float  # baseline of the indexes
     columns: list[Column]
-    grid: float  # where the first column begins
-    lanes: list[tuple[str, list[Entry]]]  # rows of what was published: where, and what has a column
-    rows: dict[str, float]  # middle of each member's row
-    verdict: float  # where what stands right of the columns begins
-    notes: float  # baseline of the words under the rows
-    bars: float  # middle of the first quorum bar
-    story: float  # baseline of the first sentence
-    lines: int  # sentences of it
+    grid: float  # left edge of the first column
+    lanes: list[tuple[str, list[Entry]]]  # publish lanes: (server or "", visible entries)
+    rows: dict[str, float]  # centre y of each member's row
+    verdict: float  # x of the text to the right of the columns
+    notes: float  # baseline of the captions under the rows
+    bars: float  # centre y of the first quorum bar
+    story: float  # baseline of the first story line
+    lines: int  # number of story lines
     bottom: float
 
     def x(self, index: int) -> float | None:
-        """The middle of the column of an index; None if it has none."""
+        """Return the centre x of the column for `index`, or None if that index is not shown."""
         return next((c.x for c in self.columns if c.a == c.b == index), None)
 
 
 def plan_of(state: State, group: Group) -> Plan:
-    """The places of the picture of one group: the logs right of the ring, or in a narrow one below it."""
+    """Return a group's layout: logs to the right of the ring, or below it in a narrow picture."""
     peers, narrow = group.peers, state.width != WIDTH
     places, r, centre = ring(peers, 14.0 if narrow else 0.0)
-    low = max([places[p][1] for p in peers], default=300.0) + r + 90
+    ring_bottom = max([places[p][1] for p in peers], default=300.0) + r + 90
     right, left, end, head = (RING_END, NAMES, END, HEAD)
     if narrow:
-        low += -18 if len(peers) == 3 else 16  # the votes stand in a corner of three, else in a line below
-        right, left, end, head = NEAR_END, LEFT, NEAR_END, low + 20
+        # with three peers the votes go in a corner, otherwise below the ring
+        ring_bottom += -18 if len(peers) == 3 else 16
+        right, left, end, head = NEAR_END, LEFT, NEAR_END, ring_bottom + 20
     grid = grid_of(peers) + left - NAMES
     columns = columns_of(state, group)
     x = grid
     for column in columns:
-        wide = PITCH if column.a == column.b else GAP
-        column.x = round(x + wide / 2 - (PITCH - CELL) / 2, 2)
-        x += wide
+        width = PITCH if column.a == column.b else GAP
+        column.x = round(x + width / 2 - (PITCH - CELL) / 2, 2)
+        x += width
     lanes = lanes_of(state, group, columns)
     y = head + FIRST - HEAD + LANE * (len(lanes) - 1)
     rows: dict[str, float] = {}
-    apart = _parts(state, group)
+    breaks = _parts(state, group)
     for i, name in enumerate(peers):
         rows[name] = y
-        y += ROW + (APART if i + 1 in apart else 0)
+        y += ROW + (APART if i + 1 in breaks else 0)
     last = y - ROW
     notes = last + 35
     bars = notes + 56
@@ -89,22 +90,22 @@ def plan_of(state: State, group: Group) -> Plan:
     return Plan(
         places, r, centre, right, left, end, head, columns, grid, lanes, rows,
         round(max(x, grid + 2 * PITCH) + 8, 2), notes, bars, story, count,
-        max(story + LINE * (count - 1) + 8, low),
+        max(story + LINE * (count - 1) + 8, ring_bottom),
     )  # fmt: skip
 
 
 def grid_of(peers: list[str]) -> float:
-    """Where the first column begins: right of the names."""
+    """Return the x of the first log column in a wide picture, to the right of the longest name."""
     return max(GRID, NAMES + min(WIDEST, max([text_width(p, "t14 w6") for p in peers], default=0)) + 10)
 
 
-def ring(peers: list[str], right: float = 0.0) -> tuple[dict[str, Point], float, Point]:
-    """Places on the ring in the order of the names, clockwise; the radius of one, and the ring's centre.
+def ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point], float, Point]:
+    """Return each peer's position (clockwise), the radius of a server's circle and the ring's centre.
 
-    All of it stands `right` px further right than at the side of a wide picture.
+    `shift` moves everything to the right by that many pixels.
     """
     n = len(peers)
-    r, x = 30.0 if n < 5 else 28.0, 226.0 + right
+    r, x = 30.0 if n < 5 else 28.0, 226.0 + shift
     if n == 1:
         return {peers[0]: (x, 330.0)}, r, (x, 330.0)
     if n == 2:
@@ -122,59 +123,63 @@ def ring(peers: list[str], right: float = 0.0) -> tuple[dict[str, Point], float,
 
 
 def _parts(state: State, group: Group) -> set[int]:
-    """Before which rows a wall stands; none where the sides are not one after the other."""
-    found = facts.sides(state, group)
-    of = {name: i for i, side in enumerate(found) for name in (*side.names, *side.silent)}
-    if len(of) < sum(len(side.names) + len(side.silent) for side in found):
-        return set()  # somebody reaches both sides
-    line = [of.get(p, -1) for p in group.peers]
-    changes = {i for i in range(1, len(line)) if line[i] != line[i - 1] and -1 not in line[i - 1 : i + 1]}
-    return changes if len(changes) == len(set(line) - {-1}) - 1 else set()
+    """Return the row numbers where a new partition starts; empty if partitions overlap or interleave."""
+    sides = focus.sides(state, group)
+    side_of = {name: i for i, side in enumerate(sides) for name in (*side.names, *side.silent)}
+    if len(side_of) < sum(len(side.names) + len(side.silent) for side in sides):
+        return set()  # a member is in two partitions
+    order = [side_of.get(p, -1) for p in group.peers]
+    changes = {i for i in range(1, len(order)) if order[i] != order[i - 1] and -1 not in order[i - 1 : i + 1]}
+    return changes if len(changes) == len(set(order) - {-1}) - 1 else set()
 
 
 # --- columns ------------------------------------------------------------------------------------
 
 
 def columns_of(state: State, group: Group) -> list[Column]:
-    """The newest indexes, moved on in steps; further back only what differs, with gaps between."""
+    """Return the log columns to show, without x: the newest indexes, scrolled in steps of four.
+
+    Older indexes appear only where the logs differ, with gap columns between them. [] if all logs are empty.
+    """
     top = group.last
     if not top:
         return []
-    most = int((GRID + COLUMNS * PITCH + 1 - grid_of(group.peers)) / PITCH)
-    start = max(1, -(-(top - most) // 4) * 4 + 1) if top > most else 1
-    must = sorted(i for i in _interesting(state, group, top) if 0 < i <= top)
-    if not must or must[0] >= start:
+    limit = int((GRID + COLUMNS * PITCH + 1 - grid_of(group.peers)) / PITCH)
+    start = max(1, -(-(top - limit) // 4) * 4 + 1) if top > limit else 1
+    required = sorted(i for i in _interesting(state, group, top) if 0 < i <= top)
+    if not required or required[0] >= start:
         return [Column(i, i) for i in range(start, top + 1)]
-    if must[0] > top - most:
-        return [Column(i, i) for i in range(top - most + 1, top + 1)]
-    return _squeezed(must, top, most)
+    if required[0] > top - limit:
+        return [Column(i, i) for i in range(top - limit + 1, top + 1)]
+    return _squeezed(required, top, limit)
 
 
 def _interesting(state: State, group: Group, top: int) -> set[int]:
-    found = {top, top - 1}
-    right = facts.truth(state, group)
-    for one in group.members.values():
-        if not one.log.last:
+    """Return the indexes to keep visible: the newest two and the ends of ranges where logs differ."""
+    indexes = {top, top - 1}
+    leader = focus.truth(state, group)
+    for member in group.members.values():
+        if not member.log.last:
             continue
-        first, last = facts.doomed(state, group, one)
+        first, last = focus.doomed(state, group, member)
         if first:
-            found |= {first - 1, first, last}
-        first, last = facts.tail(group, one)
-        if first and (right is None or one is right):
-            found |= {first, last}
-        if up(state, one.name) and one.log.last < top:
-            found.add(one.log.last)
-    return found
+            indexes |= {first - 1, first, last}
+        first, last = focus.tail(group, member)
+        if first and (leader is None or member is leader):
+            indexes |= {first, last}
+        if up(state, member.name) and member.log.last < top:
+            indexes.add(member.log.last)
+    return indexes
 
 
-def _squeezed(must: list[int], top: int, most: int) -> list[Column]:
-    """At most so many columns: what must be seen, and the newest."""
+def _squeezed(required: list[int], top: int, limit: int) -> list[Column]:
+    """Return columns for `top`, `required` and nearby indexes, with gaps, within `limit` column widths."""
     shown: set[int] = set()
-    for index in [top, *must, *(i for m in must for i in (m + 1, m - 1)), *range(top - 1, 0, -1)]:
-        tried = shown | {index}
-        if 0 < index <= top and _room(tried) <= most * PITCH:
-            shown = tried
-        elif len(shown) >= most - 1:
+    for index in [top, *required, *(i for m in required for i in (m + 1, m - 1)), *range(top - 1, 0, -1)]:
+        extended = shown | {index}
+        if 0 < index <= top and _room(extended) <= limit * PITCH:
+            shown = extended
+        elif len(shown) >= limit - 1:
             break
     columns: list[Column] = []
     for index in sorted(shown):
@@ -186,42 +191,46 @@ def _squeezed(must: list[int], top: int, most: int) -> list[Column]:
 
 
 def _room(shown: set[int]) -> float:
-    line = sorted(shown)
-    gaps = sum(b - a > 1 for a, b in itertools.pairwise(line))
-    return len(line) * PITCH + gaps * GAP
+    """Return the width in pixels of columns for the indexes `shown`, including the gaps between them."""
+    indexes = sorted(shown)
+    gaps = sum(b - a > 1 for a, b in itertools.pairwise(indexes))
+    return len(indexes) * PITCH + gaps * GAP
 
 
 # --- lanes --------------------------------------------------------------------------------------
 
 
 def lanes_of(state: State, group: Group, columns: list[Column]) -> list[tuple[str, list[Entry]]]:
-    """What was put into the log, one row for each leader whose entries differ from the others'."""
+    """Return up to three publish lanes as (server, visible entries), the main lane first.
+
+    Each leader whose entries conflict with the main lane gets its own. A lone main lane has the server "".
+    """
     shown = {c.a for c in columns if c.a == c.b}
-    right = facts.truth(state, group)
-    here: list[Entry] = []
-    apart: dict[str, list[Entry]] = {}
+    leader = focus.truth(state, group)
+    main: list[Entry] = []
+    conflicting: dict[str, list[Entry]] = {}
     for entry in sorted(group.entries.values(), key=lambda e: (e.index, -e.term)):
-        if entry.index not in shown or not facts.holders(group, entry.index, entry.term):
+        if entry.index not in shown or not focus.holders(group, entry.index, entry.term):
             continue
         if (
-            (right is not None and right.log.term(entry.index) not in (0, entry.term))
-            or (here and here[-1].index == entry.index)
-            or (right is not None and entry.index > right.log.last and entry.by != right.name)
+            (leader is not None and leader.log.term(entry.index) not in (0, entry.term))
+            or (main and main[-1].index == entry.index)
+            or (leader is not None and entry.index > leader.log.last and entry.by != leader.name)
         ):
-            apart.setdefault(entry.by, []).append(entry)
+            conflicting.setdefault(entry.by, []).append(entry)
         else:
-            here.append(entry)
-    lanes = [(right.name if right is not None and apart else "", here)]
-    return [*lanes, *sorted(apart.items())][:3]
+            main.append(entry)
+    lanes = [(leader.name if leader is not None and conflicting else "", main)]
+    return [*lanes, *sorted(conflicting.items())][:3]
 
 
 def visible(state: State, group: Group) -> list[Entry]:
-    """Entries that are not committed and have a column."""
+    """Return the uncommitted entries that are drawn in a publish lane."""
     lanes = lanes_of(state, group, columns_of(state, group))
     drawn = {(e.index, e.term) for _, lane in lanes for e in lane}
-    return [e for e in facts.open_entries(state, group) if (e.index, e.term) in drawn]
+    return [e for e in focus.open_entries(state, group) if (e.index, e.term) in drawn]
 
 
 def heading(index: int, i: int) -> str:
-    """The number over a column; of long ones every third is told."""
+    """Return the heading of column `i`; from index 10,000 on, "" for all but every third column."""
     return amount(index) if index < 10_000 or i % 3 == 0 else ""

@@ -1,4 +1,4 @@
-"""What each message of the protocol says of who sent it, and does to who gets it."""
+"""Update a group's members, elections and logs from the RAFT messages seen between its servers."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from natslab.views.raft.state import (
     wire,
 )
 
-PROMPT = 1.5  # seconds after a heartbeat within which nobody asks for votes by himself
-MESSAGES = ("message", "batch message", "batch commit")  # what a publish is in a stream's log
+PROMPT = 1.5  # seconds; an election sooner than this after a heartbeat is not due to a timeout
+MESSAGES = ("message", "batch message", "batch commit")  # log operations that store a publish
 
 
 def member(group: Group, name: str) -> Member:
-    """A server's part in the group."""
+    """Return the group's member called `name`, adding it to `members` and `peers` if it is new."""
     if name not in group.members:
         group.members[name] = Member(name=name)
         if name not in group.peers:
@@ -37,46 +37,47 @@ def member(group: Group, name: str) -> Member:
 
 
 def take(state: State, group: Group, event: Raft) -> None:
-    """One message went from one server to another."""
+    """Record one RAFT message for drawing, and update the group's members, elections and logs from it."""
     if event.what == "catchup" and group.leader not in ("", event.b):
-        # Its term, and who is named in it, are of those who first wrote what is sent now.
+        # A catch-up carries the term and leader of the original entries, not of the sender.
         event = msgspec.structs.replace(event, a=group.leader)
-    a, b = member(group, event.a), member(group, event.b)
-    a.seen = event.t
-    comes = _comes(state, event)
-    _draw(group, event, comes)
+    sender, receiver = member(group, event.a), member(group, event.b)
+    sender.seen = event.t
+    arrival = _comes(state, event)
+    _draw(group, event, arrival)
     if _stopped(state, event):
         _lose(group, event)
     if event.what == "vote":
-        _vote(state, group, event, a, comes)
+        _vote(state, group, event, sender, arrival)
     elif event.what == "voted":
-        _voted(group, event, a, b, comes)
+        _voted(group, event, sender, receiver, arrival)
     elif event.what in ("append", "catchup"):
-        _append(state, group, event, a, b, comes)
+        _append(state, group, event, sender, receiver, arrival)
     elif event.what == "appended":
-        _appended(group, event, a, b, comes)
+        _appended(group, event, sender, receiver, arrival)
 
 
 def _comes(state: State, event: Raft) -> float:
-    """Tape seconds when the message is there; -1 if it is not, as far as is known."""
+    """Return when a message arrives, in tape seconds; -1 if it is blocked or the receiver is not up."""
     if _stopped(state, event) or not up(state, event.b):
         return -1.0
-    between = wire(state, event.a, event.b)
-    return event.t + (between.delay if between is not None and between.state == "delayed" else 0.0)
+    link = wire(state, event.a, event.b)
+    return event.t + (link.delay if link is not None and link.state == "delayed" else 0.0)
 
 
 def _stopped(state: State, event: Raft) -> bool:
-    """Whether the wire does not let it through."""
-    between = wire(state, event.a, event.b)
-    return bool(event.lost) or (between is not None and between.state in ("cut", "held"))
+    """Return whether a message is marked as lost or its link is cut or held."""
+    link = wire(state, event.a, event.b)
+    return bool(event.lost) or (link is not None and link.state in ("cut", "held"))
 
 
-def _draw(group: Group, event: Raft, comes: float) -> None:
-    asked = {"voted": ("vote",), "appended": ("append", "catchup")}.get(event.what, ())
-    to = 0
+def _draw(group: Group, event: Raft, arrival: float) -> None:
+    """Append a message to `group.flown` for drawing; a reply also marks its request as answered."""
+    request_kinds = {"voted": ("vote",), "appended": ("append", "catchup")}.get(event.what, ())
+    request_n = 0
     for sent in reversed(group.flown):
-        if sent.a == event.b and sent.b == event.a and sent.what in asked:
-            sent.answered, to = True, sent.n
+        if sent.a == event.b and sent.b == event.a and sent.what in request_kinds:
+            sent.answered, request_n = True, sent.n
             break
     group.flown.append(
         Message(
@@ -90,9 +91,9 @@ def _draw(group: Group, event: Raft, comes: float) -> None:
             entries=event.entries,
             ok=event.ok,
             count=event.count,
-            comes=comes,
+            comes=arrival,
             lost=event.lost,
-            to=to,
+            to=request_n,
             guess=event.how == "inferred",
         )
     )
@@ -100,6 +101,7 @@ def _draw(group: Group, event: Raft, comes: float) -> None:
 
 
 def _lose(group: Group, event: Raft) -> None:
+    """Add a blocked message to the counts in `group.gone` for its direction."""
     lost = group.gone.setdefault(f"{event.a}>{event.b}", Lost())
     if event.what == "append" and not event.entries:
         lost.heartbeats += event.count
@@ -116,109 +118,118 @@ def _lose(group: Group, event: Raft) -> None:
 # --- elections ----------------------------------------------------------------------------------
 
 
-def election(group: Group, term: int, who: str) -> Election | None:
-    """The election in which `who` asks in that term."""
-    return next((e for e in reversed(group.elections) if (e.term, e.who) == (term, who)), None)
+def election(group: Group, term: int, name: str) -> Election | None:
+    """Return the election in which server `name` is the candidate for `term`, or None."""
+    return next((e for e in reversed(group.elections) if (e.term, e.who) == (term, name)), None)
 
 
-def asks(state: State, group: Group, event: Event, who: str, term: int) -> Election:
-    """A server is a candidate: the election, which may have begun before."""
-    known = election(group, term, who)
-    if known is not None:
-        return known
-    one = member(group, who)
-    for other in group.elections:
-        if other.term < term:
-            close(other, event)
-    silence = max(0.0, event.t - one.heard) if one.heard >= 0 else -1.0
-    begun = Election(term=term, who=who, n=event.n, t=event.t, silence=silence, before=group.leader)
-    group.elections.append(begun)
+def asks(state: State, group: Group, event: Event, name: str, term: int) -> Election:
+    """Return the election of candidate `name` for `term`.
+
+    If it is new, append it to the group, close elections of earlier terms and add a story line.
+    """
+    existing = election(group, term, name)
+    if existing is not None:
+        return existing
+    nominee = member(group, name)
+    for earlier in group.elections:
+        if earlier.term < term:
+            close(earlier, event)
+    silence = max(0.0, event.t - nominee.heard) if nominee.heard >= 0 else -1.0
+    started = Election(term=term, who=name, n=event.n, t=event.t, silence=silence, before=group.leader)
+    group.elections.append(started)
     del group.elections[:-ELECTIONS]
-    text = f"{who} asks for votes in term {term}"
+    text = f"{name} asks for votes in term {term}"
     if group.handed >= 0 and event.t - group.handed < PROMPT:
         text += f": {group.leader} hands over to it"
-    elif one.thawed >= 0 and event.t - one.thawed < PROMPT:
+    elif nominee.thawed >= 0 and event.t - nominee.thawed < PROMPT:
         text += ": frozen, it heard nothing"
     elif silence >= PROMPT:
         text += f", after {silence:.1f} s of silence"
-    story.tell(group, event, text, "ask", [who])
-    return begun
+    story.tell(group, event, text, "ask", [name])
+    return started
 
 
-def close(one: Election, event: Event) -> None:
-    """An election is over."""
-    if not one.over:
-        one.over, one.end = True, event.n
+def close(election: Election, event: Event) -> None:
+    """Mark an election as ended by `event`, unless it is already over."""
+    if not election.over:
+        election.over, election.end = True, event.n
 
 
-def _vote(state: State, group: Group, event: Raft, a: Member, comes: float) -> None:
-    if event.term < a.term:
+def _vote(state: State, group: Group, event: Raft, sender: Member, arrival: float) -> None:
+    """Make the sender a candidate and record its vote request; ignore a request from an older term."""
+    if event.term < sender.term:
         return
-    a.role, a.term, a.voted = "candidate", event.term, a.name
-    _know(a, event.index, event.last_term, event.t)
-    begun = asks(state, group, event, a.name, event.term)
-    answer = begun.answers.setdefault(event.b, Answer())
-    answer.asked, answer.lost, answer.rpc = comes, comes < 0, event.rpc
+    sender.role, sender.term, sender.voted = "candidate", event.term, sender.name
+    _know(sender, event.index, event.last_term, event.t)
+    election = asks(state, group, event, sender.name, event.term)
+    answer = election.answers.setdefault(event.b, Answer())
+    answer.asked, answer.lost, answer.rpc = arrival, arrival < 0, event.rpc
 
 
-def _voted(group: Group, event: Raft, a: Member, b: Member, comes: float) -> None:
-    if event.term > a.term:
-        a.voted = ""
-    if event.ok and event.term >= a.term:
-        a.voted = b.name
-    if event.term > a.term or (event.ok and a.role in ("leader", "candidate")):
-        if a.role == "leader" and (group.handed < 0 or event.t - group.handed > PROMPT):
-            story.tell(group, event, f"{a.name} steps down", "down", [a.name])
-        a.role = "follower"
-    a.term = max(a.term, event.term)
-    asked = _asked(group, event)
-    if asked is None or (event.ok and asked.term != event.term):
+def _voted(group: Group, event: Raft, voter: Member, nominee: Member, arrival: float) -> None:
+    """Update the voter's term, role and vote, and record its answer in the election and the story."""
+    if event.term > voter.term:
+        voter.voted = ""
+    if event.ok and event.term >= voter.term:
+        voter.voted = nominee.name
+    if event.term > voter.term or (event.ok and voter.role in ("leader", "candidate")):
+        if voter.role == "leader" and (group.handed < 0 or event.t - group.handed > PROMPT):
+            story.tell(group, event, f"{voter.name} steps down", "down", [voter.name])
+        voter.role = "follower"
+    voter.term = max(voter.term, event.term)
+    election = _asked(group, event)
+    if election is None or (event.ok and election.term != event.term):
         return
-    answer = asked.answers.setdefault(a.name, Answer())
-    known = answer.ok is not None
-    answer.ok, answer.comes = event.ok, comes
+    answer = election.answers.setdefault(voter.name, Answer())
+    repeated = answer.ok is not None
+    answer.ok, answer.comes = event.ok, arrival
     if not event.ok:
-        answer.why = _refusal(a, b, asked)
-    if not known and not asked.over:
-        story.votes(group, event, a.name, event.ok, answer.why)
+        answer.why = _refusal(voter, nominee, election)
+    if not repeated and not election.over:
+        story.votes(group, event, voter.name, event.ok, answer.why)
 
 
 def _asked(group: Group, event: Raft) -> Election | None:
-    """The election to which an answer belongs: that of its request, else the newest of who gets it."""
-    mine = [e for e in reversed(group.elections) if e.who == event.b]
-    for one in mine:
-        if event.rpc and event.a in one.answers and one.answers[event.a].rpc == event.rpc:
-            return one
-    return mine[0] if mine else None
+    """Return the election whose request a vote reply answers, else the receiver's newest, else None."""
+    elections = [e for e in reversed(group.elections) if e.who == event.b]
+    for election in elections:
+        if event.rpc and event.a in election.answers and election.answers[event.a].rpc == event.rpc:
+            return election
+    return elections[0] if elections else None
 
 
-def _refusal(voter: Member, who: Member, asked: Election) -> str:
-    mine = (voter.log.term(voter.log.last), voter.log.last)
-    theirs = (who.log.term(who.log.last), who.log.last)
-    if voter.term > asked.term:
+def _refusal(voter: Member, nominee: Member, election: Election) -> str:
+    """Return the likely reason why `voter` refused its vote, or "" if it is unknown."""
+    voter_last = (voter.log.term(voter.log.last), voter.log.last)
+    nominee_last = (nominee.log.term(nominee.log.last), nominee.log.last)
+    if voter.term > election.term:
         return f"it is in term {voter.term}"
-    if voter.voted and voter.voted != who.name and voter.term == asked.term:
+    if voter.voted and voter.voted != nominee.name and voter.term == election.term:
         return f"it has voted for {voter.voted}"
-    return "its own log is newer" if mine > theirs and theirs[1] else ""
+    return "its own log is newer" if voter_last > nominee_last and nominee_last[1] else ""
 
 
 def lead(state: State, group: Group, event: Event, name: str, term: int) -> None:
-    """That server leads in that term, 0 where the term is not known."""
-    one = member(group, name)
-    if term and (term < group.term or term < one.term):
-        if one.term <= term:
-            one.role, one.term = "leader", term
+    """Record that server `name` leads in `term` (0 if unknown).
+
+    A new leader closes the open elections and gets a story line. A stale term updates only that member.
+    """
+    leader = member(group, name)
+    if term and (term < group.term or term < leader.term):
+        if leader.term <= term:
+            leader.role, leader.term = "leader", term
         return
-    term = term or max(group.term, one.term)
-    one.role, one.term, one.heard = "leader", max(term, one.term), -1.0
+    term = term or max(group.term, leader.term)
+    leader.role, leader.term, leader.heard = "leader", max(term, leader.term), -1.0
     if (name, term) == (group.leader, group.term):
         return
     group.leader, group.term, group.since = name, term, event.t
     group.known, group.coming = {}, []
     won = election(group, term, name)
-    for other in group.elections:
-        if other.term <= term:
-            close(other, event)
+    for attempt in group.elections:
+        if attempt.term <= term:
+            close(attempt, event)
     votes = ""
     if won is not None:
         won.won = True
@@ -229,65 +240,79 @@ def lead(state: State, group: Group, event: Event, name: str, term: int) -> None
 # --- the log ------------------------------------------------------------------------------------
 
 
-def _know(one: Member, index: int, term: int, t: float) -> None:
-    """A server's last entry, in its own words."""
-    if term and (one.log.last, one.log.term(one.log.last)) != (index, term):
-        one.log.put(index, term)
-        one.moved = t
+def _know(member: Member, index: int, term: int, t: float) -> None:
+    """Make (index, term) the last entry of a member's log, at time `t`; do nothing if `term` is 0."""
+    if term and (member.log.last, member.log.term(member.log.last)) != (index, term):
+        member.log.put(index, term)
+        member.moved = t
 
 
-def _append(state: State, group: Group, event: Raft, a: Member, b: Member, comes: float) -> None:
-    handed = 0 <= event.t - group.handed < PROMPT and event.term == group.term  # it leads no more
-    if event.what == "append" and event.term >= a.term and not handed:
-        if a.role != "leader" or event.term > a.term or not group.leader:
-            lead(state, group, event, a.name, event.term)
-        a.role, a.term, a.heard = "leader", event.term, -1.0
-    a.commit = max(a.commit, event.commit)
+def _append(
+    state: State, group: Group, event: Raft, sender: Member, receiver: Member, arrival: float
+) -> None:
+    """Apply an append or catch-up: update the sender as leader and, if it arrives, the receiver."""
+    handed = 0 <= event.t - group.handed < PROMPT and event.term == group.term
+    if event.what == "append" and event.term >= sender.term and not handed:
+        if sender.role != "leader" or event.term > sender.term or not group.leader:
+            lead(state, group, event, sender.name, event.term)
+        sender.role, sender.term, sender.heard = "leader", event.term, -1.0
+    sender.commit = max(sender.commit, event.commit)
     if event.what == "append":
-        _leads_to(state, group, event, a)
-    elif not _telling(group, b.name, a.name):
-        story.tell(group, event, f"{a.name} sends {b.name} what it missed", "catchup", [b.name, a.name])
-    if comes < 0:
+        _leads_to(state, group, event, sender)
+    elif not _telling(group, receiver.name, sender.name):
+        story.tell(
+            group,
+            event,
+            f"{sender.name} sends {receiver.name} what it missed",
+            "catchup",
+            [receiver.name, sender.name],
+        )
+    if arrival < 0:
         return
-    b.heard = max(b.heard, comes)
-    if event.what == "append" and event.term >= b.term:
-        if b.role == "leader" and event.term > b.term:
-            story.tell(group, event, f"{b.name} hears of term {event.term} and follows {a.name}", "follow")
-        for mine in group.elections:
-            if mine.who == b.name and mine.term <= event.term:
-                close(mine, event)
-        if event.term > b.term:
-            b.voted = ""
-        b.role, b.term = "follower", event.term
-    b.commit = max(b.commit, min(event.commit, b.log.agrees(a.log)))
+    receiver.heard = max(receiver.heard, arrival)
+    if event.what == "append" and event.term >= receiver.term:
+        if receiver.role == "leader" and event.term > receiver.term:
+            story.tell(
+                group,
+                event,
+                f"{receiver.name} hears of term {event.term} and follows {sender.name}",
+                "follow",
+            )
+        for election in group.elections:
+            if election.who == receiver.name and election.term <= event.term:
+                close(election, event)
+        if event.term > receiver.term:
+            receiver.voted = ""
+        receiver.role, receiver.term = "follower", event.term
+    receiver.commit = max(receiver.commit, min(event.commit, receiver.log.agrees(sender.log)))
 
 
-def caught_up(group: Group, event: Event, one: Member, leader: Member) -> None:
-    """Whether a server has now what it was sent because it had missed it."""
-    if one.log.last >= leader.log.last and _telling(group, one.name, leader.name):
-        story.tell(group, event, f"{one.name} has caught up", "caught", [one.name, leader.name])
+def caught_up(group: Group, event: Event, follower: Member, leader: Member) -> None:
+    """Add a "has caught up" story line if `follower` was catching up and has reached the leader's log."""
+    if follower.log.last >= leader.log.last and _telling(group, follower.name, leader.name):
+        story.tell(group, event, f"{follower.name} has caught up", "caught", [follower.name, leader.name])
 
 
 def _leads_to(state: State, group: Group, event: Raft, leader: Member) -> None:
-    """What an append says of its sender's own log."""
+    """Update the leader's log from an append it sent, and record the new entries in the group."""
     log, index = leader.log, event.index
     new = log.last + 1
-    other = log.term(log.last) != event.term  # what comes after is of another leader, and gone
-    if event.last_term and (index > log.last or (index < log.last and other)):
+    stale_tail = log.term(log.last) != event.term  # the tail is from another term and has been dropped
+    if event.last_term and (index > log.last or (index < log.last and stale_tail)):
         _know(leader, index, event.last_term, event.t)
-    known = group.entries.get(f"{index + 1}/{event.term}")
+    existing = group.entries.get(f"{index + 1}/{event.term}")
     if event.entries and (index + 1 > log.last or log.term(index + 1) != event.term):
         _know(leader, index + 1, event.term, event.t)
-        # Of several that are told as one the last is known; each had an index of its own.
+        # An aggregated event describes only its last append; each had its own index.
         first = max(new, index + 2 - min(event.count, ENTRIES))
         for i in range(min(first, index + 1), index + 2):
             _entry(state, group, event, i)
-    elif event.entries and known is not None and known.guess:
-        _entry(state, group, event, index + 1, known)
+    elif event.entries and existing is not None and existing.guess:
+        _entry(state, group, event, index + 1, existing)
 
 
 def _telling(group: Group, name: str, leader: str) -> bool:
-    """Whether the story is just telling that this server is sent by that one what it missed."""
+    """Return whether the story shows an unfinished catch-up of server `name` from `leader`."""
     for line in reversed(group.story):
         if line.what in ("catchup", "caught") and line.of == [name, leader]:
             return line.what == "catchup"
@@ -295,9 +320,13 @@ def _telling(group: Group, name: str, leader: str) -> bool:
 
 
 def _entry(state: State, group: Group, event: Raft, index: int, guess: Entry | None = None) -> None:
+    """Store the entry that an append wrote at `index`, replacing the inferred entry `guess` if given.
+
+    Also match waiting publishes to it, and record a leader transfer if it contains one.
+    """
     messages = sum(op in MESSAGES for op in event.ops)
     if messages == len(event.ops) and event.entries > messages:
-        messages = event.entries  # only the first ones are named
+        messages = event.entries  # `ops` lists only the first few
     entry = Entry(
         index=index,
         term=event.term,
@@ -321,38 +350,43 @@ def _entry(state: State, group: Group, event: Raft, index: int, guess: Entry | N
         made(state, group)
 
 
-def _appended(group: Group, event: Raft, a: Member, b: Member, comes: float) -> None:
-    a.term = max(a.term, event.term)
+def _appended(group: Group, event: Raft, follower: Member, leader: Member, arrival: float) -> None:
+    """Apply an append reply: on success, align the follower's log with the leader's and queue the ack."""
+    follower.term = max(follower.term, event.term)
     if not event.ok:
         return
-    if (b.role == "leader" or b.name == group.leader) and b.term >= a.term and event.index <= b.log.last:
-        same, last = a.log.agrees(b.log), a.log.last
-        if same < min(last, event.index):
-            story.dropped(group, event, a.name, same + 1, last, a.log.term(last))
-        if (same, last) != (event.index, event.index):
-            a.moved = event.t
-        a.log.like(b.log, event.index)
-        caught_up(group, event, a, b)
-    if comes >= 0 and b.name == group.leader:
-        group.coming.append((comes, a.name, event.index))
-        _settled(group, event, b)
+    if (
+        (leader.role == "leader" or leader.name == group.leader)
+        and leader.term >= follower.term
+        and event.index <= leader.log.last
+    ):
+        common, last = follower.log.agrees(leader.log), follower.log.last
+        if common < min(last, event.index):
+            story.dropped(group, event, follower.name, common + 1, last, follower.log.term(last))
+        if (common, last) != (event.index, event.index):
+            follower.moved = event.t
+        follower.log.like(leader.log, event.index)
+        caught_up(group, event, follower, leader)
+    if arrival >= 0 and leader.name == group.leader:
+        group.coming.append((arrival, follower.name, event.index))
+        _settled(group, event, leader)
 
 
 def _settled(group: Group, event: Raft, leader: Member) -> None:
-    """The first answer that a new leader gets ends what its election brought about."""
+    """Mark the election that `leader` won as settled by this event, if it is the first acked append."""
     won = election(group, leader.term, leader.name)
     if won is not None and won.won and not won.settled:
         won.settled = event.n
 
 
 def arrive(group: Group, now: float) -> None:
-    """Answers that were on their way are with the leader now."""
+    """Move the append acks that have reached the leader by `now` from `group.coming` to `group.known`."""
     if not group.coming or group.coming[0][0] > now:
         return
-    still = []
-    for t, who, index in group.coming:
+    pending = []
+    for t, name, index in group.coming:
         if t <= now:
-            group.known[who] = max(group.known.get(who, 0), index)
+            group.known[name] = max(group.known.get(name, 0), index)
         else:
-            still.append((t, who, index))
-    group.coming = still
+            pending.append((t, name, index))
+    group.coming = pending

@@ -1,4 +1,4 @@
-"""What servers report of their groups, held against what was seen on the wires."""
+"""Merge the servers' monitoring reports with what was seen of each group on the links."""
 
 from __future__ import annotations
 
@@ -13,141 +13,149 @@ from natslab.views.raft.state import LAG, LISTED, META, Group, State, Stream
 
 
 def group(state: State, name: str) -> Group | None:
-    """The group of that name; None when there are too many."""
-    found = state.groups.get(name)
-    if found is None and name and len(state.groups) < LISTED:
-        found = state.groups[name] = Group(name=name)
+    """Return the group called `name`, creating it if needed; None if unnamed or over the group limit."""
+    entry = state.groups.get(name)
+    if entry is None and name and len(state.groups) < LISTED:
+        entry = state.groups[name] = Group(name=name)
         if name == META:
-            found.type = "meta"
-    return found
+            entry.type = "meta"
+    return entry
 
 
 def says_what(state: State, event: Snap) -> None:
-    """Of what a group is the group, and who is in it."""
+    """Set a group's type, stream, consumer and peers from a "group" report, or remove it if gone."""
     data = event.data
-    one = group(state, str(data.get("group", "")))
-    if one is None:
+    raft = group(state, str(data.get("group", "")))
+    if raft is None:
         return
     if data.get("gone"):
-        state.groups.pop(one.name, None)
+        state.groups.pop(raft.name, None)
         return
-    one.type, one.by = str(data.get("type") or one.type), str(data.get("by") or one.by)
-    one.stream, one.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
+    raft.type, raft.by = str(data.get("type") or raft.type), str(data.get("by") or raft.by)
+    raft.stream, raft.consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
     peers = [str(p) for p in data.get("peers") or []]
-    if peers and peers != one.peers:
-        if one.peers and one.told >= 0 and one.type != "meta":
-            _moved(one, event, peers)
-        one.peers = peers
-        one.members = {name: one.members[name] for name in one.members if name in peers}
-        if one.leader not in peers:
-            one.leader = ""
-    for name in one.peers:
-        member(one, name)
-    # A stream that is made again under its name has a group of its own.
-    for other in list(state.groups.values()):
-        if other is not one and other.type == one.type and (other.stream, other.consumer) == (
-            one.stream, one.consumer,
+    if peers and peers != raft.peers:
+        if raft.peers and raft.told >= 0 and raft.type != "meta":
+            _moved(raft, event, peers)
+        raft.peers = peers
+        raft.members = {name: raft.members[name] for name in raft.members if name in peers}
+        if raft.leader not in peers:
+            raft.leader = ""
+    for name in raft.peers:
+        member(raft, name)
+    # A stream that is recreated under the same name gets a new group.
+    for older in list(state.groups.values()):
+        if older is not raft and older.type == raft.type and (older.stream, older.consumer) == (
+            raft.stream, raft.consumer,
         ):  # fmt: skip
-            del state.groups[other.name]
+            del state.groups[older.name]
 
 
-def _moved(one: Group, event: Snap, peers: list[str]) -> None:
-    for name in sorted(set(peers) - set(one.peers)):
-        story.tell(one, event, f"{name} is a replica now", "peers", [name])
-    for name in sorted(set(one.peers) - set(peers)):
-        story.tell(one, event, f"{name} is no replica any more", "peers", [name])
+def _moved(group: Group, event: Snap, peers: list[str]) -> None:
+    """Add a story line for each server that `peers` adds to or removes from the group."""
+    for name in sorted(set(peers) - set(group.peers)):
+        story.tell(group, event, f"{name} is a replica now", "peers", [name])
+    for name in sorted(set(group.peers) - set(peers)):
+        story.tell(group, event, f"{name} is no replica any more", "peers", [name])
 
 
 def says_raft(state: State, event: Snap) -> None:
-    """A server's own report of its part in a group."""
+    """Update a member's role, term and log, and its group's leader, from that server's raftz report."""
     data, name = event.data, event.place
-    one = group(state, str(data.get("group", "")))
-    if one is None or not name:
+    raft = group(state, str(data.get("group", "")))
+    if raft is None or not name:
         return
-    mine = member(one, name)
+    reporter = member(raft, name)
     if data.get("gone"):
-        mine.role = ""  # it starts, or it is no member any more
+        reporter.role = ""  # it is starting, or no longer a member
         return
-    mine.seen = event.t
-    one.active = event.t
-    one.needed = int(data.get("quorum_needed") or 0)
-    others: dict[str, Any] = data.get("peers") or {}
-    if len(one.peers) < 1 + len(others):
-        one.peers = sorted({name, *others, *one.peers}, key=natural)
+    reporter.seen = event.t
+    raft.active = event.t
+    raft.needed = int(data.get("quorum_needed") or 0)
+    peers: dict[str, Any] = data.get("peers") or {}
+    if len(raft.peers) < 1 + len(peers):
+        raft.peers = sorted({name, *peers, *raft.peers}, key=natural)
     role, term = str(data.get("state", "")).lower(), int(data.get("term") or 0)
-    if term >= mine.term:
-        if term > mine.term:
-            mine.voted = ""
-        mine.voted = str(data.get("voted_for") or mine.voted)
-        _role(state, one, event, role, term)
+    if term >= reporter.term:
+        if term > reporter.term:
+            reporter.voted = ""
+        reporter.voted = str(data.get("voted_for") or reporter.voted)
+        _role(state, raft, event, role, term)
         leader = str(data.get("leader") or "")
-        if leader and leader != name and term >= one.term and leader in one.peers and not one.leader:
-            lead(state, one, event, leader, term)
-    before = mine.log.last
-    _log(one, event)
-    if role == "leader" and 0 < before < mine.log.last and int(data.get("pterm") or 0) == term:
-        reported(state, one, name, before + 1, mine.log.last, event)
-    if role == "leader" and name == one.leader:
-        for other, said in others.items():
-            if isinstance(said, dict) and said.get("known", True):
-                one.known[other] = max(one.known.get(other, 0), int(said.get("index") or 0))
+        if leader and leader != name and term >= raft.term and leader in raft.peers and not raft.leader:
+            lead(state, raft, event, leader, term)
+    old_last = reporter.log.last
+    _log(raft, event)
+    if role == "leader" and 0 < old_last < reporter.log.last and int(data.get("pterm") or 0) == term:
+        reported(state, raft, name, old_last + 1, reporter.log.last, event)
+    if role == "leader" and name == raft.leader:
+        for peer, progress in peers.items():
+            if isinstance(progress, dict) and progress.get("known", True):
+                raft.known[peer] = max(raft.known.get(peer, 0), int(progress.get("index") or 0))
 
 
-def _role(state: State, one: Group, event: Snap, role: str, term: int) -> None:
-    mine = one.members[event.place]
+def _role(state: State, group: Group, event: Snap, role: str, term: int) -> None:
+    """Apply the role and term that a server reports: set the leader, or open or close its election."""
+    reporter = group.members[event.place]
     if role == "leader":
-        lead(state, one, event, mine.name, term)
+        lead(state, group, event, reporter.name, term)
     elif role == "candidate":
-        if term > one.term or mine.role == "candidate":
-            mine.role = "candidate"
-            mine.term = term
-            asks(state, one, event, mine.name, term)
+        if term > group.term or reporter.role == "candidate":
+            reporter.role = "candidate"
+            reporter.term = term
+            asks(state, group, event, reporter.name, term)
     elif role == "follower":
-        if mine.role == "leader" and term > mine.term:
-            story.tell(one, event, f"{mine.name} hears of term {term} and follows", "follow", [mine.name])
-        mine.role = "follower"
-        for election in one.elections:
-            if election.who == mine.name:
+        if reporter.role == "leader" and term > reporter.term:
+            story.tell(
+                group, event, f"{reporter.name} hears of term {term} and follows", "follow", [reporter.name]
+            )
+        reporter.role = "follower"
+        for election in group.elections:
+            if election.who == reporter.name:
                 close(election, event)
-    mine.term = max(mine.term, term)
+    reporter.term = max(reporter.term, term)
 
 
-def _log(one: Group, event: Snap) -> None:
-    data, mine = event.data, one.members[event.place]
+def _log(group: Group, event: Snap) -> None:
+    """Update the reporting member's log and commit index, with story lines for drops and catch-ups.
+
+    A shorter log is accepted only if it is reported twice or the log has not changed recently.
+    """
+    data, reporter = event.data, group.members[event.place]
     index, term = int(data.get("pindex") or 0), int(data.get("pterm") or 0)
-    log = mine.log
+    log = reporter.log
     log.first = int(data.get("first") or 0)
-    older = event.t - mine.moved < LAG  # what was seen may be newer than the report
+    maybe_stale = event.t - reporter.moved < LAG  # the observed messages may be newer than the report
     if index > log.last:
         log.put(index, term)
     elif index == log.last and term and log.term(index) != term:
-        if log.term(index) and mine.commit < index:
-            story.dropped(one, event, mine.name, index, index, log.term(index))
+        if log.term(index) and reporter.commit < index:
+            story.dropped(group, event, reporter.name, index, index, log.term(index))
         log.put(index, term)
     elif index < log.last:
-        if mine.shorter or not older:
-            if mine.commit <= index:
-                story.dropped(one, event, mine.name, index + 1, log.last, log.term(log.last))
+        if reporter.shorter or not maybe_stale:
+            if reporter.commit <= index:
+                story.dropped(group, event, reporter.name, index + 1, log.last, log.term(log.last))
             log.put(index, term)
-        mine.shorter = not mine.shorter
+        reporter.shorter = not reporter.shorter
     else:
-        mine.shorter = False
-    leader = one.members.get(one.leader)
-    if leader is not None and leader is not mine:
-        caught_up(one, event, mine, leader)
+        reporter.shorter = False
+    leader = group.members.get(group.leader)
+    if leader is not None and leader is not reporter:
+        caught_up(group, event, reporter, leader)
     commit = int(data.get("committed") or 0)
-    if commit > mine.commit or not older:
-        mine.commit = commit
+    if commit > reporter.commit or not maybe_stale:
+        reporter.commit = commit
 
 
 def says_stream(state: State, event: Snap) -> None:
-    """A stream's configuration, or that it is gone."""
+    """Store a stream's replica count and subjects, or remove the stream and its groups if it is gone."""
     data = event.data
     name = str(data.get("name", ""))
     if data.get("gone"):
         state.streams.pop(name, None)
-        for one in [g for g in state.groups.values() if g.stream == name]:
-            del state.groups[one.name]
+        for group in [g for g in state.groups.values() if g.stream == name]:
+            del state.groups[group.name]
         return
     config = data.get("config") or {}
     if name and (name in state.streams or len(state.streams) < LISTED):

@@ -1,4 +1,4 @@
-"""The raft view in words: the sentence, the note under it, and the table."""
+"""The text of the RAFT view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from natslab._util.text import amount, command, count_of, in_words, listed, natural
 from natslab.drawing.text import fitting, short_name, text_width
 from natslab.views._contract import Table, new_stream, unheard
-from natslab.views.raft import focus as facts
+from natslab.views.raft import focus
 from natslab.views.raft.plan import visible
 from natslab.views.raft.state import (
     EARLIEST,
@@ -30,195 +30,206 @@ Words = tuple[str, str]
 
 
 def describe(state: State) -> Words:
-    """What matters most now, without times; the rest in the note."""
+    """Return the headline and note for the most urgent condition, without timings."""
     return _words(state, timed=False)
 
 
 def timed(state: State) -> Words:
-    """The same for a picture, with the times."""
+    """Return the headline and note for the picture, including timings."""
     return _words(state, timed=True)
 
 
 def _words(state: State, *, timed: bool) -> Words:
-    group = facts.focus(state)
+    """Return the headline and note for the shown group or the group list; `timed` includes timings."""
+    group = focus.focus(state)
     if group is None:
         return _list(state)
-    if quiet := unheard(state):
-        return quiet, f"This is what was said last. {_up_to(group)}"
-    tellers = (_votes, _two, _lost, _silence, _alone, _apart, _lag)
-    said = next((words for tell in tellers if (words := tell(state, group, timed))), None)
-    sentence, note = said or _calm(state, group)
+    if offline := unheard(state):
+        return offline, f"This is what was said last. {_up_to(group)}"
+    checks = (_votes, _two, _lost, _silence, _alone, _apart, _lag)
+    summary = next((result for check in checks if (result := check(state, group, timed))), None)
+    sentence, note = summary or _calm(state, group)
     return sentence, _beside(note, _elsewhere(state, group))
 
 
-def _beside(note: str, more: str) -> str:
-    """A note and what may not be left out of it: the note gives way where both are too long."""
-    tried = (f"{note} {more}", f"{note.split('. ')[0].removesuffix('.')}. {more}")
-    return next((t for t in tried if text_width(t, "t13") <= 852), more) if note and more else note or more
+def _beside(note: str, extra: str) -> str:
+    """Return `note` followed by `extra`; if they do not fit on one line, shorten or drop `note`."""
+    variants = (f"{note} {extra}", f"{note.split('. ')[0].removesuffix('.')}. {extra}")
+    return (
+        next((t for t in variants if text_width(t, "t13") <= 852), extra) if note and extra else note or extra
+    )
 
 
 def _elsewhere(state: State, group: Group) -> str:
-    """Which of the other groups can commit nothing now, and why."""
-    found = troubled(state, group)
+    """Return a sentence about the other groups that cannot commit and why; "" if there are none."""
+    blocked = troubled(state, group)
     parts = []
-    for lacks in sorted({its for _, its in found}):
-        names = [name_of(one) for one, its in found if its == lacks]
-        some = names if len(names) < 3 else [*names[:2], "others"]
-        parts.append(f"{listed(some)} {verb(some, 'has', 'have')} {lacks}")
-    said = "; ".join(parts)
-    return f"{said[:1].upper()}{said[1:]}." if said else ""
+    for reason in sorted({blocker for _, blocker in blocked}):
+        names = [name_of(g) for g, blocker in blocked if blocker == reason]
+        shown = names if len(names) < 3 else [*names[:2], "others"]
+        parts.append(f"{listed(shown)} {verb(shown, 'has', 'have')} {reason}")
+    text = "; ".join(parts)
+    return f"{text[:1].upper()}{text[1:]}." if text else ""
 
 
 def troubled(state: State, group: Group) -> list[tuple[Group, str]]:
-    """The other groups that can commit nothing, and what they lack; all have a row below the ring."""
-    below = facts.chosen(state, facts.others(state, group), facts.BELOW)
-    return [(one, lacks) for one in below if (lacks := facts.lack(state, one))]
+    """Return (group, reason) for each group listed below the ring that cannot commit."""
+    below = focus.chosen(state, focus.others(state, group), focus.BELOW)
+    return [(g, reason) for g in below if (reason := focus.lack(state, g))]
 
 
 def _up_to(group: Group) -> str:
+    """Return a sentence that states the group's commit index, or that nothing is committed."""
     last = group.commit
     return f"Everything up to {amount(last)} is committed." if last else "Nothing is committed yet."
 
 
 def name_of(group: Group) -> str:
-    """The group in a sentence."""
+    """Return a group's name for use in a sentence: "the meta group" or its shortened title."""
     return "the meta group" if group.type == "meta" else short_name(group.title, 30)
 
 
-def verb(names: Sequence[object], one: str, many: str) -> str:
-    """The form of a verb for so many."""
-    return one if len(names) == 1 else many
+def verb(names: Sequence[object], singular: str, plural: str) -> str:
+    """Return `singular` if `names` has exactly one element, otherwise `plural`."""
+    return singular if len(names) == 1 else plural
 
 
 # --- sentences, the most urgent first -----------------------------------------------------------
 
 
 def _votes(state: State, group: Group, timed: bool) -> Words | None:
-    """Somebody asks for votes."""
-    one = candidate(group)
-    if one is None:
+    """Return the headline and note for a running election, or None if there is none."""
+    election = candidate(group)
+    if election is None:
         return None
-    knows = [v for v in one.knows(state.now) if v in group.peers]
-    given = [v for v in one.granted() if v not in knows]
-    refused = [v for v, a in one.answers.items() if a.ok is False]
-    mine = reach(state, group, one.who)
+    received = [v for v in election.knows(state.now) if v in group.peers]
+    in_flight = [v for v in election.granted() if v not in received]
+    refused = [v for v, a in election.answers.items() if a.ok is False]
+    reachable = reach(state, group, election.who)
     need, total = group.quorum, len(group.peers)
-    asks = f"{one.who} asks for votes in term {one.term}"
-    right = leader_of(state, group)
-    if right is not None and len(mine) < need <= len(reach(state, group, right.name)):
-        sentence = f"{right.name} leads in term {right.term}; {one.who} asks for votes in vain."
-        some = "nobody" if len(mine) < 2 else f"only {len(mine)} of {total}"
-        return sentence, f"{asks}, but reaches {some}: {right.name} has the majority and goes on."
-    if given:
-        who, vote = verb(given, "has", "have"), verb(given, "its vote", "their votes")
-        sentence = f"{listed(given)} {who} granted {vote}, and {one.who} does not know it yet."
+    request = f"{election.who} asks for votes in term {election.term}"
+    leader = leader_of(state, group)
+    if leader is not None and len(reachable) < need <= len(reach(state, group, leader.name)):
+        sentence = f"{leader.name} leads in term {leader.term}; {election.who} asks for votes in vain."
+        reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
+        return sentence, f"{request}, but reaches {reached}: {leader.name} has the majority and goes on."
+    if in_flight:
+        has, vote = verb(in_flight, "has", "have"), verb(in_flight, "its vote", "their votes")
+        sentence = f"{listed(in_flight)} {has} granted {vote}, and {election.who} does not know it yet."
     elif refused:
-        sentence = f"{listed(refused)} {verb(refused, 'refuses', 'refuse')} to vote for {one.who}."
-    elif len(mine) < need:
-        some = "nobody" if len(mine) < 2 else f"only {len(mine)} of {total}"
-        sentence = f"{asks}, but reaches {some}: it cannot win."
+        sentence = f"{listed(refused)} {verb(refused, 'refuses', 'refuse')} to vote for {election.who}."
+    elif len(reachable) < need:
+        reached = "nobody" if len(reachable) < 2 else f"only {len(reachable)} of {total}"
+        sentence = f"{request}, but reaches {reached}: it cannot win."
     else:
-        sentence = f"{asks}: it needs {need} of {total}."
-    known = f"{one.who} knows of {count_of(len(knows), 'vote')}, its own included, and needs {need}."
-    old = [m for m in leaders(state, group) if m.term < one.term]
-    if timed and one.silence >= 1:
-        heard = f"It heard nothing for {one.silence:.1f} s."
-        after = f"{asks} after {one.silence:.1f} s of silence."
-        known = after if given or refused else heard if old else f"{heard} {known}"
-    if old:
-        known += f" {_still(state, group, old[0])}."
-    return sentence, known
+        sentence = f"{request}: it needs {need} of {total}."
+    note = f"{election.who} knows of {count_of(len(received), 'vote')}, its own included, and needs {need}."
+    stale = [m for m in leaders(state, group) if m.term < election.term]
+    if timed and election.silence >= 1:
+        silence = f"It heard nothing for {election.silence:.1f} s."
+        after = f"{request} after {election.silence:.1f} s of silence."
+        note = after if in_flight or refused else silence if stale else f"{silence} {note}"
+    if stale:
+        note += f" {_still(state, group, stale[0])}."
+    return sentence, note
 
 
-def _still(state: State, group: Group, one: Member) -> str:
-    can = len(reach(state, group, one.name)) >= group.quorum
-    return f"{one.name} still says leader in term {one.term}{'' if can else ', and can commit nothing'}"
+def _still(state: State, group: Group, old: Member) -> str:
+    """Return a clause saying that `old` still claims to lead, and whether it is unable to commit."""
+    quorate = len(reach(state, group, old.name)) >= group.quorum
+    return f"{old.name} still says leader in term {old.term}{'' if quorate else ', and can commit nothing'}"
 
 
 def _two(state: State, group: Group, timed: bool) -> Words | None:
-    """Somebody says leader whose term is over."""
-    old = facts.old_leaders(state, group)
-    if not old:
+    """Return the headline and note if a member claims to lead in an outdated term, else None."""
+    stale = focus.old_leaders(state, group)
+    if not stale:
         return None
-    right, name = leader_of(state, group), old[0].name
-    if right is None:
+    leader, name = leader_of(state, group), stale[0].name
+    if leader is None:
         return (
             f"{name} says leader, but term {group.term} has begun without it.",
             f"What {name} stores now is never acknowledged.",
         )
-    n = len(reach(state, group, right.name))
-    can = "can commit" if n >= group.quorum else "cannot commit"
-    many = in_words(len(old) + 1).capitalize()
+    n = len(reach(state, group, leader.name))
+    ability = "can commit" if n >= group.quorum else "cannot commit"
+    count = in_words(len(stale) + 1).capitalize()
     sentence = (
-        f"{many} servers say leader. Only {right.name} counts: term {right.term} is higher, "
-        f"and {n} of {len(group.peers)} {can}."
+        f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher, "
+        f"and {n} of {len(group.peers)} {ability}."
     )
-    first, last = facts.doomed(state, group, old[0])
+    first, last = focus.doomed(state, group, stale[0])
     if first:
-        some = range(first, last + 1)
-        were, go = verb(some, "was", "were"), verb(some, "It goes", "They go")
-        what = named(group, first, last, old[0].log.term(last))
-        note = f"{what} on {name} {were} never committed. "
-        note += f"{go} when {name} hears of term {right.term}."
+        indexes = range(first, last + 1)
+        were, go = verb(indexes, "was", "were"), verb(indexes, "It goes", "They go")
+        doomed = named(group, first, last, stale[0].log.term(last))
+        note = f"{doomed} on {name} {were} never committed. "
+        note += f"{go} when {name} hears of term {leader.term}."
     else:
-        note = f"{name} does not know that term {old[0].term} is over: nobody told it."
-    short = f"{many} servers say leader. Only {right.name} counts: term {right.term} is higher."
+        note = f"{name} does not know that term {stale[0].term} is over: nobody told it."
+    short = f"{count} servers say leader. Only {leader.name} counts: term {leader.term} is higher."
     return fitting(sentence, short), note
 
 
 def _lost(state: State, group: Group, timed: bool) -> Words | None:
-    """No side has a majority."""
-    found = facts.sides(state, group)
-    if len(group.peers) < 2 or any(s.enough for s in found):
+    """Return the headline and note if no partition of a replicated group has a quorum, else None."""
+    sides = focus.sides(state, group)
+    if len(group.peers) < 2 or any(s.enough for s in sides):
         return None
-    most = max((len(s.names) for s in found), default=0)
+    largest = max((len(s.names) for s in sides), default=0)
     need = f"{group.quorum} of {len(group.peers)} are needed"
-    some = f"{most} reach each other" if most > 1 else "nobody reaches another"
-    says = leaders(state, group)
+    reached = f"{largest} reach each other" if largest > 1 else "nobody reaches another"
+    claimants = leaders(state, group)
     note = (
-        f"{_still(state, group, says[0])}" if says else "Nothing can be committed, and nobody can be elected"
+        f"{_still(state, group, claimants[0])}"
+        if claimants
+        else "Nothing can be committed, and nobody can be elected"
     )
-    open_ = len(facts.open_entries(state, group))
-    waits = f"; {count_of(open_, 'entry waits', 'entries wait')}." if open_ else "."
-    return f"No majority: {some}, {need}.", note + waits
+    pending = len(focus.open_entries(state, group))
+    waits = f"; {count_of(pending, 'entry waits', 'entries wait')}." if pending else "."
+    return f"No majority: {reached}, {need}.", note + waits
 
 
 def _silence(state: State, group: Group, timed: bool) -> Words | None:
-    """Whoever led is gone, and nobody asks yet."""
+    """Return the headline and note if the last leader is gone and none has replaced it, else None."""
     if leader_of(state, group) is not None or not group.leader or len(group.peers) < 2:
         return None
-    lost = group.leader
-    words = {"down": "is dead", "frozen": "is frozen", "removed": "is gone"}
-    what = words.get(state.servers.get(lost, ""), "")
-    wait = [p for p in group.peers if p != lost and up(state, p)]
+    former = group.leader
+    phrases = {"down": "is dead", "frozen": "is frozen", "removed": "is gone"}
+    status = phrases.get(state.servers.get(former, ""), "")
+    waiting = [p for p in group.peers if p != former and up(state, p)]
     if 0 <= state.now - group.handed < 2:
-        note = f"It handed over: one of {listed(wait)} asks for votes at once." if wait else ""
-        return f"{lost} has stepped down: nobody leads {name_of(group)} for a moment.", note
-    if not what:
-        note = f"One of {listed(wait)} asks for votes soon." if len(wait) > 1 else ""
+        note = f"It handed over: one of {listed(waiting)} asks for votes at once." if waiting else ""
+        return f"{former} has stepped down: nobody leads {name_of(group)} for a moment.", note
+    if not status:
+        note = f"One of {listed(waiting)} asks for votes soon." if len(waiting) > 1 else ""
         return f"Nobody leads {name_of(group)}.", note
     when = f" {EARLIEST:g} to {LATEST:g} s after the last heartbeat; nobody is told when" if timed else ""
     note = f"The first of them whose patience ends asks for votes{when}."
-    return fitting(f"{lost}, the leader, {what}. {_hear(wait)}.", f"{lost}, the leader, {what}."), note
+    return fitting(
+        f"{former}, the leader, {status}. {_hear(waiting)}.", f"{former}, the leader, {status}."
+    ), note
 
 
 def _hear(names: list[str]) -> str:
+    """Return the clause "<names> hear nothing any more", for followers that get no heartbeats."""
     return f"{listed(names)} {verb(names, 'hears', 'hear')} nothing any more"
 
 
 def _alone(state: State, group: Group, timed: bool) -> Words | None:
-    """A leader does not reach a majority, while others could."""
-    right = leader_of(state, group)
-    if right is None or len(group.peers) < 2:
+    """Return the headline and note if the leader cannot reach a quorum, else None."""
+    leader = leader_of(state, group)
+    if leader is None or len(group.peers) < 2:
         return None
-    mine = reach(state, group, right.name)
-    if len(mine) >= group.quorum:
+    reachable = reach(state, group, leader.name)
+    if len(reachable) >= group.quorum:
         return None
-    first, last = facts.tail(group, right)
+    first, last = focus.tail(group, leader)
     sentence = (
-        f"{right.name} says leader, but reaches {len(mine)} of {len(group.peers)}: it can commit nothing."
+        f"{leader.name} says leader, but reaches {len(reachable)} of {len(group.peers)}: "
+        "it can commit nothing."
     )
-    others = [p for p in group.peers if p not in mine and up(state, p)]
+    others = [p for p in group.peers if p not in reachable and up(state, p)]
     parts = []
     if first:
         parts.append(f"{entries(first, last)} {verb(range(first, last + 1), 'is', 'are')} not committed.")
@@ -229,94 +240,105 @@ def _alone(state: State, group: Group, timed: bool) -> Words | None:
 
 
 def _apart(state: State, group: Group, timed: bool) -> Words | None:
-    """All is well for most, but some are not in reach."""
-    right = leader_of(state, group)
-    if right is None:
+    """Return the headline and note if the leader cannot reach some members, else None."""
+    leader = leader_of(state, group)
+    if leader is None:
         return None
-    mine = reach(state, group, right.name)
-    away = [p for p in group.peers if p not in mine]
-    if not away:
+    reachable = reach(state, group, leader.name)
+    unreachable = [p for p in group.peers if p not in reachable]
+    if not unreachable:
         return None
-    is_ = {p: state.servers.get(p, "up") for p in away}
-    down = [p for p in away if is_[p] in ("down", "removed")]
-    frozen = [p for p in away if is_[p] == "frozen"]
-    starts = [p for p in away if is_[p] == "starting"]
-    alone = [p for p in away if is_[p] in ("up", "lame duck") and reach(state, group, p) == [p]]
-    cut = [p for p in away if p not in (*down, *frozen, *starts, *alone)]
+    statuses = {p: state.servers.get(p, "up") for p in unreachable}
+    down = [p for p in unreachable if statuses[p] in ("down", "removed")]
+    frozen = [p for p in unreachable if statuses[p] == "frozen"]
+    starting = [p for p in unreachable if statuses[p] == "starting"]
+    isolated = [
+        p for p in unreachable if statuses[p] in ("up", "lame duck") and reach(state, group, p) == [p]
+    ]
+    cut = [p for p in unreachable if p not in (*down, *frozen, *starting, *isolated)]
     parts = [
-        f"{listed(some)} {verb(some, 'is', 'are')} {word}"
-        for some, word in (
+        f"{listed(names)} {verb(names, 'is', 'are')} {status}"
+        for names, status in (
             (down, "down"),
             (frozen, "frozen"),
-            (starts, "starting"),
-            (alone, "cut off"),
+            (starting, "starting"),
+            (isolated, "cut off"),
             (cut, "out of its reach"),
         )
-        if some
+        if names
     ]
-    n, spare = len(mine), len(mine) - group.quorum
-    left = f", and {in_words(spare)} more may fail" if spare else "; none of them may fail now"
-    note = f"{n} of {len(group.peers)} are enough to commit{left}."
+    n, spare = len(reachable), len(reachable) - group.quorum
+    margin = f", and {in_words(spare)} more may fail" if spare else "; none of them may fail now"
+    note = f"{n} of {len(group.peers)} are enough to commit{margin}."
     if cut:
-        asks, its = verb(cut, "asks", "ask"), verb(cut, "its", "their")
-        note = f"{_hear(cut)}, and {asks} for votes when {its} patience ends."
-    return f"{right.name} leads in term {right.term}; {listed(parts)}.", note
+        ask_verb, its = verb(cut, "asks", "ask"), verb(cut, "its", "their")
+        note = f"{_hear(cut)}, and {ask_verb} for votes when {its} patience ends."
+    return f"{leader.name} leads in term {leader.term}; {listed(parts)}.", note
 
 
 def _lag(state: State, group: Group, timed: bool) -> Words | None:
-    """A follower lacks what the leader has."""
-    lacks = facts.behind(state, group)
-    right = leader_of(state, group)
-    if right is None or not lacks:
+    """Return the headline and note if a follower is at least three entries behind, else None."""
+    lags = focus.behind(state, group)
+    leader = leader_of(state, group)
+    if leader is None or not lags:
         return None
-    name, n = max(lacks.items(), key=lambda item: item[1])
+    name, n = max(lags.items(), key=lambda item: item[1])
     if n < 3:
         return None
     return (
-        f"{name} is {count_of(n, 'entry', 'entries')} behind {right.name}.",
-        f"{right.name} leads in term {right.term} and sends it what it lacks.",
+        f"{name} is {count_of(n, 'entry', 'entries')} behind {leader.name}.",
+        f"{leader.name} leads in term {leader.term} and sends it what it lacks.",
     )
 
 
 def _calm(state: State, group: Group) -> Words:
-    right = leader_of(state, group)
-    what, total = name_of(group), len(group.peers)
+    """Return the headline and note for a group without problems: its leader and its fault tolerance."""
+    leader = leader_of(state, group)
+    title, total = name_of(group), len(group.peers)
     if total == 1:
-        who = right.name if right else group.peers[0]
-        return f"{who} alone holds {what}: it leads without asking.", "When that one replica is lost, all is."
-    if right is None:
-        return f"No leader of {what} is known yet.", "Nobody has said anything so far."
-    may = total - group.quorum
+        server = leader.name if leader else group.peers[0]
+        return (
+            f"{server} alone holds {title}: it leads without asking.",
+            "When that one replica is lost, all is.",
+        )
+    if leader is None:
+        return f"No leader of {title} is known yet.", "Nobody has said anything so far."
+    spare = total - group.quorum
     note = (
-        f"{group.quorum} of {total} are enough, so {in_words(may)} may fail."
-        if may
+        f"{group.quorum} of {total} are enough, so {in_words(spare)} may fail."
+        if spare
         else f"{group.quorum} of {total} are needed: none may fail."
     )
-    first, last = facts.tail(group, right)
+    first, last = focus.tail(group, leader)
     if first:
-        some = f"{entries(first, last)} {verb(range(first, last + 1), 'is', 'are')}"
-        return f"{right.name} leads in term {right.term}; {some} on the way.", note
-    leads = f"{right.name} leads {what} in term {right.term}"
-    if facts.behind(state, group) or not right.log.last:
+        pending = f"{entries(first, last)} {verb(range(first, last + 1), 'is', 'are')}"
+        return f"{leader.name} leads in term {leader.term}; {pending} on the way.", note
+    leads = f"{leader.name} leads {title} in term {leader.term}"
+    if focus.behind(state, group) or not leader.log.last:
         return f"{leads}.", note
-    return fitting(f"{leads}: all {total} have everything up to {amount(right.log.last)}.", f"{leads}."), note
+    return fitting(
+        f"{leads}: all {total} have everything up to {amount(leader.log.last)}.", f"{leads}."
+    ), note
 
 
 # --- without a ring -----------------------------------------------------------------------------
 
 
 def _list(state: State) -> Words:
-    groups = facts.listed(state)
+    """Return the headline and note when no ring is shown: leaderless groups, or why there is no group."""
+    groups = focus.listed(state)
     if state.of and not any(matches(state.of, g) for g in groups):
         return _missing(state)
     if not groups:
         return _nothing(state)
-    without = [short_name(g.title, 24) for g in groups if leader_of(state, g) is None]
-    if without:
+    leaderless = [short_name(g.title, 24) for g in groups if leader_of(state, g) is None]
+    if leaderless:
         names = (
-            listed(without) if len(without) < 4 else f"{', '.join(without[:3])} and {len(without) - 3} more"
+            listed(leaderless)
+            if len(leaderless) < 4
+            else f"{', '.join(leaderless[:3])} and {len(leaderless) - 3} more"
         )
-        sentence = f"{names} {verb(without, 'has', 'have')} no leader."
+        sentence = f"{names} {verb(leaderless, 'has', 'have')} no leader."
     elif len(groups) == 1:
         sentence = "One RAFT group, and it has a leader."
     else:
@@ -326,8 +348,9 @@ def _list(state: State) -> Words:
 
 
 def _nothing(state: State) -> Words:
-    if quiet := unheard(state):
-        return quiet, ""
+    """Return a headline that explains why no RAFT group is known, and a hint or ""."""
+    if offline := unheard(state):
+        return offline, ""
     if not state.servers:
         return "No server has said anything yet.", "Start some: %natslab up --servers N"
     if len(state.servers) == 1:
@@ -336,6 +359,7 @@ def _nothing(state: State) -> Words:
 
 
 def _missing(state: State) -> Words:
+    """Return a headline that explains why the group named by `state.of` is missing, and a hint or ""."""
     name = short_name(state.of[0], 30)
     stream = state.streams.get(state.of[0])
     if state.of[0] == "meta" or unheard(state):
@@ -343,9 +367,9 @@ def _missing(state: State) -> Words:
     if len(state.of) > 1:
         return f"No RAFT group of a consumer {short_name(state.of[1], 30)} of {name} is known.", ""
     if stream is None:
-        # As many as are usual, where that many agree with each other.
-        most = min(3, max((len(group.peers) for group in state.groups.values()), default=1))
-        return f"There is no stream {name}.", f"Make one: {new_stream(state.of[0], most)}"
+        # Suggest the usual three replicas, or fewer if the cluster is smaller.
+        replicas = min(3, max((len(group.peers) for group in state.groups.values()), default=1))
+        return f"There is no stream {name}.", f"Make one: {new_stream(state.of[0], replicas)}"
     if stream.replicas == 1:
         note = f"Give it more: {command('%js stream edit', name, flags='--replicas N')}"
         return f"{name} has one replica: nothing to agree on, and nobody to take over.", note
@@ -368,115 +392,128 @@ COLUMNS = [
 
 
 def table(state: State) -> Table:
-    """The members of the group, then what is not committed, then elections, then other groups in trouble;
-    or the list of groups."""
-    group = facts.focus(state)
+    """Return the table of the shown group, or of all groups if none is shown as a ring.
+
+    Rows: members, other servers, uncommitted entries, the quorum, a running election, blocked groups.
+    """
+    group = focus.focus(state)
     if group is None:
         return _groups(state)
     rows, keys = [], []
-    right = leader_of(state, group)
-    lacks = facts.behind(state, group)
+    leader = leader_of(state, group)
+    lags = focus.behind(state, group)
     for name in group.peers:
-        one = group.members.get(name) or Member(name=name)
-        first, end = facts.doomed(state, group, one)
-        first, end = (first, end) if first else facts.tail(group, one)
-        mine = reach(state, group, name)
-        known = known_by_leader(group, name, state.now)
+        member = group.members.get(name) or Member(name=name)
+        first, end = focus.doomed(state, group, member)
+        first, end = (first, end) if first else focus.tail(group, member)
+        reachable = reach(state, group, name)
+        matched = known_by_leader(group, name, state.now)
         rows.append([
             name,
-            says(state, group, one),
-            amount(one.term) if one.term else "-",
-            amount(one.log.last),
-            amount(one.commit),
+            says(state, group, member),
+            amount(member.term) if member.term else "-",
+            amount(member.log.last),
+            amount(member.commit),
             entries(first, end) if first else "-",
-            amount(lacks.get(name, 0)) if right is not None else "-",
-            amount(known) if right is not None and right.name != name and known else "-",
-            f"{len(mine)} of {len(group.peers)}" if mine else "-",
+            amount(lags.get(name, 0)) if leader is not None else "-",
+            amount(matched) if leader is not None and leader.name != name and matched else "-",
+            f"{len(reachable)} of {len(group.peers)}" if reachable else "-",
         ])  # fmt: skip
         keys.append(f"srv/{name}")
     for name in sorted((s for s in state.servers if s not in group.peers), key=natural):
         rows.append([name, f"{state.servers[name]}, no replica", *["-"] * 7])
         keys.append("group/title")
     for entry in visible(state, group):
-        have = facts.holders(group, entry.index, entry.term)
-        of = group.members[have[0]]
-        what = "will go" if facts.cell(state, group, of, entry.index) == "divergent" else "not committed"
+        holders = focus.holders(group, entry.index, entry.term)
+        holder = group.members[holders[0]]
+        status = (
+            "will go" if focus.cell(state, group, holder, entry.index) == "divergent" else "not committed"
+        )
         rows.append([
-            f"entry {entry.index}", f"{what}, on {listed(have)}", amount(entry.term), "", "", "", "", "",
-            f"{len(have)} of {len(group.peers)}",
+            f"entry {entry.index}", f"{status}, on {listed(holders)}", amount(entry.term), "", "", "", "", "",
+            f"{len(holders)} of {len(group.peers)}",
         ])  # fmt: skip
         keys.append(f"entry/{entry.index}/{entry.term}")
     total = len(group.peers)
-    if total > 1 or facts.old_leaders(state, group):
+    if total > 1 or focus.old_leaders(state, group):
         term, last, commit = amount(group.term), amount(group.last), amount(group.commit)
         rows.append(
             ["quorum", _quorum(state, group), term, last, commit, "", "", "", f"{group.quorum} of {total}"]
         )
         keys.append("quorum" if total > 1 else "group/title")
-    asking = candidate(group)
-    if asking is not None:
-        knows = len(asking.knows(state.now))
-        rows.append(["votes", _fates(asking), amount(asking.term), "", "", "", "", "", f"{knows} of {total}"])
-        keys.append(f"votes/{asking.who}")
-    for other, why in troubled(state, group):
-        term, last, commit = amount(other.term), amount(other.last), amount(other.commit)
-        rows.append([other.title, why, term, last, commit, "", "", "", ""])
-        keys.append(facts.key_of(other))
+    election = candidate(group)
+    if election is not None:
+        received = len(election.knows(state.now))
+        rows.append(
+            ["votes", _fates(election), amount(election.term), "", "", "", "", "", f"{received} of {total}"]
+        )
+        keys.append(f"votes/{election.who}")
+    for blocked, reason in troubled(state, group):
+        term, last, commit = amount(blocked.term), amount(blocked.last), amount(blocked.commit)
+        rows.append([blocked.title, reason, term, last, commit, "", "", "", ""])
+        keys.append(focus.key_of(blocked))
     return Table(COLUMNS, rows, keys)
 
 
 def _quorum(state: State, group: Group) -> str:
-    return "in reach" if any(s.enough for s in facts.sides(state, group)) else "out of reach"
+    """Return "in reach" if some partition of the group has a quorum, otherwise "out of reach"."""
+    return "in reach" if any(s.enough for s in focus.sides(state, group)) else "out of reach"
 
 
-def _fates(one: Election) -> str:
-    parts = [f"{one.who} asks"]
-    for name, answer in one.answers.items():
+def _fates(election: Election) -> str:
+    """Return an election's candidate and each voter's answer, e.g. "n1 asks, n2 grants"."""
+    parts = [f"{election.who} asks"]
+    for name, answer in election.answers.items():
         parts.append(f"{name} {fate(answer.ok, answer.asked)}")
     return ", ".join(parts)
 
 
 def fate(ok: bool | None, asked: float) -> str:
-    """What became of a request for a vote."""
+    """Return a vote's status, e.g. "grants"; `asked` is the request's arrival time, -1 if it was lost."""
     if ok is not None:
         return "grants" if ok else "refuses"
     return "has not answered" if asked >= 0 else "never hears of it"
 
 
-def says(state: State, group: Group, one: Member) -> str:
-    """A member's part in a word or two."""
-    is_ = state.servers.get(one.name, "up")
-    if is_ == "frozen":
-        return "leader, frozen" if one.role == "leader" else "frozen"
-    if is_ not in ("up", "lame duck"):
-        return is_
-    if one.role == "leader" and one.term < group.term:
+def says(state: State, group: Group, member: Member) -> str:
+    """Return a member's role or its server's state as a short label, e.g. "says leader, old term"."""
+    status = state.servers.get(member.name, "up")
+    if status == "frozen":
+        return "leader, frozen" if member.role == "leader" else "frozen"
+    if status not in ("up", "lame duck"):
+        return status
+    if member.role == "leader" and member.term < group.term:
         return "says leader, old term"
-    if one.role == "leader" and len(group.peers) > 1 and len(reach(state, group, one.name)) < group.quorum:
+    if (
+        member.role == "leader"
+        and len(group.peers) > 1
+        and len(reach(state, group, member.name)) < group.quorum
+    ):
         return "says leader"
-    return one.role or "not heard of"
+    return member.role or "not heard of"
 
 
 def _groups(state: State) -> Table:
+    """Return a table with a row per listed group and a total; of the servers if there are no groups."""
     rows, keys = [], []
-    if not facts.listed(state):
+    if not focus.listed(state):
         servers = sorted(state.servers, key=natural)[:9]
         return Table(
             ["Server", "Is"], [[s, state.servers[s]] for s in servers], [f"srv/{s}" for s in servers]
         )
-    for group in facts.chosen(state, facts.listed(state)):
-        right = leader_of(state, group)
-        lacks = facts.behind(state, group)
-        worst = max(lacks.items(), key=lambda item: item[1], default=("", 0))
+    for group in focus.chosen(state, focus.listed(state)):
+        leader = leader_of(state, group)
+        lags = focus.behind(state, group)
+        worst = max(lags.items(), key=lambda item: item[1], default=("", 0))
         rows.append([
-            group.title, group.type, right.name if right else "nobody", amount(group.term),
-            amount(group.commit), f"{len(group.peers)}", amount(worst[1]) if right else "-", worst[0] or "-",
+            group.title, group.type, leader.name if leader else "nobody", amount(group.term),
+            amount(group.commit), f"{len(group.peers)}", amount(worst[1]) if leader else "-", worst[0] or "-",
         ])  # fmt: skip
-        keys.append(facts.key_of(group))
+        keys.append(focus.key_of(group))
     if rows:
-        rows.append([f"{len(facts.listed(state))} groups", *[""] * 7])
+        rows.append([f"{len(focus.listed(state))} groups", *[""] * 7])
         keys.append("list/total")
-    apart = [*(facts.key_of(g) for g in facts.listed(state) if g.type == "meta"), "list/total"]
+    pinned = [*(focus.key_of(g) for g in focus.listed(state) if g.type == "meta"), "list/total"]
     return Table(
-        ["Group", "Of a", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, apart
+        ["Group", "Of a", "Leader", "Term", "Committed", "Replicas", "Behind", "Slowest"], rows, keys, pinned
     )
