@@ -1,17 +1,17 @@
-"""Topology: which servers there are, what connects them, who is connected to them, what lets nothing through.
+"""The topology view: servers, the links between them, their clients, and cut or held links.
 
 For lessons:
 
     state.nodes["n1"]            Node(state="up", cluster="C1", domain="", ...)
     state.wires["n1>n2"]         Wire(type="route", state="open" | "cut" | "held" | "delayed", ...); .there
-    state.routes                 {"n1": ["n2", "n3"], ...}: in each server's own words; so gateways, leafs
+    state.routes                 {"n1": ["n2", "n3"], ...} as each server reports; also gateways, leafs
     state.connected              {"n1": ["billing", "shop"], ...}: the clients of each server
-    state.nodes[...].live        whether it serves
-    sides(state, "C1")           [["n1", "n2"], ["n3"]]: the parts into which cut wires divide a cluster
-    leader_of(state, "")         who leads the meta group of a domain, e.g. "n2"
-    Wire.rates(state.now)        messages per second there and back
+    state.nodes[...].live        whether the server is up or in lame duck mode
+    sides(state, "C1")           [["n1", "n2"], ["n3"]]: the network partitions of a cluster
+    leader_of(state, "")         the meta leader of a JetStream domain, e.g. "n2"
+    Wire.rates(state.now)        messages per second in each direction
 
-The sentence depends on names and states alone; rates are in picture and table, ages in the picture.
+The headline depends only on names and states. Rates appear in the picture and table, ages in the picture.
 """
 
 from natslab.views.topology.fold import fold

@@ -1,4 +1,4 @@
-"""Lines between two places, straight, bent or with a corner, and pieces of them."""
+"""Line shapes for links: straight lines, Bézier curves and elbows, and SVG paths for parts of them."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ class Curve:
 
     @classmethod
     def straight(cls, a: Point, d: Point) -> Curve:
-        """A straight line."""
+        """Return a curve that is the straight line from `a` to `d`."""
         third = ((d[0] - a[0]) / 3, (d[1] - a[1]) / 3)
         return cls(a, (a[0] + third[0], a[1] + third[1]), (d[0] - third[0], d[1] - third[1]), d)
 
     def at(self, t: float) -> Point:
-        """The place after the part `t` (0 to 1) of it."""
+        """Return the point at parameter `t` (0 to 1)."""
         u = 1 - t
         weights = (u * u * u, 3 * u * u * t, 3 * u * t * t, t * t * t)
         x = sum(w * p[0] for w, p in zip(weights, self.points, strict=True))
@@ -30,11 +30,11 @@ class Curve:
 
     @property
     def ends(self) -> tuple[Point, Point]:
-        """Where it begins and where it ends."""
+        """The curve's start and end points."""
         return self.points[0], self.points[3]
 
     def part(self, x: float) -> float:
-        """After which part of it, from left to right or from right to left, it is at `x`."""
+        """Return the parameter t (0 to 1) at which the curve reaches `x`; x must be monotonic along it."""
         low, high = 0.0, 1.0
         rising = self.points[3][0] >= self.points[0][0]
         for _ in range(30):
@@ -46,7 +46,7 @@ class Curve:
         return (low + high) / 2
 
     def path(self, t0: float = 0.0, t1: float = 1.0) -> str:
-        """SVG of the piece between two parts of it."""
+        """Return the SVG path of the curve between the parameters `t0` and `t1`."""
         a, b, c, d = self._piece(t0, t1)
         if self._flat:
             return f"M{px(a[0])} {px(a[1])}L{px(d[0])} {px(d[1])}"
@@ -54,11 +54,15 @@ class Curve:
 
     @property
     def _flat(self) -> bool:
+        """Whether the control points lie on the line between the ends."""
         (ax, ay), (bx, by), (cx, cy), (dx, dy) = self.points
         return all(abs((dx - ax) * (y - ay) - (dy - ay) * (x - ax)) < 0.5 for x, y in ((bx, by), (cx, cy)))
 
     def _piece(self, t0: float, t1: float) -> tuple[Point, Point, Point, Point]:
+        """Return the four control points of the part of the curve between `t0` and `t1`."""
+
         def blossom(r: float, s: float, t: float) -> Point:
+            """Return the curve's blossom: de Casteljau's algorithm with a separate parameter per step."""
             points = list(self.points)
             for v in (r, s, t):
                 points = [(p[0] + (q[0] - p[0]) * v, p[1] + (q[1] - p[1]) * v) for p, q in pairwise(points)]
@@ -68,7 +72,7 @@ class Curve:
 
 
 class Elbow:
-    """A line that goes sideways from `a` and then up or down to `d`; `flip`: it is named from `d` to `a`."""
+    """A line that runs horizontally from `a`, then vertically to `d`; `flip` reverses its direction."""
 
     def __init__(self, a: Point, d: Point, *, flip: bool = False) -> None:
         self.a, self.corner, self.d = a, (d[0], a[1]), d
@@ -77,27 +81,28 @@ class Elbow:
 
     @property
     def ends(self) -> tuple[Point, Point]:
-        """Where it begins and where it ends."""
+        """The line's start and end points, swapped if it is flipped."""
         return (self.d, self.a) if self.flip else (self.a, self.d)
 
     def at(self, t: float) -> Point:
-        """The place after the part `t` (0 to 1) of it."""
+        """Return the point at the fraction `t` (0 to 1) of the line's length, honouring `flip`."""
         return self._at(1 - t if self.flip else t)
 
     def _at(self, t: float) -> Point:
-        gone, (x, y) = t * (self.across + self.down), self.a
-        if gone <= self.across:
-            return x + (gone if self.d[0] > x else -gone), y
-        gone -= self.across
-        return self.d[0], y + (gone if self.d[1] > y else -gone)
+        """Return the point at the fraction `t` of the way from `a` to `d`, ignoring `flip`."""
+        distance, (x, y) = t * (self.across + self.down), self.a
+        if distance <= self.across:
+            return x + (distance if self.d[0] > x else -distance), y
+        distance -= self.across
+        return self.d[0], y + (distance if self.d[1] > y else -distance)
 
     def part(self, x: float) -> float:
-        """After which part of it it is at `x`."""
+        """Return the fraction (0 to 1) of the line's length at which it reaches `x`."""
         t = min(self.across, abs(x - self.a[0])) / max(1.0, self.across + self.down)
         return 1 - t if self.flip else t
 
     def path(self, t0: float = 0.0, t1: float = 1.0) -> str:
-        """SVG of the piece between two parts of it."""
+        """Return the SVG path of the line between the fractions `t0` and `t1` of its length."""
         if self.flip:
             t0, t1 = 1 - t1, 1 - t0
         turn = self.across / max(1.0, self.across + self.down)

@@ -1,4 +1,4 @@
-"""How each event changes what the topology view knows."""
+"""Fold tape events into the state of the topology view."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ from natslab.views.topology.state import (
 
 META = "_meta_"
 LINKS = {"routez": "route", "gatewayz": "gateway", "leafz": "leafnode"}
-#: Subjects of NATS itself, which every leafnode asks for.
+#: Prefixes of the internal subjects that every leafnode subscribes to.
 MACHINERY = ("$", "_INBOX", "_NATSLAB", "_GR_", "_R_")
 SUBJECTS = 40
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Server):
         _server(state, event)
@@ -62,6 +62,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _server(state: State, event: Server) -> None:
+    """Add or update a server; drop its reports once it stops, and its clients once it is removed."""
     node = state.nodes.get(event.name)
     if node is None:
         if event.state == "removed" or len(state.nodes) >= SERVERS:
@@ -73,7 +74,7 @@ def _server(state: State, event: Server) -> None:
     node.cluster, node.domain = event.cluster or node.cluster, event.domain or node.domain
     node.version = event.version or node.version
     if not node.live and event.state != "frozen":
-        # What it said is over.
+        # Its reports are out of date now.
         node.says = ""
         state.reports.pop(event.name, None)
         for meta in state.meta.values():
@@ -88,18 +89,19 @@ def _server(state: State, event: Server) -> None:
 
 
 def _link(state: State, event: Link) -> None:
+    """Add, update or remove a managed link; when it becomes blocked, save the leaf's stream sequences."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
         return
     wire = state.wires.get(key)
     if wire is None:
-        other = state.wires.pop(f"{event.b}>{event.a}", None)
+        reverse = state.wires.pop(f"{event.b}>{event.a}", None)
         if len(state.wires) >= WIRES:
             return
         wire = state.wires[key] = Wire(a=event.a, b=event.b, since=event.t)
-        if other is not None:
-            wire.said, wire.subjects, wire.account = other.said, other.subjects, other.account
+        if reverse is not None:
+            wire.said, wire.subjects, wire.account = reverse.said, reverse.subjects, reverse.account
     if event.state != wire.state:
         wire.since = event.t
         passes = event.state in ("open", "delayed")
@@ -111,6 +113,7 @@ def _link(state: State, event: Link) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
+    """Add, update or remove a client from a connection event, ignoring the lab's internal accounts."""
     if event.account in OWN and not state.foreign:
         return
     client = state.clients.get(event.client)
@@ -118,7 +121,7 @@ def _conn(state: State, event: Conn) -> None:
         state.clients.pop(event.client, None)
         return
     if client is None:
-        if len(state.clients) >= CLIENTS and not state.foreign:  # the survey has its own limit
+        if len(state.clients) >= CLIENTS and not state.foreign:  # polling has its own limit
             return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
     client.own = client.own or event.no > 0
@@ -129,13 +132,14 @@ def _conn(state: State, event: Conn) -> None:
 
 
 def _meta(state: State, server: str) -> Meta:
-    """The meta group of a server's domain."""
+    """Return the meta group of a server's JetStream domain, creating it if needed."""
     node = state.nodes.get(server)
     domain = node.domain if node is not None else next(iter(state.meta), "")
     return state.meta.setdefault(domain, Meta())
 
 
 def _leader(state: State, event: Leader) -> None:
+    """Record the meta group's new leader and term, unless the event's term is outdated."""
     meta = _meta(state, event.leader or event.place)
     if event.term and event.term < meta.term:
         return
@@ -144,7 +148,10 @@ def _leader(state: State, event: Leader) -> None:
 
 
 def _store(state: State, event: Store) -> None:
-    """A message in a stream of a leafnode; it may be told after the wire was cut, and be older."""
+    """Update the last sequence of a server's stream from a stored message.
+
+    A message stored before a link was blocked may be reported afterwards; it then raises the link's baseline.
+    """
     node = state.nodes.get(event.place)
     if node is None or event.client or event.code or not event.seq:
         return
@@ -161,6 +168,7 @@ def _store(state: State, event: Store) -> None:
 
 
 def _snap(state: State, event: Snap) -> None:
+    """Apply a monitoring report (connz, routez, raft, jsz, varz, accountz, ...) to the state."""
     data = event.data
     if event.what == "connz":
         _connections(state, event)
@@ -205,12 +213,16 @@ def _snap(state: State, event: Snap) -> None:
 
 
 def _int(data: dict[str, Any], name: str) -> int:
+    """Return `data[name]` as an int; 0 if it is missing or not a number."""
     value = data.get(name)
     return int(value) if isinstance(value, (int, float)) else 0
 
 
 def _connections(state: State, event: Snap) -> None:
-    """The server's own list of clients; of those that tell of themselves it is only a moment late."""
+    """Add the clients in a server's connz report and remove those that it no longer lists.
+
+    The report lags slightly, so it does not move a client that is known from connection events.
+    """
     listed: set[str] = set()
     for row in event.data.get("connections") or []:
         label = str(row.get("client", ""))
@@ -230,39 +242,40 @@ def _connections(state: State, event: Snap) -> None:
 
 
 def _links(state: State, event: Snap) -> None:
-    """The server's own list of its routes, gateways or leafnode connections."""
-    kind, here = LINKS[event.what], event.place
-    found: dict[str, list[dict[str, Any]]] = {}
+    """Update links, their counters and leafnode subjects from a routez, gatewayz or leafz report."""
+    kind, server = LINKS[event.what], event.place
+    by_peer: dict[str, list[dict[str, Any]]] = {}
     for link in event.data.get("links") or []:
-        if link.get("to") and link["to"] != here:
-            found.setdefault(str(link["to"]), []).append(link)
-    for to, links in found.items():
-        wire = wire_of(state, here, to)
+        if link.get("to") and link["to"] != server:
+            by_peer.setdefault(str(link["to"]), []).append(link)
+    for peer, links in by_peer.items():
+        wire = wire_of(state, server, peer)
         if wire is None:
             if len(state.wires) >= WIRES:
                 continue
-            a, b = sorted((here, to), key=natural)
+            a, b = sorted((server, peer), key=natural)
             wire = state.wires[f"{a}>{b}"] = Wire(a=a, b=b, type=kind, since=event.t)
-        wire.said[here] = True
-        out, in_ = (sum(_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
-        # One of the two ends counts: the first, as long as it tells.
-        if wire.meter != "wire" and (here == wire.a or not wire.said.get(wire.a)):
-            ab, ba = (out, in_) if here == wire.a else (in_, out)
-            _count(wire, here, Sample(event.t, ab, ba))
+        wire.said[server] = True
+        sent, received = (sum(_int(link, name) for link in links) for name in ("out_msgs", "in_msgs"))
+        # Use the counters of one end only: `wire.a`, as long as it reports the link.
+        if wire.meter != "wire" and (server == wire.a or not wire.said.get(wire.a)):
+            ab, ba = (sent, received) if server == wire.a else (received, sent)
+            _count(wire, server, Sample(event.t, ab, ba))
         if kind == "leafnode":
-            asked = {str(s) for link in links for s in link.get("subjects") or []}
-            wire.subjects[here] = sorted(s for s in asked if not s.startswith(MACHINERY))[:SUBJECTS]
+            subjects = {str(s) for link in links for s in link.get("subjects") or []}
+            wire.subjects[server] = sorted(s for s in subjects if not s.startswith(MACHINERY))[:SUBJECTS]
             wire.account = str(links[0].get("account") or wire.account)
-    state.reports.setdefault(here, {})[event.what] = sorted(found, key=natural)
+    state.reports.setdefault(server, {})[event.what] = sorted(by_peer, key=natural)
     for wire in state.wires.values():
-        other = wire.b if wire.a == here else wire.a
-        if wire.type == kind and here in (wire.a, wire.b) and other not in found:
-            wire.said[here] = False
+        far_end = wire.b if wire.a == server else wire.a
+        if wire.type == kind and server in (wire.a, wire.b) and far_end not in by_peer:
+            wire.said[server] = False
 
 
 def _count(wire: Wire, meter: str, sample: Sample) -> None:
+    """Append a counter sample to a link, discarding older ones if the source changed or was reset."""
     last = wire.samples[-1] if wire.samples else sample
-    # A connection that was made anew counts from nothing.
+    # A new connection restarts its counters at zero.
     if meter != wire.meter or sample.ab < last.ab or sample.ba < last.ba or sample.t < last.t:
         wire.samples = []
     wire.meter = meter
@@ -270,19 +283,20 @@ def _count(wire: Wire, meter: str, sample: Sample) -> None:
 
 
 def _account(state: State, data: dict[str, Any]) -> None:
+    """Store an account's imports from an accountz report, ignoring the lab's internal accounts."""
     name = str(data.get("account_name", ""))
     if not name or name in OWN or (name not in state.accounts and len(state.accounts) >= ACCOUNTS):
         return
     account = state.accounts.setdefault(name, Account(name=name))
     account.imports = [
         (
-            str(one.get("type", "stream")),
-            str(one.get("account", "")),
-            str(one.get("subject", "")),
-            str(one.get("local_subject") or one.get("to") or one.get("subject", "")),
+            str(imp.get("type", "stream")),
+            str(imp.get("account", "")),
+            str(imp.get("subject", "")),
+            str(imp.get("local_subject") or imp.get("to") or imp.get("subject", "")),
         )
-        for one in data.get("imports") or []
-        if isinstance(one, dict)
+        for imp in data.get("imports") or []
+        if isinstance(imp, dict)
     ]
 
 
@@ -290,13 +304,13 @@ def _account(state: State, data: dict[str, Any]) -> None:
 
 
 def _hop(state: State, event: Hop) -> None:
-    """A step of a traced message: into a server, to the next one, to a client."""
-    here = f"{event.id} {event.place}"
+    """Record a traced message's hop (from a client, between servers, to a client) in `state.steps`."""
+    key = f"{event.id} {event.place}"
     if event.step == "in" and event.via == "client":
-        state.depths[here] = 1
+        state.depths[key] = 1
         _step(state, event, f"client/{event.client}", event.place, 0)
     elif event.step == "egress" and not event.error:
-        depth = state.depths.get(here, 1)
+        depth = state.depths.get(key, 1)
         if event.via in ("route", "gateway", "leafnode"):
             state.depths[f"{event.id} {event.client}"] = depth + 1
             _step(state, event, event.place, event.client, depth)
@@ -307,5 +321,6 @@ def _hop(state: State, event: Hop) -> None:
 
 
 def _step(state: State, event: Hop, a: str, b: str, depth: int) -> None:
+    """Append a step from `a` to `b` to `state.steps`, keeping only the newest ones."""
     state.steps.append(Step(event.id, event.n, event.t, a, b, depth))
     del state.steps[:-FLOWN]

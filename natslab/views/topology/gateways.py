@@ -1,4 +1,4 @@
-"""Gateways in the topology picture: the connections of two clusters as one line each way."""
+"""Draw the gateway connections between two clusters as one line per direction."""
 
 from __future__ import annotations
 
@@ -14,39 +14,40 @@ from natslab.views.topology.walls import LABEL, Walls, heal, wall
 from natslab.views.topology.wires import Rates, changes, lost, width_of
 from natslab.views.topology.words import word_of
 
-APART = 8.0  # each of the two lines from the axis
+APART = 8.0  # px between each of the two lines and the axis
 
 
-def gateways(all_: Seen, walls: Walls) -> list[Mark]:
-    """Every pair of clusters with gateways between them."""
-    core = [b for b in all_.plan.boxes if b.side == "core"]
-    found: list[Mark] = []
-    for a, b, wires in bundles(all_):
-        one = next(box for box in core if box.group is a)
-        other = next(box for box in core if box.group is b)
-        near = core.index(other) - core.index(one) == 1
-        found.append(_pair(all_, walls, one, other, wires, near))
-    return found
+def gateways(topo: Seen, walls: Walls) -> list[Mark]:
+    """Return one mark per pair of clusters joined by gateways, adding any walls to `walls`."""
+    core = [b for b in topo.plan.boxes if b.side == "core"]
+    marks: list[Mark] = []
+    for a, b, wires in bundles(topo):
+        left = next(box for box in core if box.group is a)
+        right = next(box for box in core if box.group is b)
+        adjacent = core.index(right) - core.index(left) == 1
+        marks.append(_pair(topo, walls, left, right, wires, adjacent))
+    return marks
 
 
-def _pair(all_: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], near: bool) -> Mark:
+def _pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent: bool) -> Mark:
+    """Return the gateway mark for two clusters; add a wall if they are adjacent and fully blocked."""
     key = f"gw/{a.group.name}>{b.group.name}"
-    rates = rate(all_, *wires)
-    there, shut = sum(w.there for w in wires), [w for w in wires if w.blocked]
-    look, dash = "edge ink2", ""
+    rates = rate(topo, *wires)
+    connected, blocked = sum(w.there for w in wires), [w for w in wires if w.blocked]
+    classes, dash = "edge ink2", ""
     if any(w.state == "delayed" for w in wires):
-        look = "edge retry"
-    elif not there and not shut:
-        look, dash = "edge line", "4 4"
-    whole = bool(shut) and len(shut) == len(wires)
-    if near:
-        marks = _lines(key, a, b, wires, rates, f"{look} none", dash, whole)
+        classes = "edge retry"
+    elif not connected and not blocked:
+        classes, dash = "edge line", "4 4"
+    all_blocked = bool(blocked) and len(blocked) == len(wires)
+    if adjacent:
+        marks = _lines(key, a, b, wires, rates, f"{classes} none", dash, all_blocked)
     else:
-        marks = _below(key, a, b, wires, rates, f"{look} none", dash or "7 5" * whole)
-    if whole and near:
+        marks = _below(key, a, b, wires, rates, f"{classes} none", dash or "7 5" * all_blocked)
+    if all_blocked and adjacent:
         x = round((a.end + b.x) / 2, 2)
         y = a.top + 4, a.axis + 42
-        walls.marks.append(wall(f"wall/{key[3:]}", all_.state.now, x, y, shut, a.top - LABEL, _ends(a, b)))
+        walls.marks.append(wall(f"wall/{key[3:]}", topo.state.now, x, y, blocked, a.top - LABEL, _ends(a, b)))
     title = f"Gateways between {plain(a.group.name)} and {plain(b.group.name)}: {_said(wires)}."
     if rates is not None:
         from_, back = (count_of(round(r), "message") for r in rates)
@@ -55,31 +56,31 @@ def _pair(all_: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], near: boo
         key=key,
         marks=marks,
         title=title,
-        state={"connections": there},
+        state={"connections": connected},
         actions=_actions(wires, _ends(a, b)),
         classes="menu" if any(w.laid for w in wires) else "",
     )
 
 
 def _said(wires: list[Wire]) -> str:
-    """What they do, in a few words."""
-    shut = [w for w in wires if w.blocked]
-    if shut and len(shut) < len(wires):
-        return f"{len(shut)} of {len(wires)} {word_of(shut)}"
+    """Return the gateways' status, e.g. "1 of 4 cut", "+200 ms each way" or "4 connections"."""
+    blocked = [w for w in wires if w.blocked]
+    if blocked and len(blocked) < len(wires):
+        return f"{len(blocked)} of {len(wires)} {word_of(blocked)}"
     slow = next((w for w in wires if w.state == "delayed"), None)
     if slow is not None:
         return f"+{interval(slow.delay)} each way"
-    there = sum(w.there for w in wires)
-    return count_of(there, "connection") if there else "no connection"
+    connected = sum(w.there for w in wires)
+    return count_of(connected, "connection") if connected else "no connection"
 
 
 def _ends(a: Box, b: Box) -> tuple[str, str]:
-    """The two clusters, as a line names them."""
+    """Return the cluster names of two panels, for use as command arguments."""
     return a.group.name, b.group.name
 
 
 def _actions(wires: list[Wire], ends: tuple[str, str]) -> list[Action]:
-    """What a person may do to all wires between the two clusters."""
+    """Return Heal if any gateway link is not open, else Cut, Hold and Delay; [] for unmanaged links."""
     changed = [w for w in wires if w.state != "open"]
     if changed:
         return [heal(changed, ends)]
@@ -87,39 +88,39 @@ def _actions(wires: list[Wire], ends: tuple[str, str]) -> list[Action]:
 
 
 def _lines(
-    key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, look: str, dash: str, whole: bool
+    key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str, all_blocked: bool
 ) -> list[Mark]:
-    """Side by side: in the gap between them."""
+    """Return two lines, one per direction, with rates and status in the gap between adjacent panels."""
     x0, x1 = a.end + 4, b.x - 4
     x = round((x0 + x1) / 2, 2)
     pen = Pen(key)
     for i, y in enumerate((a.axis - APART, a.axis + APART)):
-        one = None if rates is None else rates[i]
-        width = max(2.0, width_of((one or 0.0, 0.0)))
-        pieces = [(x0, x - 14), (x + 7, x1)] if whole else [(x0, x1)]
+        per_second = None if rates is None else rates[i]
+        width = max(2.0, width_of((per_second or 0.0, 0.0)))
+        pieces = [(x0, x - 14), (x + 7, x1)] if all_blocked else [(x0, x1)]
         d = "".join(f"M{p:g} {y:g}H{q:g}" for p, q in pieces)
-        pen.path(f"way{i}", d, look, width, dash=dash)
-        if whole and word_of(wires) == "cut":
+        pen.path(f"way{i}", d, classes, width, dash=dash)
+        if all_blocked and word_of(wires) == "cut":
             pen.add(lost(f"{key}/cross{i}", x - 10, y))
-        if one is not None and round(one) > 0:
-            words = f"← {amount(round(one))}" if i else f"{amount(round(one))} →"
-            at = y + 19 if i else y - 11
-            pen.label(f"rate{i}", x, at, words, "t12 w6 num middle")
+        if per_second is not None and round(per_second) > 0:
+            text = f"← {amount(round(per_second))}" if i else f"{amount(round(per_second))} →"
+            baseline = y + 19 if i else y - 11
+            pen.label(f"rate{i}", x, baseline, text, "t12 w6 num middle")
     pen.label("word", x, a.title, "gateways", "t12 middle")
     if text_width(_said(wires), "t11") <= x1 - x0 + 4:
         pen.label("note", x, a.title + NOTE, _said(wires), "t11 ink3 middle")
     return pen.marks
 
 
-def _below(key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, look: str, dash: str) -> list[Mark]:
-    """Not neighbours: below those between them."""
+def _below(key: str, a: Box, b: Box, wires: list[Wire], rates: Rates, classes: str, dash: str) -> list[Mark]:
+    """Return one labelled curve that joins two non-adjacent panels below those between them."""
     y = a.bottom
     curve = Curve((a.middle, y), (a.middle + 30, y + 36), (b.middle - 30, y + 36), (b.middle, y))
-    words = word_of(wires) if all(w.blocked for w in wires) else _said(wires)
+    text = word_of(wires) if all(w.blocked for w in wires) else _said(wires)
     if rates is not None and round(sum(rates)) > 0:
-        words = f"{amount(round(rates[0]))} →, ← {amount(round(rates[1]))}"
+        text = f"{amount(round(rates[0]))} →, ← {amount(round(rates[1]))}"
     x, low = curve.at(0.5)
     return [
-        path(f"{key}/way", curve.path(), look, max(2.0, width_of(rates)), dash=dash),
-        label(f"{key}/rate", x, low - 7, words, "t11 ink2 num middle"),
+        path(f"{key}/way", curve.path(), classes, max(2.0, width_of(rates)), dash=dash),
+        label(f"{key}/rate", x, low - 7, text, "t11 ink2 num middle"),
     ]

@@ -1,4 +1,4 @@
-"""The topology as a graph in DOT."""
+"""The topology view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -10,25 +10,26 @@ from natslab.views.topology.state import State
 
 
 def dot(state: State) -> str:
-    """Clusters as boxes with their servers in them, wires as edges."""
-    all_ = seen(state)
+    """Return DOT source with clusters as subgraphs, servers as nodes and links as edges."""
+    topo = seen(state)
     lines = ["graph topology {", "  rankdir=LR; node [shape=circle];"]
-    for i, group in enumerate(all_.groups):
+    for i, group in enumerate(topo.groups):
         lines.append(f"  subgraph cluster_{i} {{ label={quoted(group.name)};")
         for node in group.nodes:
-            clients = len(all_.clients(node.name))
+            clients = len(topo.clients(node.name))
             label = [node.name, count_of(clients, "client")] if clients else [node.name]
             style = "" if node.live else ", style=dashed"
             lines.append(f"    {quoted(node.name)} [label={quoted(*label)}{style}];")
         lines.append("  }")
-    lines += [_edge(all_, i) for i in range(len(all_.wires))]
+    lines += [_edge(topo, i) for i in range(len(topo.wires))]
     return "\n".join([*lines, "}"]) + "\n"
 
 
-def _edge(all_: Seen, i: int) -> str:
-    wire = all_.wires[i]
-    rates = rate(all_, wire)
-    words = standing(wire) if wire.state != "open" else amount(round(sum(rates))) if rates else ""
+def _edge(topo: Seen, i: int) -> str:
+    """Return the DOT line for link number `i`, labelled with its fault or its message rate."""
+    wire = topo.wires[i]
+    rates = rate(topo, wire)
+    text = standing(wire) if wire.state != "open" else amount(round(sum(rates))) if rates else ""
     style = (
         "dashed"
         if wire.type == "leafnode" or wire.blocked or not wire.there
@@ -36,4 +37,4 @@ def _edge(all_: Seen, i: int) -> str:
         if wire.type == "gateway"
         else "solid"
     )
-    return f"  {quoted(wire.a)} -- {quoted(wire.b)} [label={quoted(words)}, style={style}];"
+    return f"  {quoted(wire.a)} -- {quoted(wire.b)} [label={quoted(text)}, style={style}];"

@@ -1,4 +1,4 @@
-"""Short words of the topology view: names, states, ages."""
+"""Short texts of the topology view: server names, panel titles and notes, link states and totals."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ from natslab.views.topology.state import Node, Wire
 LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
 
-def named(names: list[str], most: int = 4) -> str:
-    """Servers in a sentence."""
-    shown = [short_name(n, 20) for n in names[:most]]
-    more = len(names) - len(shown)
-    return listed([*shown, f"{more} more"] if more > 0 else shown)
+def named(names: list[str], limit: int = 4) -> str:
+    """Return names as a phrase, with those beyond `limit` counted, e.g. "n1, n2 and 3 more"."""
+    shown = [short_name(n, 20) for n in names[:limit]]
+    omitted = len(names) - len(shown)
+    return listed([*shown, f"{omitted} more"] if omitted > 0 else shown)
 
 
 def inside(group: Group, name: str) -> str:
-    """A server's name inside its cluster: n1 for EAST-n1."""
+    """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1"."""
     return plain((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
 
 
 def versions(nodes: Iterable[Node]) -> list[str]:
-    """The versions of nats-server among them; several during a rolling upgrade."""
+    """Return the sorted distinct nats-server versions of the servers that are not removed."""
     return sorted({node.version for node in nodes if node.version and node.state != "removed"})
 
 
 def title_of(group: Group) -> tuple[str, str]:
-    """The name of a panel, and a word beside it."""
+    """Return a panel's title and its suffix, which is "domain" if the title is a domain, else ""."""
     if group.cluster:
         return plain(group.name), ""
     if group.domain:
@@ -39,39 +39,39 @@ def title_of(group: Group) -> tuple[str, str]:
     return ("leafnode" if group.leaf else "server"), ""
 
 
-def notes_of(all_: Seen, group: Group) -> list[str]:
-    """What stands under the name of a panel, the most important first."""
+def notes_of(topo: Seen, group: Group) -> list[str]:
+    """Return the notes under a panel's title (size, meta leader, domain, ...), most important first."""
     if not group.cluster:
         if group.leaf:
-            hub = hub_of(all_, group)
+            hub = hub_of(topo, group)
             dials = [f"dials {plain(hub.name)}"] if hub is not None else []
-            if all_.state.foreign and not group.nodes[0].version:  # only its link names it
+            if topo.state.foreign and not group.nodes[0].version:  # known only from its link
                 return ["sends no reports", *dials]
             return ["leafnode" if group.domain else "no domain", *dials]
         version = group.nodes[0].version
         return (
-            ["hub"] if any(g.leaf for g in all_.groups) else [f"version {plain(version)}"] if version else []
+            ["hub"] if any(g.leaf for g in topo.groups) else [f"version {plain(version)}"] if version else []
         )
-    out = [count_of(len(group.nodes), "server")]
-    if not group.leaf and not all_.state.of and any(w.type == "gateway" and w.blocked for w in all_.wires):
-        votes = in_reach(group, [g for g in all_.groups if not g.leaf], all_.wires)
-        count = voters(group.domain, all_.groups)
+    notes = [count_of(len(group.nodes), "server")]
+    if not group.leaf and not topo.state.of and any(w.type == "gateway" and w.blocked for w in topo.wires):
+        votes = in_reach(group, [g for g in topo.groups if not g.leaf], topo.wires)
+        count = voters(group.domain, topo.groups)
         if votes < count and any(node.live for node in group.nodes):
-            out = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
+            notes = ["meta majority" if 2 * votes > count else "no meta majority", f"{votes} of {count}"]
     if any(n.cluster != group.name for n in group.nodes):
-        says = "says" if len(group.nodes) == 1 else "say"
-        out.insert(0, f"{named(group.names)} {says} cluster {plain(group.name)}")
+        verb = "says" if len(group.nodes) == 1 else "say"
+        notes.insert(0, f"{named(group.names)} {verb} cluster {plain(group.name)}")
     if versions(group.nodes)[1:]:
-        out.append("mixed versions")
-    if all_.leads(group):
-        out.append(f"{inside(group, all_.leads(group))} leads meta")
+        notes.append("mixed versions")
+    if topo.leads(group):
+        notes.append(f"{inside(group, topo.leads(group))} leads meta")
     if group.domain and group.domain != group.name:
-        out.append(f"domain {plain(group.domain)}")
-    return out
+        notes.append(f"domain {plain(group.domain)}")
+    return notes
 
 
 def standing(wire: Wire) -> str:
-    """What a wire does, in a few words."""
+    """Return a link's state: "open", "not connected", "cut", "held" or e.g. "delayed 200 ms"."""
     if wire.state == "delayed":
         return f"delayed {interval(wire.delay)}"
     if wire.blocked:
@@ -79,10 +79,10 @@ def standing(wire: Wire) -> str:
     return "open" if wire.there else "not connected"
 
 
-def totals(all_: Seen) -> str:
-    """How many of everything."""
-    counts = [count_of(len(all_.nodes), "server")]
-    for type_, one in LINKS.items():
-        if any(w.type == type_ for w in all_.wires):
-            counts.append(count_of(sum(w.there and w.type == type_ for w in all_.wires), one))
+def totals(topo: Seen) -> str:
+    """Return the number of servers and of connected links per type, e.g. "3 servers, 3 routes"."""
+    counts = [count_of(len(topo.nodes), "server")]
+    for type_, noun in LINKS.items():
+        if any(w.type == type_ for w in topo.wires):
+            counts.append(count_of(sum(w.there and w.type == type_ for w in topo.wires), noun))
     return ", ".join(counts)

@@ -1,4 +1,4 @@
-"""Accounts as planes under the servers, where there are several."""
+"""Draw accounts as planes below the servers, if there are several accounts."""
 
 from __future__ import annotations
 
@@ -14,19 +14,22 @@ from natslab.views.topology.servers import DOT, DOTS
 HIGH, GAP, SKEW, MOST = 54.0, 14.0, 20.0, 6
 
 
-def planes(all_: Seen, top: float) -> tuple[list[Mark], float]:
-    """A plane per account with its clients under their servers' panels; and where they end."""
-    names = accounts_of(all_.state)
+def planes(topo: Seen, top: float) -> tuple[list[Mark], float]:
+    """Return one plane per account with its clients and imports, and the y below them.
+
+    With fewer than two accounts, return ([], top).
+    """
+    names = accounts_of(topo.state)
     if not names:
         return [], top
     pen = Pen()
     pen.label("head/accounts", LABELS, top + 12, "accounts", "t11 ink3")
     y = top + 26
     rows = {name: y + i * (HIGH + GAP) for i, name in enumerate(names[:MOST])}
-    for name, at in rows.items():
-        pen.add(_plane(all_, name, at))
-    for name, at in rows.items():
-        pen.add(*_ways(all_, name, at, rows))
+    for name, row_y in rows.items():
+        pen.add(_plane(topo, name, row_y))
+    for name, row_y in rows.items():
+        pen.add(*_ways(topo, name, row_y, rows))
     bottom = y + len(rows) * (HIGH + GAP)
     for name in names[MOST:]:
         pen.label(f"acct/{name}", LABELS, bottom + 12, plain(name), "t12 ink3", room=300)
@@ -34,22 +37,23 @@ def planes(all_: Seen, top: float) -> tuple[list[Mark], float]:
     return pen.marks, bottom
 
 
-def _plane(all_: Seen, name: str, y: float) -> Mark:
-    pen, right, count = Pen(f"acct/{name}"), all_.plan.right, 0
+def _plane(topo: Seen, name: str, y: float) -> Mark:
+    """Return the plane of account `name` at `y`, with its clients as dots under their server panels."""
+    pen, right, count = Pen(f"acct/{name}"), topo.plan.right, 0
     d = f"M{LABELS + SKEW:g} {y:g}H{right:g}L{right - SKEW:g} {y + HIGH:g}H{LABELS:g}Z"
     pen.path("plane", d, "edge line base-panel round")
     pen.label("name", LABELS + 26, y + HIGH / 2 + 5, name, "t14 w6", room=86)
-    for box in all_.plan.boxes:
-        here = [c for n in box.nodes for c in all_.clients(n.name) if c.account == name]
-        count += len(here)
-        if here and box.row == 0:
-            pen.add(*_dots(f"{pen.key}/{box.group.name}", box, len(here), y + HIGH / 2))
+    for box in topo.plan.boxes:
+        members = [c for n in box.nodes for c in topo.clients(n.name) if c.account == name]
+        count += len(members)
+        if members and box.row == 0:
+            pen.add(*_dots(f"{pen.key}/{box.group.name}", box, len(members), y + HIGH / 2))
     title = f"Account {plain(name)}: {count_of(count, 'client')}. What its clients publish stays in it."
     return pen.group(title, state={"clients": count})
 
 
 def _dots(key: str, box: Box, count: int, y: float) -> list[Mark]:
-    """The clients of an account in one group of servers."""
+    """Return up to eight dots and a number for `count` clients, centred under a panel."""
     shown = min(count, 8)
     x = max(box.middle - (shown - 1) * DOTS / 2, LABELS + 130)
     pen = Pen(key)
@@ -59,33 +63,33 @@ def _dots(key: str, box: Box, count: int, y: float) -> list[Mark]:
     return pen.marks
 
 
-def _ways(all_: Seen, name: str, y: float, rows: dict[str, float]) -> list[Mark]:
-    """What an account takes from others: a way between two planes, its subject on both sides."""
-    account = all_.state.accounts.get(name)
+def _ways(topo: Seen, name: str, y: float, rows: dict[str, float]) -> list[Mark]:
+    """Return the account's first import from another drawn account as a line between planes, or []."""
+    account = topo.state.accounts.get(name)
     if account is None:
         return []
     marks: list[Mark] = []
-    places = [n for n in account.imports if n[1] in rows and n[1] != name][:1]
-    for kind, other, there, here in places:
-        x = _free(all_)
-        y0, y1 = rows[other] + HIGH / 2, y + HIGH / 2
+    imports = [n for n in account.imports if n[1] in rows and n[1] != name][:1]
+    for kind, exporter, remote, local in imports:
+        x = _free(topo)
+        y0, y1 = rows[exporter] + HIGH / 2, y + HIGH / 2
         low, high = (y0, y1) if y0 < y1 else (y1, y0)
-        pen = Pen(f"import/{name}/{other}/{there}")
+        pen = Pen(f"import/{name}/{exporter}/{remote}")
         pen.path("way", f"M{x:g} {low + 7:g}V{high - 7:g}", "edge ink2", 2)
-        for side, at, subject, word in (("out", y0, there, "export"), ("in", y1, here, "import")):
+        for side, end_y, subject, caption in (("out", y0, remote, "export"), ("in", y1, local, "import")):
             d = "M0 -8L8 0L0 8L-8 0Z" if kind == "service" else "M-7 -6H7L0 7Z"
-            pen.path(side, placed(d, x, at), "edge ink base-ground round", 1.5)
-            pen.label(f"{side}/subject", x - 13, at + 4, subject, "t11 mono end", room=108)
-            pen.label(f"{side}/word", x + 13, at + 4, word, "t11 ink3")
-        title = f"{plain(name)} takes the {kind} {plain(there)} of {plain(other)}, as {plain(here)}."
+            pen.path(side, placed(d, x, end_y), "edge ink base-ground round", 1.5)
+            pen.label(f"{side}/subject", x - 13, end_y + 4, subject, "t11 mono end", room=108)
+            pen.label(f"{side}/word", x + 13, end_y + 4, caption, "t11 ink3")
+        title = f"{plain(name)} takes the {kind} {plain(remote)} of {plain(exporter)}, as {plain(local)}."
         marks.append(pen.group(title))
     return marks
 
 
-def _free(all_: Seen) -> float:
-    """A place between the columns of clients."""
-    line = sorted((b for b in all_.plan.boxes if b.row == 0), key=lambda b: b.x)
-    if len(line) > 1:
-        at = len(line) // 2
-        return round((line[at - 1].end + line[at].x) / 2, 2)
-    return round(min(all_.plan.right - 90, line[0].middle + 180), 2)
+def _free(topo: Seen) -> float:
+    """Return an x between the columns of clients at which to draw import lines."""
+    top_row = sorted((b for b in topo.plan.boxes if b.row == 0), key=lambda b: b.x)
+    if len(top_row) > 1:
+        i = len(top_row) // 2
+        return round((top_row[i - 1].end + top_row[i].x) / 2, 2)
+    return round(min(topo.plan.right - 90, top_row[0].middle + 180), 2)

@@ -1,4 +1,4 @@
-"""Who is kept apart from whom: groups of servers, and what wires that let nothing through make of them."""
+"""Group servers into clusters, and find the partitions that cut or held links create."""
 
 from __future__ import annotations
 
@@ -11,33 +11,33 @@ from natslab.views.topology.state import Node, State, Wire
 
 
 class Group(msgspec.Struct):
-    """A cluster, or one server that is in none."""
+    """A cluster, or a single server that is in no cluster."""
 
     name: str
     nodes: list[Node]
     cluster: bool
-    leaf: bool = False  # it dials out to others, and nobody dials in to it
+    leaf: bool = False  # it opens leafnode connections and accepts none
 
     @property
     def names(self) -> list[str]:
-        """Its servers."""
+        """The names of the group's servers."""
         return [node.name for node in self.nodes]
 
     @property
     def domain(self) -> str:
-        """Its JetStream domain."""
+        """The group's JetStream domain; "" if it has none."""
         return next((node.domain for node in self.nodes if node.domain), "")
 
 
 def shown_of(state: State) -> tuple[list[Node], list[Wire]]:
-    """The servers and wires that the view shows; a server that it names brings its neighbours."""
+    """Return the sorted servers and links that pass `state.of`; a named server brings its neighbours."""
     nodes = {name: node for name, node in state.nodes.items() if node.state != "removed"}
     wires = [w for w in state.wires.values() if w.a in nodes and w.b in nodes]
     if state.of:
-        whole = {n for n, node in nodes.items() if node.cluster in state.of or node.domain in state.of}
+        in_groups = {n for n, node in nodes.items() if node.cluster in state.of or node.domain in state.of}
         named = {n for n in nodes if n in state.of}
-        wires = [w for w in wires if {w.a, w.b} & named or (w.a in whole and w.b in whole)]
-        kept = whole | named | {n for w in wires for n in (w.a, w.b)}
+        wires = [w for w in wires if {w.a, w.b} & named or (w.a in in_groups and w.b in in_groups)]
+        kept = in_groups | named | {n for w in wires for n in (w.a, w.b)}
         nodes = {n: node for n, node in nodes.items() if n in kept}
     return sorted(nodes.values(), key=lambda n: natural(n.name)), sorted(
         wires, key=lambda w: (natural(w.a), natural(w.b))
@@ -45,23 +45,23 @@ def shown_of(state: State) -> tuple[list[Node], list[Wire]]:
 
 
 def groups_of(nodes: list[Node], wires: list[Wire]) -> list[Group]:
-    """Clusters and single servers, by name; the leafnodes after all others."""
-    found: dict[str, Group] = {}
+    """Return the servers grouped into clusters and single servers, by name, with leafnodes last."""
+    groups: dict[str, Group] = {}
     for node in nodes:
         cluster = _cluster(node, nodes, wires)
         key = f"cluster {cluster}" if cluster else f"server {node.name}"
-        group = found.setdefault(key, Group(cluster or node.name, [], bool(cluster)))
+        group = groups.setdefault(key, Group(cluster or node.name, [], bool(cluster)))
         group.nodes.append(node)
-    home = {node.name: key for key, group in found.items() for node in group.nodes}
+    home = {node.name: key for key, group in groups.items() for node in group.nodes}
     dials = [w for w in wires if w.type == "leafnode" and home[w.a] != home[w.b]]
-    out, into = {home[w.a] for w in dials}, {home[w.b] for w in dials}
-    for key, group in found.items():
-        group.leaf = key in out - into
-    return sorted(found.values(), key=lambda g: (g.leaf, natural(g.name)))
+    dialing, dialed = {home[w.a] for w in dials}, {home[w.b] for w in dials}
+    for key, group in groups.items():
+        group.leaf = key in dialing - dialed
+    return sorted(groups.values(), key=lambda g: (g.leaf, natural(g.name)))
 
 
 def _cluster(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
-    """The cluster of a server: the lab's, unless it says another and has no route into the lab's."""
+    """Return a server's configured cluster, or the one it reports if it has no route into the former."""
     if not node.cluster or node.says in ("", node.cluster):
         return node.cluster
     others = {n.name for n in nodes if n.cluster == node.cluster and n.says != node.says}
@@ -70,51 +70,51 @@ def _cluster(node: Node, nodes: list[Node], wires: list[Wire]) -> str:
 
 
 def parts(names: Iterable[str], wires: list[Wire]) -> list[list[str]]:
-    """Servers that no blocked wire keeps apart, the larger parts first."""
-    left, out = list(names), []
-    near: dict[str, set[str]] = {name: set() for name in left}
-    known = {frozenset((w.a, w.b)) for w in wires if w.blocked}
-    for a in left:
-        near[a] = {b for b in left if b != a and frozenset((a, b)) not in known}
-    while left:
-        todo, part = [left[0]], []
+    """Return `names` split into the sets that blocked links separate, largest first."""
+    remaining, components = list(names), []
+    neighbours: dict[str, set[str]] = {name: set() for name in remaining}
+    blocked = {frozenset((w.a, w.b)) for w in wires if w.blocked}
+    for a in remaining:
+        neighbours[a] = {b for b in remaining if b != a and frozenset((a, b)) not in blocked}
+    while remaining:
+        todo, part = [remaining[0]], []
         while todo:
-            at = todo.pop()
-            if at in left:
-                left.remove(at)
-                part.append(at)
-                todo += near[at]
-        out.append(sorted(part, key=natural))
-    return sorted(out, key=lambda p: (-len(p), natural(p[0])))
+            current = todo.pop()
+            if current in remaining:
+                remaining.remove(current)
+                part.append(current)
+                todo += neighbours[current]
+        components.append(sorted(part, key=natural))
+    return sorted(components, key=lambda p: (-len(p), natural(p[0])))
 
 
 def sides_of(group: Group, wires: list[Wire]) -> list[list[str]]:
-    """The parts into which a cluster has fallen because wires are cut or held; one if it has not.
-
-    Servers that do not run are on no side.
-    """
+    """Return the running servers of a cluster, split into partitions by cut or held routes."""
     alive = [node.name for node in group.nodes if node.live]
     return parts(alive, [w for w in wires if w.type == "route"])
 
 
 def between(wires: list[Wire], a: Group, b: Group) -> list[Wire]:
-    """The wires from one group to another."""
-    here, there = set(a.names), set(b.names)
-    return [w for w in wires if (w.a in here and w.b in there) or (w.a in there and w.b in here)]
+    """Return the links that join the groups `a` and `b`, in either direction."""
+    in_a, in_b = set(a.names), set(b.names)
+    return [w for w in wires if (w.a in in_a and w.b in in_b) or (w.a in in_b and w.b in in_a)]
 
 
 def in_reach(group: Group, groups: list[Group], wires: list[Wire]) -> int:
-    """How many running servers a cluster reaches, its own included: over one gateway at most."""
-    near = [g for g in groups if g is group or any(not w.blocked for w in between(wires, group, g))]
-    return sum(node.live for g in near for node in g.nodes)
+    """Return how many running servers a cluster reaches over at most one gateway, including its own."""
+    reachable = [g for g in groups if g is group or any(not w.blocked for w in between(wires, group, g))]
+    return sum(node.live for g in reachable for node in g.nodes)
 
 
 def voters(domain: str, groups: list[Group]) -> int:
-    """How many servers take part in the meta group of a domain."""
+    """Return the number of clustered servers in a JetStream domain, i.e. its meta group's size."""
     return sum(node.domain == domain for group in groups if group.cluster for node in group.nodes)
 
 
 def sides(state: State, cluster: str = "") -> list[list[str]]:
-    """The parts of a cluster, or of the only one, that do not hear each other; one while it is whole."""
+    """Return the partitions of the named (or first) cluster as lists of running servers.
+
+    An intact cluster has one partition; the result is [] if there is no such cluster.
+    """
     groups = [g for g in groups_of(*shown_of(state)) if g.cluster and cluster in ("", g.name)]
     return sides_of(groups[0], list(state.wires.values())) if groups else []

@@ -1,4 +1,4 @@
-"""What the topology view knows: servers, the wires between them, who is connected where, accounts."""
+"""The state of the topology view: servers, links, clients, meta groups and accounts."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-# Limits of what is remembered singly.
+# Limits on how many of each are tracked.
 SERVERS, WIRES, CLIENTS, ACCOUNTS, STREAMS = 64, 400, 2_000, 40, 1_000
-SAMPLES = 8  # counts of a wire that are kept
-WINDOW = 1.2  # seconds over which messages per second are taken
-FRESH = 3.0  # seconds after which a rate is not of now
+SAMPLES = 8  # counter samples kept per link
+WINDOW = 1.2  # seconds over which message rates are averaged
+FRESH = 3.0  # seconds after which a rate is stale
 FLOWN = 60  # steps of traced messages that are kept
 
 #: The accounts of the lab itself.
@@ -18,25 +18,25 @@ OWN = ("SYS", "LAB")
 
 
 class Node(msgspec.Struct, omit_defaults=True):
-    """One server."""
+    """One NATS server in the topology."""
 
     name: str
-    state: str = "starting"  # as in the event Server
+    state: str = "starting"  # as in the Server event
     cluster: str = ""
     domain: str = ""
-    says: str = ""  # the cluster that it is in by its own word
+    says: str = ""  # the cluster name that the server itself reports
     version: str = ""
-    leafnodes: int = 0  # of an attached NATS, whose reports only count them
-    since: float = 0.0  # when it came into that state
+    leafnodes: int = 0  # leafnode count; an external system reports no more than that
+    since: float = 0.0  # tape time of the last state change
 
     @property
     def live(self) -> bool:
-        """Whether it serves."""
+        """Whether the server is up or in lame duck mode."""
         return self.state in ("up", "lame duck")
 
 
 class Sample(msgspec.Struct, array_like=True):
-    """What crossed a wire up to a moment."""
+    """A link's cumulative message counts at time `t`: `ab` from a to b, `ba` from b to a."""
 
     t: float
     ab: int
@@ -44,7 +44,7 @@ class Sample(msgspec.Struct, array_like=True):
 
 
 class Wire(msgspec.Struct, omit_defaults=True):
-    """One wire, or one link that servers report where the lab has no wires of its own."""
+    """A link between the servers `a` and `b`: managed by the lab, or only reported by the servers."""
 
     a: str
     b: str
@@ -52,81 +52,83 @@ class Wire(msgspec.Struct, omit_defaults=True):
     state: str = "open"  # open | cut | held | delayed
     delay: float = 0.0  # seconds each way, while delayed
     connected: bool = False
-    laid: bool = False  # it is a wire of the lab's, so that `connected` is told by it
+    laid: bool = False  # managed by the lab, whose proxy reports `connected`
     why: str = ""
-    since: float = 0.0  # when it came into that state
-    said: dict[str, bool] = {}  # server -> whether it reports the other one
-    meter: str = ""  # who counts: "wire", or a server
+    since: float = 0.0  # tape time of the last state change
+    said: dict[str, bool] = {}  # server -> whether it reports this link
+    meter: str = ""  # source of the samples: "wire" (the proxy) or a server name
     samples: list[Sample] = []
-    subjects: dict[str, list[str]] = {}  # of a leafnode: server -> what the other side asks it for
-    account: str = ""  # of a leafnode: the account that it binds
-    shut: float = 0.0  # when it was cut or held
-    before: dict[str, int] = {}  # stream at the leaf -> its last sequence then
+    # leafnode link: server -> subjects the other side subscribes to
+    subjects: dict[str, list[str]] = {}
+    account: str = ""  # leafnode link: the account that it binds
+    shut: float = 0.0  # tape time when it was cut or held
+    before: dict[str, int] = {}  # stream at the leaf -> its last sequence at that time
 
     @property
     def key(self) -> str:
-        """The key of its mark."""
+        """The key of the link's mark, "wire/<a>><b>"."""
         return f"wire/{self.a}>{self.b}"
 
     @property
     def blocked(self) -> bool:
-        """Whether somebody has seen to it that nothing passes."""
+        """Whether the link is cut or held."""
         return self.state in ("cut", "held")
 
     @property
     def there(self) -> bool:
-        """Whether there is a connection between the two."""
+        """Whether the two servers are connected, according to the lab's proxy or else their reports."""
         return self.connected if self.laid else any(self.said.values())
 
     def rates(self, now: float) -> tuple[float, float] | None:
-        """Messages per second from a to b and from b to a; None when nobody counts at the moment."""
+        """Return the messages per second (a to b, b to a); None without two recent samples."""
         if len(self.samples) < 2 or now - self.samples[-1].t > FRESH:
             return None
         last = self.samples[-1]
         first = next((s for s in self.samples[:-1] if s.t >= last.t - WINDOW), self.samples[-2])
-        took = last.t - first.t
-        if took <= 0:
+        elapsed = last.t - first.t
+        if elapsed <= 0:
             return None
-        return (last.ab - first.ab) / took, (last.ba - first.ba) / took
+        return (last.ab - first.ab) / elapsed, (last.ba - first.ba) / elapsed
 
 
 class Client(msgspec.Struct, omit_defaults=True):
-    """One connection of a client."""
+    """One client connection; `place` is its server."""
 
     label: str
     place: str  # the server
-    own: bool = False  # a client of the lab's
+    own: bool = False  # created by the lab
     account: str = ""
-    lost: bool = False  # it has lost its connection and looks for another server
+    lost: bool = False  # disconnected and looking for another server
     why: str = ""
     since: float = 0.0
-    told: bool = False  # an event told of it; else only the server's list
-    listed: bool = False  # the server's list has it
+    told: bool = False  # known from a connection event, not just from connz
+    listed: bool = False  # it has appeared in its server's connz
 
 
 class Meta(msgspec.Struct, omit_defaults=True):
-    """Who leads JetStream's meta group of one domain, as far as is known."""
+    """What is known about the leader of one JetStream domain's meta group."""
 
     leader: str = ""
     term: int = 0
-    lost: bool = False  # its quorum
-    told: bool = False  # an event said so; else only `said`
-    led: bool = False  # somebody has led it
-    said: dict[str, tuple[int, str]] = {}  # server -> term, and who leads in its own words
+    lost: bool = False  # quorum is lost
+    told: bool = False  # `leader` comes from a Leader event, not just from `said`
+    led: bool = False  # it has had a leader
+    said: dict[str, tuple[int, str]] = {}  # server -> (term, leader) as that server reports
 
 
 class Account(msgspec.Struct, omit_defaults=True):
-    """One account of the learner's."""
+    """One of the user's accounts and its imports."""
 
     name: str
-    imports: list[tuple[str, str, str, str]] = []  # type, from which account, subject there, subject here
+    # (type, exporting account, remote subject, local subject)
+    imports: list[tuple[str, str, str, str]] = []
 
 
 class Step(msgspec.Struct, array_like=True):
-    """A step of a traced message from one mark to another."""
+    """One hop of the traced message `id`, from `a` to `b`."""
 
     id: str
-    n: int  # of the event
+    n: int  # event number
     t: float
     a: str  # server, or client/LABEL
     b: str
@@ -134,13 +136,13 @@ class Step(msgspec.Struct, array_like=True):
 
 
 class State(ViewState, kw_only=True):
-    """The servers of the lab and what connects them, or those that `of` names by server or cluster.
+    """The lab's servers and links, or those that `of` selects by server, cluster or domain.
 
     For assertions in a notebook:
 
     `nodes`              name -> Node: `.state .cluster .domain`
     `wires`              "a>b" -> Wire: `.type .state .connected .there .blocked .rates(now)`
-    `routes`             server -> the servers that it reports a route to; so `gateways`, `leafs`
+    `routes`             server -> the servers that it reports a route to; likewise `gateways`, `leafs`
     `connected`          server -> labels of the clients that are connected to it
     """
 
@@ -149,60 +151,63 @@ class State(ViewState, kw_only=True):
     clients: dict[str, Client] = {}
     meta: dict[str, Meta] = {}  # by domain
     accounts: dict[str, Account] = {}
-    reports: dict[str, dict[str, list[str]]] = {}  # server -> routez gatewayz leafz -> other servers
+    reports: dict[str, dict[str, list[str]]] = {}  # server -> routez | gatewayz | leafz -> peers
     kept: dict[str, dict[str, int]] = {}  # server -> stream -> its last sequence
     has_varz: bool = False
-    broken_links: list[str] = []  # servers of an attached NATS on which the doctor finds a link down
+    broken_links: list[str] = []  # external servers on which the doctor found a link down
     steps: list[Step] = []
-    depths: dict[str, int] = {}  # "id server" -> steps until a message came there; of the newest messages
+    depths: dict[str, int] = {}  # "id server" -> steps a recent message took to get there
 
     @property
     def routes(self) -> dict[str, list[str]]:
-        """The servers that each one reports a route to, sorted."""
+        """For each server, the sorted names of the servers that it reports a route to."""
         return self._reported("routez")
 
     @property
     def gateways(self) -> dict[str, list[str]]:
-        """The servers that each one reports a gateway connection to, sorted."""
+        """For each server, the sorted names of the servers that it reports a gateway connection to."""
         return self._reported("gatewayz")
 
     @property
     def leafs(self) -> dict[str, list[str]]:
-        """The servers that each one reports a leafnode connection to, sorted."""
+        """For each server, the sorted names of the servers that it reports a leafnode connection to."""
         return self._reported("leafz")
 
-    def _reported(self, what: str) -> dict[str, list[str]]:
-        return {name: said[what] for name, said in self.reports.items() if what in said}
+    def _reported(self, endpoint: str) -> dict[str, list[str]]:
+        """Map each server to the peers in its "routez", "gatewayz" or "leafz" report, if it sent one."""
+        return {name: peers[endpoint] for name, peers in self.reports.items() if endpoint in peers}
 
     @property
     def connected(self) -> dict[str, list[str]]:
-        """The clients that are connected to each server, sorted."""
-        out: dict[str, list[str]] = {name: [] for name, node in self.nodes.items() if node.state != "removed"}
+        """For each server, the sorted labels of the clients that are connected to it."""
+        by_server: dict[str, list[str]] = {
+            name: [] for name, node in self.nodes.items() if node.state != "removed"
+        }
         for client in self.clients.values():
             if not client.lost:
-                out.setdefault(client.place, []).append(client.label)
-        return {name: sorted(labels) for name, labels in out.items()}
+                by_server.setdefault(client.place, []).append(client.label)
+        return {name: sorted(labels) for name, labels in by_server.items()}
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: servers, clusters or domains; without any, everything."""
+    """Return an empty state limited to the servers, clusters or domains in `of`; () shows everything."""
     return State(of=of)
 
 
 def wire_of(state: State, a: str, b: str) -> Wire | None:
-    """The wire between two servers, however it is named."""
+    """Return the link between two servers in either direction, or None."""
     return state.wires.get(f"{a}>{b}") or state.wires.get(f"{b}>{a}")
 
 
 def leader_of(state: State, domain: str) -> str:
-    """Who leads the meta group of a domain: of several claims that of the highest term."""
+    """Return the meta leader of a JetStream domain, preferring the highest term; "" if none is known."""
     meta = state.meta.get(domain)
     if meta is None:
         return ""
     claims = [
-        (term, who)
-        for name, (term, who) in meta.said.items()
-        if who and name in state.nodes and state.nodes[name].live
+        (term, leader)
+        for name, (term, leader) in meta.said.items()
+        if leader and name in state.nodes and state.nodes[name].live
     ]
     best = max(claims, default=(0, ""))
     return meta.leader if meta.told and meta.term >= best[0] else best[1]

@@ -1,4 +1,4 @@
-"""Wires between servers in the topology picture: routes, and the tethers of leafnodes."""
+"""Draw the individual links of the topology picture: routes and leafnode connections."""
 
 from __future__ import annotations
 
@@ -16,64 +16,70 @@ from natslab.views.topology.seen import Seen, down_of, rate, singles, up_of, wai
 from natslab.views.topology.state import Wire
 from natslab.views.topology.walls import Walls, heal
 
-DELAY = "200ms"  # what the button asks for
-LINES, LINE = 3, 15.0  # of subjects under a leafnode's wire: at most, and from one to the next
-NEAR = 11.0  # two crosses closer than that are one
+DELAY = "200ms"  # the delay that the Delay action sets
+LINES, LINE = 3, 15.0  # subjects under a leafnode link: maximum lines, line pitch
+NEAR = 11.0  # px; closer crosses are drawn as one
 
 Rates = tuple[float, float] | None
 
 
 def width_of(rates: Rates) -> float:
-    """The width of a line: log10 of the messages per second, at least 1."""
+    """Return a link's stroke width: log10 of its total messages per second, at least 1."""
     return round(max(1.0, math.log10(max(1.0, sum(rates)))), 2) if rates is not None else 1.0
 
 
 def lost(key: str, x: float, y: float) -> Mark:
-    """What was on the wire goes no further."""
+    """Return the cross that marks where messages on a cut link are lost."""
     return path(key, cross(round(x, 2), round(y, 2), 4.5), "edge dead round", 2)
 
 
-def wires(all_: Seen, walls: Walls) -> list[Mark]:
-    """Every wire that is drawn singly."""
-    live = {n.name for n in all_.nodes if n.live}
+def wires(topo: Seen, walls: Walls) -> list[Mark]:
+    """Return a mark for each individually drawn link, adding walls for blocked ones to `walls`."""
+    live = {n.name for n in topo.nodes if n.live}
     crossed: list[tuple[float, float]] = []
     marks: list[Mark] = []
-    for wire in singles(all_):
-        curve = curve_of(all_.plan, wire)
+    for wire in singles(topo):
+        curve = curve_of(topo.plan, wire)
         if curve is not None:
-            marks.append(_wire(all_, walls, wire, curve, {wire.a, wire.b} <= live, crossed))
+            marks.append(_wire(topo, walls, wire, curve, {wire.a, wire.b} <= live, crossed))
     return marks
 
 
 def _wire(
-    all_: Seen, walls: Walls, wire: Wire, curve: Curve | Elbow, ends: bool, crossed: list[tuple[float, float]]
+    topo: Seen,
+    walls: Walls,
+    wire: Wire,
+    curve: Curve | Elbow,
+    both_up: bool,
+    crossed: list[tuple[float, float]],
 ) -> Mark:
-    rates = rate(all_, wire)
-    look, width, dash = "edge ink2", width_of(rates), ""
+    """Return one link's mark with its rate and actions; add its wall to `walls`, its cross to `crossed`."""
+    rates = rate(topo, wire)
+    classes, width, dash = "edge ink2", width_of(rates), ""
     if wire.type == "leafnode":
         width, dash = max(1.5, width), "3 3"
     if wire.state == "delayed":
-        look, width = "edge retry", max(2.0, width)
-    if not ends or not (wire.there or wire.blocked):
-        look, width, dash = "edge line", 1.0, dash or "4 4"
+        classes, width = "edge retry", max(2.0, width)
+    if not both_up or not (wire.there or wire.blocked):
+        classes, width, dash = "edge line", 1.0, dash or "4 4"
     if wire.blocked:
         walls.stand(wire, curve)
     pen = Pen(wire.key)
     for i, x in enumerate(walls.gates.get(wire.key, [])):
-        # It goes through the wall, which is open there.
+        # Open a gap in the wall where this link passes through.
         a, b = sorted((curve.part(x - 9), curve.part(x + 9)))
         pen.path(f"gate{i}", curve.path(a, b), "edge panel none", 11)
     pieces, stop = _pieces(wire, curve, walls)
     for i, (t0, t1) in enumerate(pieces):
-        pen.path(f"line{i or ''}", curve.path(t0, t1), f"{look} none", width, dash=dash)
+        pen.path(f"line{i or ''}", curve.path(t0, t1), f"{classes} none", width, dash=dash)
     if stop is not None and wire.state == "cut":
         x, y = curve.at(stop)
         if all(abs(x - p) + abs(y - q) > NEAR for p, q in crossed):
             crossed.append((x, y))
             pen.add(lost(f"{wire.key}/cross", x, y))
-    pen.add(*_number(all_, wire, curve, rates))
+    pen.add(*_number(topo, wire, curve, rates))
     if wire.type == "leafnode":
-        pen.add(*_tether(all_, wire))
+        pen.add(*_tether(topo, wire))
     return pen.group(
         _title(wire, rates),
         state=_facts(wire, rates),
@@ -84,161 +90,163 @@ def _wire(
 
 
 def _pieces(wire: Wire, curve: Curve | Elbow, walls: Walls) -> tuple[list[tuple[float, float]], float | None]:
-    """Which parts of a wire are drawn, and where it is crossed out."""
+    """Return the (t0, t1) ranges of a link's curve to draw, and the t of its cross (None if unblocked)."""
     if not wire.blocked:
         return [(0.0, 1.0)], None
     (x0, _), (x1, _) = curve.ends
-    right = 1 if x1 > x0 else -1
-    pieces, at = [], 0.0
-    stops = sorted(walls.stops[wire.key], key=lambda x: x * right)
+    direction = 1 if x1 > x0 else -1
+    pieces, start = [], 0.0
+    stops = sorted(walls.stops[wire.key], key=lambda x: x * direction)
     for x in stops:
-        # The cross stands at the left of the wall.
-        before, after = (14, 7) if right > 0 else (7, 14)
-        pieces.append((at, curve.part(x - right * before)))
-        at = curve.part(x + right * after)
-    pieces.append((at, 1.0))
+        # The cross is drawn to the left of the wall.
+        before, after = (14, 7) if direction > 0 else (7, 14)
+        pieces.append((start, curve.part(x - direction * before)))
+        start = curve.part(x + direction * after)
+    pieces.append((start, 1.0))
     return [(a, b) for a, b in pieces if b - a > 0.01], curve.part(stops[0] - 10)
 
 
-def _number(all_: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
-    """Messages per second, or by how much it is delayed, beside the line."""
-    words = ""
+def _number(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
+    """Return a label with a link's delay or messages per second; [] if it is idle or does not fit."""
+    text = ""
     if rates is not None and sum(rates) >= 0.5:
-        words = amount(round(sum(rates)))
+        text = amount(round(sum(rates)))
     if wire.state == "delayed":
-        words = f"+{interval(wire.delay)}"
-    box, other = all_.plan.box(wire.a), all_.plan.box(wire.b)
+        text = f"+{interval(wire.delay)}"
+    box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
     (x0, y0), (x1, y1) = curve.ends
     x, y = curve.at(0.5)
-    room = abs(x1 - x0) + 2
+    max_width = abs(x1 - x0) + 2
     if isinstance(curve, Elbow):
-        a, b = all_.plan.gap(box, other) if box is not None and other is not None else (x0, x1)
-        x, y, room = (a + b) / 2, max(y0, y1), b - a
+        a, b = topo.plan.gap(box_a, box_b) if box_a is not None and box_b is not None else (x0, x1)
+        x, y, max_width = (a + b) / 2, max(y0, y1), b - a
     flat = isinstance(curve, Elbow) or abs(y - y0) < 1
     if flat and not isinstance(curve, Elbow):
-        # The leader's second ring and its sign take some of the room.
-        leaders = {all_.leads(g) for g in all_.groups}
+        # The leader's outer ring and badge take up some of the space.
+        leaders = {topo.leads(g) for g in topo.groups}
         left, right = (wire.a, wire.b) if x0 < x1 else (wire.b, wire.a)
         low, high = min(x0, x1) + 13 * (left in leaders), max(x0, x1) - 6 * (right in leaders)
-        x, room = (low + high) / 2, high - low + 2
+        x, max_width = (low + high) / 2, high - low + 2
     if not flat:
-        clear = box is not None and box is other and len(box.nodes) <= BOWS
-        room = all_.plan.pitch - 6 if clear else 0.0
-    if not words or text_width(words, "t11") > room:
+        clear = box_a is not None and box_a is box_b and len(box_a.nodes) <= BOWS
+        max_width = topo.plan.pitch - 6 if clear else 0.0
+    if not text or text_width(text, "t11") > max_width:
         return []
-    strong, what = (" w6", "late") if wire.state == "delayed" else (" ink2", "rate")
-    return [label(f"{wire.key}/{what}", x, y - 9 if flat else y + 15, words, f"t11 num middle{strong}")]
+    strong, kind = (" w6", "late") if wire.state == "delayed" else (" ink2", "rate")
+    return [label(f"{wire.key}/{kind}", x, y - 9 if flat else y + 15, text, f"t11 num middle{strong}")]
 
 
 # --- leafnodes --------------------------------------------------------------------------------
 
 
-def _tether(all_: Seen, wire: Wire) -> list[Mark]:
-    """What passes through a leafnode's wire, under it; what is stored behind the wall."""
-    one, other = all_.plan.box(wire.a), all_.plan.box(wire.b)
-    if one is None or other is None or one is other or one.group.leaf == other.group.leaf:
+def _tether(topo: Seen, wire: Wire) -> list[Mark]:
+    """Return the subjects under a leafnode link, and the count of messages stored while it is blocked."""
+    box_a, box_b = topo.plan.box(wire.a), topo.plan.box(wire.b)
+    if box_a is None or box_b is None or box_a is box_b or box_a.group.leaf == box_b.group.leaf:
         return []
-    leaf = one if one.group.leaf else other
-    x0, x1 = all_.plan.gap(one, other)
+    leaf = box_a if box_a.group.leaf else box_b
+    x0, x1 = topo.plan.gap(box_a, box_b)
     away = "→" if leaf.side == "left" else "←"
     back = "←" if leaf.side == "left" else "→"
-    up, down = (up_of(wire), down_of(wire)) if leaf is one else (down_of(wire), up_of(wire))
+    up, down = (up_of(wire), down_of(wire)) if leaf is box_a else (down_of(wire), up_of(wire))
     marks: list[Mark] = []
     lines = [(subjects, sign) for subjects, sign in ((up, away), (down, back)) if subjects]
     struck = " strike ink3" if wire.blocked else ""
-    for i, (text, more) in enumerate(_asked(lines, x1 - x0 - 12)):
-        runs = [(text, f"t11 mono{struck} middle"), (more, "t11 ink3")]
-        at = round((x0 + x1) / 2, 2), leaf.title + LINE * i
-        marks.append(label(f"{wire.key}/subject{i}", at[0], at[1], runs))
-    count = waiting(all_.state, wire)
-    if count > 0 and leaf.group.domain and leaf is one:
+    for i, (text, suffix) in enumerate(_asked(lines, x1 - x0 - 12)):
+        runs = [(text, f"t11 mono{struck} middle"), (suffix, "t11 ink3")]
+        pos = round((x0 + x1) / 2, 2), leaf.title + LINE * i
+        marks.append(label(f"{wire.key}/subject{i}", pos[0], pos[1], runs))
+    count = waiting(topo.state, wire)
+    if count > 0 and leaf.group.domain and leaf is box_a:
         marks += _stored(wire, leaf, count)
     return marks
 
 
-def _asked(lines: list[tuple[list[str], str]], room: float) -> list[tuple[str, str]]:
-    """Subjects and the way they go, in LINES lines at most: as many subjects as there is room for."""
-    needs = [len(_wrapped(subjects, sign, room, LINES)) for subjects, sign in lines]
-    # Each way has a line at least, and the first what the second leaves.
+def _asked(directions: list[tuple[list[str], str]], max_width: float) -> list[tuple[str, str]]:
+    """Return at most LINES (text, suffix) lines for the (subjects, arrow) pairs of both directions."""
+    needs = [len(_wrapped(subjects, arrow, max_width, LINES)) for subjects, arrow in directions]
+    # Each direction gets at least one line; the first gets all that the second leaves.
     second = min(needs[1], LINES - 1 if needs[0] == 1 else 1) if len(needs) > 1 else 0
     shares = [LINES - second, second]
     return [
-        one
-        for (subjects, sign), most in zip(lines, shares, strict=False)
-        for one in _wrapped(subjects, sign, room, most)
+        line
+        for (subjects, arrow), max_lines in zip(directions, shares, strict=False)
+        for line in _wrapped(subjects, arrow, max_width, max_lines)
     ]
 
 
-def _wrapped(subjects: list[str], sign: str, room: float, most: int) -> list[tuple[str, str]]:
-    """Subjects in lines of that width, each with the sign; in the last how many more there are."""
-    out: list[tuple[str, str]] = []
+def _wrapped(subjects: list[str], arrow: str, max_width: float, max_lines: int) -> list[tuple[str, str]]:
+    """Return subjects wrapped into (text, arrow suffix) lines; the last suffix counts those omitted."""
+    lines: list[tuple[str, str]] = []
     rest = subjects
-    while rest and len(out) < most:
+    while rest and len(lines) < max_lines:
         for take in range(len(rest), 0, -1):
-            more = len(rest) - take if len(out) == most - 1 else 0
-            text, tail = ", ".join(rest[:take]), f" +{more} {sign}" if more else f" {sign}"
-            if take == 1 or text_width(text, "t11 mono") + text_width(tail, "t11") <= room:
-                out.append((fit(text, room - text_width(tail, "t11"), "t11 mono"), tail))
+            omitted = len(rest) - take if len(lines) == max_lines - 1 else 0
+            text, tail = ", ".join(rest[:take]), f" +{omitted} {arrow}" if omitted else f" {arrow}"
+            if take == 1 or text_width(text, "t11 mono") + text_width(tail, "t11") <= max_width:
+                lines.append((fit(text, max_width - text_width(tail, "t11"), "t11 mono"), tail))
                 rest = rest[take:]
                 break
-    return out
+    return lines
 
 
 def _stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
-    """What was stored at a leafnode since its wire lets nothing through."""
+    """Return the marks in a leafnode's panel for `count` messages stored since its link was blocked."""
     y, slots = leaf.title - 19, min(2, count)
-    number, word = amount(count), " stored"
-    wide = text_width(number, "t12 w6") + text_width(word, "t11")
-    if 13 * slots + 4 + wide > leaf.w - 26:
-        slots, word = 0, ""
+    number, suffix = amount(count), " stored"
+    width = text_width(number, "t12 w6") + text_width(suffix, "t11")
+    if 13 * slots + 4 + width > leaf.w - 26:
+        slots, suffix = 0, ""
     pen, x = Pen(wire.key), leaf.x + 15
     for i in range(slots):
         pen.rect(f"slot{i}", x + 13 * i, y - 10, 11, 11, "stored edge base-ground", 2.5, width=1.5)
     x += 13 * slots + 4 if slots else 0
-    pen.label("stored", x, y, [(number, "t12 w6 num"), (word, "t11 ink2")])
+    pen.label("stored", x, y, [(number, "t12 w6 num"), (suffix, "t11 ink2")])
     return pen.marks
 
 
-# --- words ------------------------------------------------------------------------------------
+# --- tooltips and actions ---------------------------------------------------------------------
 
 
 def _title(wire: Wire, rates: Rates) -> str:
+    """Return a link's tooltip: its state, rates, leafnode subjects and why it is not connected."""
     a, b = short_name(wire.a, 30), short_name(wire.b, 30)
-    words = f"The {wire.type} between {a} and {b} is {standing(wire)}."
+    text = f"The {wire.type} between {a} and {b} is {standing(wire)}."
     if wire.type == "leafnode":
-        words += f" {a} dials {b}, and never the other way."
+        text += f" {a} dials {b}, and never the other way."
     if rates is not None:
-        words += (
+        text += (
             f" {count_of(round(rates[0]), 'message')} per second from {a}, {amount(round(rates[1]))} back,"
             " the servers' own included."
         )
     if up_of(wire):
-        words += f" {b} asks {a} for {listed(up_of(wire)[:6])}."
+        text += f" {b} asks {a} for {listed(up_of(wire)[:6])}."
     if down_of(wire):
-        words += f" {a} asks {b} for {listed(down_of(wire)[:6])}."
+        text += f" {a} asks {b} for {listed(down_of(wire)[:6])}."
     if wire.why:
-        words += f" {plain(wire.why)}."
-    return words
+        text += f" {plain(wire.why)}."
+    return text
 
 
 def _facts(wire: Wire, rates: Rates) -> dict[str, object]:
-    facts: dict[str, object] = {"state": standing(wire)}
+    """Return a link's state, rates and account as a dict for the inspector."""
+    details: dict[str, object] = {"state": standing(wire)}
     if rates is not None:
-        facts["per second"] = f"{amount(round(rates[0]))} there, {amount(round(rates[1]))} back"
+        details["per second"] = f"{amount(round(rates[0]))} there, {amount(round(rates[1]))} back"
     if wire.account:
-        facts["account"] = plain(wire.account)
-    return facts
+        details["account"] = plain(wire.account)
+    return details
 
 
 def actions(wire: Wire) -> list[Action]:
-    """What a person may do to a wire of the lab."""
+    """Return Cut, Hold and Delay for an open managed link, Heal for a faulted one, else []."""
     if not wire.laid:
         return []
     return changes(wire.a, wire.b) if wire.state == "open" else [heal([wire])]
 
 
 def changes(a: str, b: str) -> list[Action]:
-    """What a person may do to what joins two servers or two clusters."""
+    """Return the Cut, Hold and Delay actions for the links between two servers or clusters."""
     return [
         Action(command("natslab cut", a, b), "Cut", "X", "┇", cross=True),
         Action(command("natslab hold", a, b), "Hold", "H", "‖"),
