@@ -1,13 +1,13 @@
-"""Key-value: which revisions of each key are kept, what went and why, who was told.
+"""The key-value view: each key's revisions, which were removed and why, and what watchers received.
 
-A bucket is a stream: a key is a subject, a revision is a sequence number, a delete is a message.
+A bucket is a stream: a key is a subject, a revision is a sequence number, and a delete is a message.
 
 For lessons:
 
-    state.buckets["CFG"].keys["a"].value            "blue", or None: deleted, purged, expired
-    state.buckets["CFG"].keys["a"].kept             3                 revisions the bucket has
+    state.buckets["CFG"].keys["a"].value            "blue", or None if deleted, purged or expired
+    state.buckets["CFG"].keys["a"].kept             3                 revisions the bucket holds
     state.buckets["CFG"].keys["a"].entries          [Entry(rev=4, op="put", value="red", why="history"), ...]
-    state.buckets["CFG"].history, .ttl, .marker     5, 60.0, 2.0      as configured; seconds
+    state.buckets["CFG"].history, .ttl, .marker     5, 60.0, 2.0      as configured; TTLs in seconds
     state.buckets["CFG"].tries[-1]                  Try(key="a", expected=4, actual=7, code=10071, ...)
     state.buckets["CFG"].refused                    1                 writes that were refused
     state.buckets["CFG"].watchers                   by consumer: .client, .rev, .done, .told

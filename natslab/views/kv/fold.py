@@ -1,4 +1,4 @@
-"""How each event changes what the KV view knows."""
+"""Fold tape events into the state of the KV view."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from natslab.views.kv.state import (
     Watcher,
 )
 
-#: Why a message left its stream -> why a revision is gone.
+#: Maps a Drop event's reason to the reason shown for a removed revision.
 REASONS = {
     "max_msgs_per_subject": "history",
     "max_age": "expired",
@@ -45,7 +45,7 @@ REASONS = {
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store):
         bucket = _bucket(state, event.stream or _stream_of(event.subject))
@@ -72,7 +72,10 @@ def fold(state: State, event: Event) -> None:
 
 
 def _bucket(state: State, stream: str, *, known: bool = False) -> Bucket | None:
-    """The bucket that the stream holds, if this view shows it."""
+    """Return the bucket stored in `stream`, creating it if needed; None if not KV or filtered out.
+
+    With `existing`, return None instead of creating it.
+    """
     if not stream.startswith(STREAM):
         return None
     name = stream[len(STREAM) :]
@@ -86,31 +89,40 @@ def _bucket(state: State, stream: str, *, known: bool = False) -> Bucket | None:
 
 
 def _wanted(state: State, bucket: Bucket, key: str) -> bool:
-    """Whether the view shows the key: it may be narrowed to some of the bucket's."""
+    """Return whether a key passes the view's filter of BUCKET or BUCKET/KEY names."""
     return not state.of or any(o in (bucket.name, f"{bucket.name}/{key}") for o in state.of)
 
 
 def _stream_of(subject: str) -> str:
-    """The stream of a bucket's subject: an answer that refuses does not name it."""
+    """Return the stream name for a `$KV.<bucket>.<key>` subject, else ""; error replies omit it."""
     parts = subject.split(".", 2)
     return STREAM + parts[1] if len(parts) == 3 and parts[0] == "$KV" else ""
 
 
 def key_of(subject: str) -> str:
-    """The key of a subject `$KV.<bucket>.<key>`; a mirrored bucket keeps the origin's subjects."""
+    """Return the key of a `$KV.<bucket>.<key>` subject, or any other subject unchanged.
+
+    The bucket token is ignored, because a mirrored bucket keeps its origin's subjects.
+    """
     parts = subject.split(".", 2)
     return parts[2] if len(parts) == 3 and parts[0] == "$KV" else subject
 
 
 def _headers(event: Store) -> dict[str, str]:
+    """Return a message's headers as a dict with lowercase names."""
     return {name.lower(): value for name, value in event.headers}
 
 
 def _whole(text: str) -> int:
+    """Return `text` as a non-negative integer, or -1 if it is not one."""
     return int(text) if text.isdigit() else -1
 
 
 def _store(state: State, bucket: Bucket, event: Store) -> None:
+    """Add a stored message to its key as a revision, and mark the revisions it displaces as gone.
+
+    A revision that is already known is only completed, and an aggregated event is only counted.
+    """
     if event.duplicate or not event.seq:
         return
     bucket.gone = math.inf
@@ -129,14 +141,14 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
         bucket.rev = max(bucket.rev, event.seq)
         return
     if event.seq in bucket.where:
-        known = bucket.keys[bucket.where[event.seq]]
-        entry = next(e for e in known.entries if e.rev == event.seq)
+        existing = bucket.keys[bucket.where[event.seq]]
+        entry = next(e for e in existing.entries if e.rev == event.seq)
         if not entry.client and event.client:
             entry.client = event.client
             for attempt in bucket.tries:
                 attempt.client = event.client if attempt.rev == entry.rev else attempt.client
         if not event.client and headers.get("nats-ttl"):
-            # As it is stored: the server may have raised it.
+            # Use the stored TTL: the server may have raised it.
             entry.ttl = max(0.0, parse_ttl(headers["nats-ttl"]))
         if not entry.value and event.payload:
             entry.value, entry.size = text_of(event.payload, event.size), event.size
@@ -156,21 +168,22 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
         expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
     )
     if event.seq <= bucket.rush:
-        bucket.counted = max(0, bucket.counted - 1)  # a source that reads the stream tells it after all
+        # the stream reader reported it individually after all
+        bucket.counted = max(0, bucket.counted - 1)
     if event.seq < bucket.first:
         entry.why, entry.gone = "gone", event.t
     key = bucket.keys.setdefault(name, Key(name=name))
     newest = not key.entries or key.entries[-1].rev < entry.rev
-    at = len(key.entries)
-    while at and key.entries[at - 1].rev > entry.rev:
-        at -= 1
-    key.entries.insert(at, entry)
+    i = len(key.entries)
+    while i and key.entries[i - 1].rev > entry.rev:
+        i -= 1
+    key.entries.insert(i, entry)
     key.written += 1
     bucket.where[entry.rev] = name
     bucket.rev = max(bucket.rev, entry.rev)
     if newest:
         bucket.last, state.last = name, bucket.name
-    if op == "marker":  # it also is a rollup
+    if op == "marker":  # a marker is also a rollup
         _cut(key, entry.rev, "expired" if reason == "MaxAge" else "erased", event.t)
     elif op == "purge" or headers.get("nats-rollup", "").lower() == "sub":
         _cut(key, entry.rev, "purged", event.t)
@@ -182,32 +195,33 @@ def _store(state: State, bucket: Bucket, event: Store) -> None:
         _forget(bucket)
 
 
-def _lose(entry: Entry, why: str, t: float) -> None:
-    # What the server says later of a revision that we knew must go is only the same news.
+def _lose(entry: Entry, reason: str, t: float) -> None:
+    """Mark a revision as removed for `reason` at time `t`, unless it is already marked."""
+    # Keep the first reason: the server's later report is about the same removal.
     if entry.kept:
-        entry.why, entry.gone = why, t
+        entry.why, entry.gone = reason, t
 
 
-def _cut(key: Key, rev: int, why: str, t: float) -> None:
-    """All revisions before `rev` are gone."""
+def _cut(key: Key, rev: int, reason: str, t: float) -> None:
+    """Mark all revisions of a key before `rev` as removed for `reason` at time `t`."""
     key.earlier = 0
     for entry in key.entries:
         if entry.rev < rev:
-            _lose(entry, why, t)
+            _lose(entry, reason, t)
 
 
 def _depth(bucket: Bucket, key: Key, t: float) -> None:
-    """The bucket keeps so many revisions of a key; and we remember only the newest that are gone."""
+    """Mark a key's revisions beyond the bucket's history as removed; forget all but a few removed ones."""
     if bucket.history:
-        over = key.kept - bucket.history
-        shrunk = min(max(0, over), key.earlier)
+        excess = key.kept - bucket.history
+        shrunk = min(max(0, excess), key.earlier)
         key.earlier -= shrunk
         for entry in key.entries:
-            if over - shrunk <= 0:
+            if excess - shrunk <= 0:
                 break
             if entry.kept:
                 _lose(entry, "history", t)
-                over -= 1
+                excess -= 1
     gone = [e for e in key.entries if not e.kept]
     if len(gone) > GHOSTS:
         old = {e.rev for e in gone[:-GHOSTS]}
@@ -217,7 +231,10 @@ def _depth(bucket: Bucket, key: Key, t: float) -> None:
 
 
 def _forget(bucket: Bucket) -> None:
-    """The oldest revisions, gone ones first, are from now on only counted."""
+    """Shrink a bucket's tracked revisions to 90 % of the limit, removed ones first, then the oldest.
+
+    Evicted revisions that the bucket still holds are counted in `Key.earlier`.
+    """
     goal = ENTRIES * 9 // 10
     entries = {e.rev: e for key in bucket.keys.values() for e in key.entries}
     order = sorted(entries, key=lambda rev: (entries[rev].kept, rev))
@@ -233,6 +250,7 @@ def _forget(bucket: Bucket) -> None:
 
 
 def _try(bucket: Bucket, attempt: Try) -> None:
+    """Number a conditional or refused write, append it to `bucket.tries` and update the counters."""
     bucket.asked += 1
     bucket.refused += not attempt.ok
     attempt.n = bucket.asked
@@ -240,6 +258,7 @@ def _try(bucket: Bucket, attempt: Try) -> None:
 
 
 def _refuse(state: State, bucket: Bucket, event: Store) -> None:
+    """Record a write that the server refused, with the expected and the actual revision."""
     name = key_of(event.subject)
     if not _wanted(state, bucket, name):
         return
@@ -248,14 +267,14 @@ def _refuse(state: State, bucket: Bucket, event: Store) -> None:
         bucket.keys.setdefault(name, Key(name=name))
     key = bucket.keys.get(name)
     latest = key.entries[-1].rev if key and key.entries else 0
-    found = re.search(r"sequence: (\d+)", event.error)
+    match = re.search(r"sequence: (\d+)", event.error)
     _try(
         bucket,
         Try(
             n=0,
             key=name,
             expected=_whole(headers.get("nats-expected-last-subject-sequence", "")),
-            actual=int(found.group(1)) if found else latest,
+            actual=int(match.group(1)) if match else latest,
             code=event.code,
             error=plain(event.error)[:120],
             client=event.client,
@@ -267,10 +286,11 @@ def _refuse(state: State, bucket: Bucket, event: Store) -> None:
 
 
 def _drop(bucket: Bucket, event: Drop) -> None:
+    """Mark the revisions in a Drop event's range as removed, with its reason."""
     last = max(event.last, event.seq)
     span = range(event.seq, last + 1)
     revs = [r for r in bucket.where if r in span] if len(span) > len(bucket.where) else span
-    why = REASONS.get(event.why, "gone")
+    reason = REASONS.get(event.why, "gone")
     touched = set()
     for rev in revs:
         name = bucket.where.get(rev)
@@ -279,12 +299,13 @@ def _drop(bucket: Bucket, event: Drop) -> None:
         touched.add(name)
         for entry in bucket.keys[name].entries:
             if entry.rev == rev:
-                _lose(entry, why, event.t)
+                _lose(entry, reason, event.t)
     for name in touched:
         _depth(bucket, bucket.keys[name], event.t)
 
 
 def _stream(state: State, data: dict[str, Any], t: float, place: str) -> None:
+    """Update a bucket's configuration and counts from its stream's report, or mark it as deleted."""
     bucket = _bucket(state, str(data.get("name", "")), known=bool(data.get("gone")))
     if bucket is None:
         return
@@ -294,19 +315,19 @@ def _stream(state: State, data: dict[str, Any], t: float, place: str) -> None:
             watcher.gone = min(watcher.gone, t)
         state.last = bucket.name
         return
-    if bucket.gone < t:  # another bucket of the same name
+    if bucket.gone < t:  # the bucket was recreated
         bucket = state.buckets[bucket.name] = Bucket(name=bucket.name)
-    config, now = data.get("config") or {}, data.get("state") or {}
+    config, stats = data.get("config") or {}, data.get("state") or {}
     bucket.place = place
     bucket.history = max(0, int(config.get("max_msgs_per_subject") or 0))
     bucket.ttl = float(config.get("max_age") or 0) / 1e9
     bucket.marker = float(config.get("subject_delete_marker_ttl") or 0) / 1e9
     bucket.ttls = bool(config.get("allow_msg_ttl"))
     bucket.mirror = str((config.get("mirror") or {}).get("name", ""))
-    bucket.told = int(now.get("num_subjects") or 0)
-    bucket.messages = int(now.get("messages") or 0)
-    bucket.rev = max(bucket.rev, int(now.get("last_seq") or 0))
-    bucket.first = max(bucket.first, int(now.get("first_seq") or 0))
+    bucket.told = int(stats.get("num_subjects") or 0)
+    bucket.messages = int(stats.get("messages") or 0)
+    bucket.rev = max(bucket.rev, int(stats.get("last_seq") or 0))
+    bucket.first = max(bucket.first, int(stats.get("first_seq") or 0))
     state.last = state.last or bucket.name
     for key in bucket.keys.values():
         for entry in key.entries:
@@ -317,6 +338,7 @@ def _stream(state: State, data: dict[str, Any], t: float, place: str) -> None:
 
 
 def _consumer(state: State, data: dict[str, Any], t: float) -> None:
+    """Create or update a bucket's watcher from a consumer report, or mark it as gone."""
     bucket = _bucket(state, str(data.get("stream", "")), known=True)
     name, config = str(data.get("name", "")), data.get("config") or {}
     if bucket is None:
@@ -327,7 +349,7 @@ def _consumer(state: State, data: dict[str, Any], t: float) -> None:
         return
     inbox = str(config.get("deliver_subject") or "")
     if config.get("sourcing") or config.get("direct") or inbox.startswith("$JS."):
-        return  # a copy of the bucket reads it: that is the mirrors view's
+        return  # a mirror's or source's consumer, shown in the mirrors view
     watcher = _watcher(bucket, name, t)
     watcher.inbox = inbox or watcher.inbox
     # nats-py leaves the consumer of a stopped watcher to the server, which removes it minutes later.
@@ -344,17 +366,19 @@ def _consumer(state: State, data: dict[str, Any], t: float) -> None:
 
 
 def _watcher(bucket: Bucket, name: str, t: float) -> Watcher:
+    """Return the bucket's watcher for consumer `name`, creating it and evicting an old one if needed."""
     watcher = bucket.watchers.get(name)
     if watcher is None:
         bucket.watched += 1
         watcher = bucket.watchers[name] = Watcher(consumer=name, no=bucket.watched, came=t)
         if len(bucket.watchers) > WATCHERS:
-            first = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
-            del bucket.watchers[first.consumer]
+            oldest = min(bucket.watchers.values(), key=lambda w: (w.gone, w.no))
+            del bucket.watchers[oldest.consumer]
     return watcher
 
 
 def _deliver(state: State, bucket: Bucket, event: Deliver) -> None:
+    """Advance a watcher to the delivered revision, and note when it has all initial values."""
     watcher = _watcher(bucket, event.consumer, event.t)
     watcher.client = event.client or watcher.client
     watcher.rev = max(watcher.rev, event.seq)
@@ -364,6 +388,7 @@ def _deliver(state: State, bucket: Bucket, event: Deliver) -> None:
 
 
 def _sub(state: State, event: Sub) -> None:
+    """Track which client owns an inbox and name its watchers; on unsubscribe, mark them as gone."""
     if not event.subject.startswith("_INBOX."):
         return
     if event.state == "closed":
@@ -379,7 +404,7 @@ def _sub(state: State, event: Sub) -> None:
 
 
 def _closed(state: State, inbox: str, t: float) -> None:
-    """Nobody listens on the inbox any more."""
+    """Forget an inbox and mark the watchers that deliver to it as gone at time `t`."""
     state.inboxes.pop(inbox, None)
     for bucket in state.buckets.values():
         for watcher in bucket.watchers.values():

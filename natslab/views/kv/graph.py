@@ -1,4 +1,4 @@
-"""The KV view as a graph in DOT."""
+"""The KV view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from natslab.views.kv.words import watcher_name
 
 
 def dot(state: State) -> str:
-    """Writers, keys with their latest value, and who watches the bucket."""
+    """Return DOT source with the shown buckets, their keys and values, writers and active watchers."""
     graph = Graph("kv")
     for bucket in shown(state)[0]:
-        home = f"bucket/{bucket.name}"
-        graph.node(home, bucket.name, shape="cylinder")
+        bucket_id = f"bucket/{bucket.name}"
+        graph.node(bucket_id, bucket.name, shape="cylinder")
         for key in bucket.keys.values():
-            at = f"key/{bucket.name}/{key.name}"
-            graph.node(at, f"{key.name} = {key.value if key.value is not None else 'no value'}")
-            graph.edge(home, at)
+            key_id = f"key/{bucket.name}/{key.name}"
+            graph.node(key_id, f"{key.name} = {key.value if key.value is not None else 'no value'}")
+            graph.edge(bucket_id, key_id)
             for client in sorted({e.client for e in key.entries if e.client}):
                 graph.node(f"client/{client}", client, shape="plaintext")
-                graph.edge(f"client/{client}", at)
+                graph.edge(f"client/{client}", key_id)
         for watcher in bucket.watchers.values():
             if watcher.gone == math.inf:
-                who = f"watch/{watcher.consumer}"
-                graph.node(who, watcher_name(watcher), shape="plaintext")
-                graph.edge(home, who, label=watcher.rev, style="dashed")
+                watcher_id = f"watch/{watcher.consumer}"
+                graph.node(watcher_id, watcher_name(watcher), shape="plaintext")
+                graph.edge(bucket_id, watcher_id, label=watcher.rev, style="dashed")
     return str(graph)

@@ -1,4 +1,4 @@
-"""The KV picture: a lane per key, a column per revision, watchers under them."""
+"""Draw the KV picture: a lane per key, a column per revision, and the watchers below."""
 
 from __future__ import annotations
 
@@ -39,13 +39,13 @@ from natslab.views.kv.words import (
 
 TITLE = "Key-value"
 SOURCES = "seen in the bucket's stream and its answers"
-TOP = 122.0  # of the first section
-#: Why revisions are gone, as the label under them.
+TOP = 122.0  # y of the first section
+#: The label under removed revisions, by reason.
 SHORT = {reason: reason for reason in GONE} | {"history": "past history"}
 
 
 def draw(state: State) -> Scene:
-    """One section per bucket: its lanes, the latest values, answers, and its watchers."""
+    """Return the scene: a section per bucket with its keys, values, conditional writes and watchers."""
     sentence, note = describe(state)
     scene = blank(state, "kv", TITLE, SOURCES, sentence, note)
     scene.width = state.width
@@ -59,8 +59,8 @@ def draw(state: State) -> Scene:
         scene.flights += section.flights
         y = section.bottom + 18
     for bucket in others:
-        words = "deleted" if bucket.gone < math.inf else count_of(max(len(bucket.keys), bucket.told), "key")
-        runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{words}", "t12 ink3")]
+        text = "deleted" if bucket.gone < math.inf else count_of(max(len(bucket.keys), bucket.told), "key")
+        runs = [(short_name(bucket.name, 40), "t13 w6"), (f"\u2002{text}", "t12 ink3")]
         scene.marks.append(label(f"bucket/{bucket.name}", NAMES, y + 6, runs))
         y += 24
     scene.height = y + 2
@@ -70,51 +70,51 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """Lines that do something with the bucket and key that changed last."""
+    """Return buttons to put, delete or purge the last changed key and to watch its bucket."""
     bucket = state.buckets.get(state.last) or next(iter(state.buckets.values()))
     if bucket.gone < math.inf:
         return []
     name, key = bucket.name, bucket.keys.get(bucket.last)
-    out = []
+    actions = []
     if key is not None:
         value = key.value or "1"
-        following = str(int(value) + 1) if value.isdigit() and len(value) < 10 else "1"
-        out.append(
-            Action(command("nats kv put", name, key.name, following), f"Put {short_name(key.name, 12)}")
+        next_value = str(int(value) + 1) if value.isdigit() and len(value) < 10 else "1"
+        actions.append(
+            Action(command("nats kv put", name, key.name, next_value), f"Put {short_name(key.name, 12)}")
         )
         if key.value is not None:
-            out.append(Action(command("nats kv del", name, key.name, flags="-f"), "Delete it"))
-            out.append(Action(command("nats kv purge", name, key.name, flags="-f"), "Purge it"))
-    out.append(Action(command("nats kv watch", name), "Watch"))
-    return out
+            actions.append(Action(command("nats kv del", name, key.name, flags="-f"), "Delete it"))
+            actions.append(Action(command("nats kv purge", name, key.name, flags="-f"), "Purge it"))
+    actions.append(Action(command("nats kv watch", name), "Watch"))
+    return actions
 
 
 def _legend(state: State, sections: list[Bucket]) -> list[Legend]:
-    """What is in the picture now."""
+    """Return the legend entries for the drawn buckets, omitting those with a count of 0."""
     plans = [(plan_of(state, b), b) for b in sections]
     entries = [e for plan, _ in plans for key in plan.keys for e in plan.shown(key)]
     tries = [t for plan, b in plans for key in plan.keys if (t := newest_try(b, key.name))]
-    eyes = sum(len(watchers(state, b)[0]) for b in sections)
+    watching = sum(len(watchers(state, b)[0]) for b in sections)
     kept = [(b, e) for plan, b in plans for key in plan.keys for e in plan.shown(key) if e.kept]
-    aged = sum(e.op == "put" and age_of(b, e) > 0 for b, e in kept)
+    expiring = sum(e.op == "put" and age_of(b, e) > 0 for b, e in kept)
     ops = [e.op for _, e in kept]
     gone = sum(key.written - key.kept for b in sections for key in b.keys.values())
-    found = [
+    legend = [
         Legend("stored edge base-ground", "square", "value", ops.count("put")),
-        Legend("odd fill", "square", "drains with its TTL", aged),
+        Legend("odd fill", "square", "drains with its TTL", expiring),
         Legend("edge ink2 none", "ring", "delete", ops.count("del")),
         Legend("edge ink", "line", "purge", ops.count("purge")),
         Legend("edge ink2 none", "diamond", "expiry marker", ops.count("marker")),
         Legend("ghost", "square", "gone", 0 if all(e.kept for e in entries) else gone),
         Legend("done fill", "tick", "accepted", sum(t.ok for t in tries)),
         Legend("dead fill", "cross", "refused", sum(not t.ok for t in tries)),
-        Legend("edge ink", "ring", "watcher", eyes),
+        Legend("edge ink", "ring", "watcher", watching),
     ]
-    return [item for item in found if item.count]
+    return [item for item in legend if item.count]
 
 
 class _Section:
-    """The marks of one bucket from `top` on."""
+    """Draws one bucket from `top` down when constructed; results are in `pen`, `flights`, `bottom`."""
 
     def __init__(self, state: State, bucket: Bucket, top: float) -> None:
         self.state = state
@@ -127,6 +127,7 @@ class _Section:
         self.bottom = self._everything()
 
     def _everything(self) -> float:
+        """Draw the bucket's title, key lanes and watchers, and return the y below them."""
         self.title()
         y = self.top + FIRST
         if self.plan.keys:
@@ -139,24 +140,24 @@ class _Section:
                 y = self.rest(y)
         else:
             y = self.nothing()
-        there, more = watchers(self.state, self.bucket)
-        if there:
-            y = self.eyes(y + 14, there, more)
+        visible, hidden = watchers(self.state, self.bucket)
+        if visible:
+            y = self.eyes(y + 14, visible, hidden)
         return y
 
     def title(self) -> None:
-        """Name and rules of the bucket; at the right how much is in it."""
+        """Draw the bucket's name and retention settings, with its key count and revision on the right."""
         bucket = self.bucket
         gone = bucket.gone < math.inf
         pen, keys = Pen(f"bucket/{bucket.name}"), max(len(bucket.keys), bucket.told)
-        facts = f"{count_of(keys, 'key')} · revision {amount(bucket.rev)}"
-        words = f"\u2002{'deleted' if gone else rules(bucket)}"
-        room = self.plan.at.end - NAMES - text_width(facts, "t12") - 24
-        name = fit(bucket.name, max(60, room - text_width(words, "t12")), "t14 w6")
-        words = shorten(words, max(20, room - text_width(name, "t14 w6")), "t12")
-        runs = [(name, "t14 ink3 strike" if gone else "t14 w6"), (words, "t12 ink3")]
+        counts = f"{count_of(keys, 'key')} · revision {amount(bucket.rev)}"
+        text = f"\u2002{'deleted' if gone else rules(bucket)}"
+        max_width = self.plan.at.end - NAMES - text_width(counts, "t12") - 24
+        name = fit(bucket.name, max(60, max_width - text_width(text, "t12")), "t14 w6")
+        text = shorten(text, max(20, max_width - text_width(name, "t14 w6")), "t12")
+        runs = [(name, "t14 ink3 strike" if gone else "t14 w6"), (text, "t12 ink3")]
         pen.label("name", NAMES, self.top + 14, runs)
-        pen.label("facts", self.plan.at.end, self.top + 14, facts, "t12 ink3 end num")
+        pen.label("facts", self.plan.at.end, self.top + 14, counts, "t12 ink3 end num")
         full = short_name(bucket.name, 60)
         title = f"Bucket {full} {rules(bucket) or 'is there'}; its stream is KV_{full}."
         if gone:
@@ -165,19 +166,19 @@ class _Section:
         self.pen.add(pen.group(title, state={"keys": keys, "revision": bucket.rev}, light=light))
 
     def nothing(self) -> float:
-        """A bucket without a lane says why."""
-        bucket, words = self.bucket, "no key yet"
+        """Draw a box that explains why the bucket has no key lanes, and return the y below it."""
+        bucket, text = self.bucket, "no key yet"
         if bucket.messages:
-            words = f"{count_of(bucket.messages, 'revision')} that this lab did not see singly"
+            text = f"{count_of(bucket.messages, 'revision')} that this lab did not see singly"
         elif bucket.counted:
-            words = f"{count_of(bucket.counted, 'revision')} came in a rush"
+            text = f"{count_of(bucket.counted, 'revision')} came in a rush"
         key = f"none/{bucket.name}"
         self.pen.rect(f"{key}/box", NAMES, self.top + 30, self.plan.at.end - NAMES, 44, "ghost", 8)
-        self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, words, "t13 ink3 middle")
+        self.pen.label(key, (NAMES + self.plan.at.end) / 2, self.top + 56.5, text, "t13 ink3 middle")
         return self.top + 82
 
     def heads(self) -> None:
-        """Captions, and the number of each column; where they are tight, of every other."""
+        """Draw the column captions and those revision numbers that fit without overlapping."""
         plan, name, y = self.plan, self.bucket.name, self.top + 42
         heads = [("key", NAMES), ("latest value", plan.latest)]
         if plan.answers:
@@ -187,30 +188,32 @@ class _Section:
             self.pen.label(f"head/{name}/earlier", self.plan.at.grid, y, "earlier", "t11 ink3")
         taken = math.inf
         for rev in reversed(plan.revs):
-            words, newest = amount(rev), rev == plan.revs[-1]
-            wide = text_width(words, "t11 w6") / 2 + 2.5
+            text, newest = amount(rev), rev == plan.revs[-1]
+            half = text_width(text, "t11 w6") / 2 + 2.5
             x = plan.x(rev)
-            if x + wide > taken or x - wide < self.plan.at.grid + (46 if plan.earlier else -30):
+            if x + half > taken or x - half < self.plan.at.grid + (46 if plan.earlier else -30):
                 continue
-            taken = x - wide
+            taken = x - half
             style = "w6" if newest else "ink3"
-            self.pen.label(f"column/{name}/{rev}", x, y, words, f"t11 num middle {style}")
+            self.pen.label(f"column/{name}/{rev}", x, y, text, f"t11 num middle {style}")
         if plan.revs and taken - 60 > self.plan.at.grid + (46 if plan.earlier else 0):
             self.pen.label(f"head/{name}/revision", self.plan.at.grid, y, "revision", "t11 ink3")
 
     def lane(self, key: Key, y: float) -> float:
-        """One key: its name and gauge, its revisions, its latest value, its last conditional write.
+        """Draw one key's lane centred on `y`, and return the centre y of the next lane.
 
-        Returns the middle of the next lane.
+        A lane has the key's name, history gauge, revisions, latest value and last conditional write.
         """
         self.board(key, y)
         self.head(key, y)
-        left = self.plan.left(key)
-        if left:
-            where = f"earlier/{self.bucket.name}/{key.name}"
-            some = count_of(left, "earlier revision")
-            title = f"{some} of {short_name(key.name)} kept, left of the columns."
-            self.pen.label(where, self.plan.at.grid, y + 4, f"+{amount(left)}", "t12 ink2 num", title=title)
+        earlier = self.plan.left(key)
+        if earlier:
+            mark_key = f"earlier/{self.bucket.name}/{key.name}"
+            count_text = count_of(earlier, "earlier revision")
+            title = f"{count_text} of {short_name(key.name)} kept, left of the columns."
+            self.pen.label(
+                mark_key, self.plan.at.grid, y + 4, f"+{amount(earlier)}", "t12 ink2 num", title=title
+            )
         entries = self.plan.shown(key)
         for i, entry in enumerate(entries):
             end = self.plan.x(entries[i + 1].rev) - SLOT / 2 - 5 if i + 1 < len(entries) else self.plan.end
@@ -224,62 +227,63 @@ class _Section:
         return y + LANE
 
     def board(self, key: Key, y: float) -> None:
-        """What the lane stands on: dashed up to a purge, which cut it."""
-        plan, where = self.plan, f"board/{self.bucket.name}/{key.name}"
+        """Draw the line under a key's revisions, dashed up to its last purge."""
+        plan, mark_key = self.plan, f"board/{self.bucket.name}/{key.name}"
         cuts = [e.rev for e in plan.shown(key) if e.op == "purge" and e.kept]
         cut = plan.x(cuts[-1]) if cuts else self.plan.at.grid
         level = y + BOARD
         if cuts:
             d = f"M{self.plan.at.grid:g} {level:g}H{cut:g}"
-            self.pen.path(f"{where}/cut", d, "edge line", dash="2 4")
-        self.pen.path(where, f"M{cut:g} {level:g}H{plan.end:g}", "edge line")
+            self.pen.path(f"{mark_key}/cut", d, "edge line", dash="2 4")
+        self.pen.path(mark_key, f"M{cut:g} {level:g}H{plan.end:g}", "edge line")
 
     def head(self, key: Key, y: float) -> None:
-        """The key's name over how much of its history is used."""
+        """Draw a key's name above a gauge of how much of its history is used."""
         bucket, pen = self.bucket, Pen(f"key/{self.bucket.name}/{key.name}")
         kept, depth = key.kept, bucket.history
-        words = kept_of(bucket, key)
+        text = kept_of(bucket, key)
         full = bool(depth) and kept >= depth
         pen.label("name", NAMES, y - 1.5, key.name, "mono t12 w5", room=self.plan.at.grid - NAMES - 14)
-        pen.label("kept", NAMES, y + 14.5, words, f"t11 num {'w6' if full else 'ink3'}")
-        x = NAMES + text_width(words, "t11 w6") + 8
+        pen.label("kept", NAMES, y + 14.5, text, f"t11 num {'w6' if full else 'ink3'}")
+        x = NAMES + text_width(text, "t11 w6") + 8
         if 1 < depth <= 12 and x + 7 * depth <= self.plan.at.grid - 8:
             pen.add(*pips(f"{pen.key}/pip", x, y + 6, kept, depth))
-        title = f"Key {short_name(key.name, 80)}: {words} revisions kept"
+        title = f"Key {short_name(key.name, 80)}: {text} revisions kept"
         title += f", {count_of(key.written, 'write')} seen."
         self.pen.add(pen.group(title, state={"kept": kept, "history": depth}))
 
     def title_of(self, key: Key, entry: Entry) -> str:
-        """What a revision is, in a sentence."""
-        what = {
+        """Return a revision's tooltip: its value or operation, writer, removal reason and remaining TTL."""
+        content = {
             "put": f"{short_name(said(entry), 60)}",
             "del": "a delete",
             "purge": "a purge",
             "marker": f"a marker of the server, {entry.value}",
         }[entry.op]
-        who = f", written by {short_name(entry.client)}" if entry.client else ""
-        end = "" if entry.kept else f"; {GONE[entry.why]}"
-        age = age_of(self.bucket, entry)
-        left = f"; {max(0.0, entry.t + age - self.state.now):.1f} s left" if age and entry.kept else ""
-        return f"Revision {entry.rev} of {short_name(key.name, 40)}: {what}{who}{end}{left}."
+        writer = f", written by {short_name(entry.client)}" if entry.client else ""
+        removal = "" if entry.kept else f"; {GONE[entry.why]}"
+        ttl = age_of(self.bucket, entry)
+        remaining = f"; {max(0.0, entry.t + ttl - self.state.now):.1f} s left" if ttl and entry.kept else ""
+        return f"Revision {entry.rev} of {short_name(key.name, 40)}: {content}{writer}{removal}{remaining}."
 
     def entry(self, key: Key, entry: Entry, y: float, end: float) -> None:
-        """One revision: a slot with its value, or the sign of what ended the key."""
+        """Draw one revision: a box with its value, no further right than `end`, or a symbol for its op."""
         x, left = self.plan.x(entry.rev), -SLOT / 2
         pen = Pen(f"msg/KV_{self.bucket.name}/{entry.rev}")
         ink = "ink2" if entry.kept else "ink3"
         if entry.op == "put":
             style = "mono t11" if entry.size else "t11 ink3"
-            words = plain(said(entry))
-            most = min(end - (x + left), 150.0)
-            wide = min(max(SLOT, text_width(words, style) + 13), max(SLOT, most))
+            text = plain(said(entry))
+            max_width = min(end - (x + left), 150.0)
+            width = min(max(SLOT, text_width(text, style) + 13), max(SLOT, max_width))
             shape = "stored edge base-ground" if entry.kept else "ghost"
-            pen.rect("box", left, left, wide, SLOT, shape, 5, width=1.75 if entry.kept else 1)
-            if entry.kept and (age := age_of(self.bucket, entry)):  # what is left of its time drains
-                high = (SLOT - 4) * min(1.0, max(0.0, (entry.t + age - self.state.now) / age))
-                pen.rect("level", left + 2, SLOT / 2 - 2 - high, wide - 4, high, "fill odd", 3)
+            pen.rect("box", left, left, width, SLOT, shape, 5, width=1.75 if entry.kept else 1)
+            # the fill level shows the remaining TTL
+            if entry.kept and (ttl := age_of(self.bucket, entry)):
+                height = (SLOT - 4) * min(1.0, max(0.0, (entry.t + ttl - self.state.now) / ttl))
+                pen.rect("level", left + 2, SLOT / 2 - 2 - height, width - 4, height, "fill odd", 3)
             style_ = f"{style} middle" if entry.kept else f"{style} ink3 middle"
-            pen.label("value", left + wide / 2, 4, words, style_, room=wide - 8)
+            pen.label("value", left + width / 2, 4, text, style_, room=width - 8)
         elif entry.op == "purge":
             pen.rect("blade", -2.5, -19, 5, 19 + BOARD, "fill ink" if entry.kept else "fill ink3", 1)
         else:
@@ -288,158 +292,165 @@ class _Section:
                 pen.add(signs.cross(f"{pen.key}/cross", 0, 0, 3.6, f"edge {ink}"))
             else:
                 pen.add(signs.hourglass(f"{pen.key}/glass", 0, 0, f"edge {ink}"))
-        facts = {"revision": entry.rev, "op": entry.op, "kept": entry.kept, "value": said(entry)}
-        self.pen.add(pen.group(self.title_of(key, entry), x=x, y=y, state=facts))
+        details = {"revision": entry.rev, "op": entry.op, "kept": entry.kept, "value": said(entry)}
+        self.pen.add(pen.group(self.title_of(key, entry), x=x, y=y, state=details))
 
     def reasons(self, key: Key, entries: list[Entry], y: float) -> None:
-        """Under neighbours that are gone for the same reason: the reason, where there is room."""
+        """Draw the removal reason under each run of revisions that share one, where it fits."""
         used = 0.0
         runs: list[list[Entry]] = []
-        for before, entry in zip([None, *entries], entries, strict=False):
-            if entry.why and before is not None and before.why == entry.why:
+        for previous, entry in zip([None, *entries], entries, strict=False):
+            if entry.why and previous is not None and previous.why == entry.why:
                 runs[-1].append(entry)
             elif entry.why:
                 runs.append([entry])
         for run in runs:
-            x0, words = max(self.plan.x(run[0].rev) - SLOT / 2, used), SHORT[run[0].why]
-            if x0 < self.plan.x(run[-1].rev) + SLOT and x0 + text_width(words, "t11") <= self.plan.end:
-                where = f"why/{self.bucket.name}/{key.name}/{run[0].rev}"
-                self.pen.label(where, x0, y + BOARD + 12, words, "t11 ink3")
-                used = x0 + text_width(words, "t11") + 8
+            x0, text = max(self.plan.x(run[0].rev) - SLOT / 2, used), SHORT[run[0].why]
+            if x0 < self.plan.x(run[-1].rev) + SLOT and x0 + text_width(text, "t11") <= self.plan.end:
+                mark_key = f"why/{self.bucket.name}/{key.name}/{run[0].rev}"
+                self.pen.label(mark_key, x0, y + BOARD + 12, text, "t11 ink3")
+                used = x0 + text_width(text, "t11") + 8
 
     def latest(self, key: Key, y: float) -> None:
-        """What get returns now, with its revision and the seconds it has left."""
-        plan, where = self.plan, f"latest/{self.bucket.name}/{key.name}"
+        """Draw a key's current value with its revision and remaining TTL, or why it has no value."""
+        plan, mark_key = self.plan, f"latest/{self.bucket.name}/{key.name}"
         entry = key.latest
         x = plan.latest
         if key.value is None:
-            self.pen.label(where, x, y + 1, "no value", "t13 ink3")
-            why = {"del": "deleted", "purge": "purged", "marker": "expired"}.get(entry.op) if entry else None
+            self.pen.label(mark_key, x, y + 1, "no value", "t13 ink3")
+            reason = (
+                {"del": "deleted", "purge": "purged", "marker": "expired"}.get(entry.op) if entry else None
+            )
             gone = next((e for e in reversed(key.entries) if not e.kept), None)
-            why = why or (SHORT[gone.why] if gone else "never written")
-            self.pen.label(f"{where}/why", x, y + 16, why, "t11 ink3")
+            reason = reason or (SHORT[gone.why] if gone else "never written")
+            self.pen.label(f"{mark_key}/why", x, y + 16, reason, "t11 ink3")
             return
         assert entry is not None
         style = "mono t14 w6" if entry.size else "t13 ink3"
-        words = fit(said(entry), self.plan.at.latest, style)
-        self.pen.label(where, x, y + 1, words, style, title=self.title_of(key, entry))
+        text = fit(said(entry), self.plan.at.latest, style)
+        self.pen.label(mark_key, x, y + 1, text, style, title=self.title_of(key, entry))
         runs = [(fit(f"revision {amount(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
-        age = age_of(self.bucket, entry)
-        if age:
-            left = max(0.0, entry.t + age - self.state.now)
+        ttl = age_of(self.bucket, entry)
+        if ttl:
+            remaining = max(0.0, entry.t + ttl - self.state.now)
             glass = x + text_width(runs[0][0], "t11") + 11
-            if glass + 10 + text_width(lasting(left, hours=True), "t11 w6") <= x + self.plan.at.latest + 6:
-                self.pen.add(signs.hourglass(f"{where}/glass", glass, y + 12.5))
-                self.pen.label(f"{where}/left", glass + 9, y + 16.5, lasting(left, hours=True), "t11 w6 num")
-        self.pen.label(f"{where}/rev", x, y + 16.5, runs)
+            if (
+                glass + 10 + text_width(lasting(remaining, hours=True), "t11 w6")
+                <= x + self.plan.at.latest + 6
+            ):
+                self.pen.add(signs.hourglass(f"{mark_key}/glass", glass, y + 12.5))
+                self.pen.label(
+                    f"{mark_key}/left", glass + 9, y + 16.5, lasting(remaining, hours=True), "t11 w6 num"
+                )
+        self.pen.label(f"{mark_key}/rev", x, y + 16.5, runs)
 
     def attempt(self, key: Key, attempt: Try, y: float) -> None:
-        """A conditional write: an arrow from the revision it expected, and the server's answer."""
-        plan, where = self.plan, f"try/{self.bucket.name}/{key.name}"
+        """Draw a conditional write: the server's verdict, and an arrow from the expected revision."""
+        plan, mark_key = self.plan, f"try/{self.bucket.name}/{key.name}"
         below = not plan.at.answers
         x, line = (plan.at.grid, y + BOARD + ANSWER) if below else (plan.answers, y)
         sign = signs.accepted if attempt.ok else signs.refused
         head = "accepted" if attempt.ok else "refused"
-        words = verdict(attempt).split(": ", 1)[-1]
+        text = verdict(attempt).split(": ", 1)[-1]
         if attempt.code and attempt.code != 10071:
-            words = f"error {attempt.code}"
-        who = f" by {short_name(attempt.client)}" if attempt.client else ""
+            text = f"error {attempt.code}"
+        writer = f" by {short_name(attempt.client)}" if attempt.client else ""
         start = x + 32 + text_width(head, "t13 w6") if below else x + 24
-        room = plan.at.end - start + (0 if below else 4)
-        pen = Pen(where)
-        pen.add(*sign(where, x + 8, line - 1))
+        max_width = plan.at.end - start + (0 if below else 4)
+        pen = Pen(mark_key)
+        pen.add(*sign(mark_key, x + 8, line - 1))
         pen.label("head", x + 24, line - (-3 if below else 1), head, "t13 w6")
-        pen.label("words", start, line + (3 if below else 15), words, "t12 ink3", room=room)
-        title = f"A write of {short_name(key.name, 40)}{who} was {verdict(attempt)}."
+        pen.label("words", start, line + (3 if below else 15), text, "t12 ink3", room=max_width)
+        title = f"A write of {short_name(key.name, 40)}{writer} was {verdict(attempt)}."
         self.pen.add(pen.group(title, state={"expected": attempt.expected, "ok": attempt.ok}))
-        to = attempt.rev or attempt.actual
-        if attempt.expected < 0 or (to and to not in plan.revs):
+        target = attempt.rev or attempt.actual
+        if attempt.expected < 0 or (target and target not in plan.revs):
             return
         peak, foot = y - 27, y - SLOT / 2 - 3
-        end = plan.x(to) if to else plan.x0 + 24
+        end = plan.x(target) if target else plan.x0 + 24
         start = plan.x(attempt.expected) if attempt.expected in plan.revs else plan.x0 - 4
-        if not attempt.expected:  # from nothing: a ring
+        if not attempt.expected:  # a create starts at a ring
             start = end - 17
-            self.pen.circle(f"{where}/none", start, foot, 3, "edge ink3", 1.25)
+            self.pen.circle(f"{mark_key}/none", start, foot, 3, "edge ink3", 1.25)
         if end - start < 4:
             return
         d = signs.arch(start, foot - 3 * (not attempt.expected), end, foot, peak)
         classes = "edge done way" if attempt.ok else "edge dead way"
-        self.pen.path(f"{where}/arrow", d, classes, 1.75, arrow=attempt.ok)
+        self.pen.path(f"{mark_key}/arrow", d, classes, 1.75, arrow=attempt.ok)
         if not attempt.ok:
-            self.pen.rect(f"{where}/stop", end - 4.5, foot - 8, 9, 9, "dead fill", 2)
+            self.pen.rect(f"{mark_key}/stop", end - 4.5, foot - 8, 9, 9, "dead fill", 2)
 
     def rest(self, y: float) -> float:
-        """Keys without a lane: how many, and how often each was written as a strip."""
+        """Draw the count of keys without a lane and a bar strip of their writes; return the y below it."""
         rest, pen = self.plan.rest, Pen(f"more/{self.bucket.name}")
-        words = f"{amount(len(rest))} more keys"
-        title = f"{words}; they changed less often than the ones above."
-        pen.label("words", NAMES, y + 11, words, "t12 ink2")
-        room = self.plan.at.end - self.plan.at.grid
-        step = max(1, math.ceil(len(rest) / (room / 3)))
-        teeth = [max(k.written for k in rest[i : i + step]) for i in range(0, len(rest), step)]
-        most = max(teeth)
-        wide = min(7.0, room / len(teeth))
+        text = f"{amount(len(rest))} more keys"
+        title = f"{text}; they changed less often than the ones above."
+        pen.label("words", NAMES, y + 11, text, "t12 ink2")
+        max_width = self.plan.at.end - self.plan.at.grid
+        step = max(1, math.ceil(len(rest) / (max_width / 3)))
+        writes = [max(k.written for k in rest[i : i + step]) for i in range(0, len(rest), step)]
+        peak = max(writes)
+        width = min(7.0, max_width / len(writes))
         d = "".join(
-            f"M{self.plan.at.grid + (i + 0.5) * wide:.2f} {y + 13:g}V{y + 13 - 4 - 9 * n / most:.2f}"
-            for i, n in enumerate(teeth)
+            f"M{self.plan.at.grid + (i + 0.5) * width:.2f} {y + 13:g}V{y + 13 - 4 - 9 * n / peak:.2f}"
+            for i, n in enumerate(writes)
         )
-        pen.path("comb", d, "edge stored", round(wide * 0.6, 2))
+        pen.path("comb", d, "edge stored", round(width * 0.6, 2))
         self.pen.add(pen.group(title, state={"keys": len(rest)}))
         return y + 24
 
-    def eyes(self, y: float, there: list[Watcher], more: list[Watcher]) -> float:
-        """Watchers under the lanes: each at the column of the last revision it was told."""
+    def eyes(self, y: float, visible: list[Watcher], hidden: list[Watcher]) -> float:
+        """Draw a row for each `visible` watcher and a count of the `hidden` ones; return the y below."""
         bucket = self.bucket
         self.pen.path(f"watch/{bucket.name}/line", f"M{NAMES:g} {y:g}H{self.plan.at.end:g}", "edge hair")
         self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t11 ink3")
         caption = "each eye stands at the last revision it was told"
         self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t11 ink3")
         y += 40
-        for watcher in there:
+        for watcher in visible:
             self.eye(watcher, y)
             y += 34
-        if more:
-            words = f"and {len(more)} more watchers"
-            self.pen.label(f"watchers/{bucket.name}", NAMES, y + 2, words, "t12 ink3")
+        if hidden:
+            text = f"and {len(hidden)} more watchers"
+            self.pen.label(f"watchers/{bucket.name}", NAMES, y + 2, text, "t12 ink3")
             y += 22
         return y - 10
 
     def eye(self, watcher: Watcher, y: float) -> None:
-        """One watcher: its name, how far it is, and whether it has what was there when it came."""
+        """Draw a watcher's row: its name, an eye at its last revision, and its initial-values status."""
         plan, bucket = self.plan, self.bucket
         pen, gone = Pen(f"watch/{bucket.name}/{watcher.consumer}"), watcher.gone < math.inf
-        name, words_at = watcher_name(watcher), min(plan.latest, plan.at.end - plan.at.answers)
+        name, text_x = watcher_name(watcher), min(plan.latest, plan.at.end - plan.at.answers)
         x = plan.x(watcher.rev) if plan.revs and watcher.rev >= plan.revs[0] else self.plan.at.grid + 10
         if watcher.rev not in plan.revs and watcher.rev > (plan.revs[-1] if plan.revs else 0):
             x = min(x + 12, plan.end - 10)
         d = f"M{plan.at.grid:g} {y:g}H{max(plan.at.grid, x - 13):g}"
         pen.path("way", d, "edge line way", dash="4 3" if gone else "")
         style = "t13 ink3 strike" if gone else "t13 w6"
-        room, base = self.plan.at.grid - NAMES - 14, y - 1 if watcher.pattern else y + 4.5
-        pen.label("name", NAMES, base, name, style, room=room)
+        max_width, base = self.plan.at.grid - NAMES - 14, y - 1 if watcher.pattern else y + 4.5
+        pen.label("name", NAMES, base, name, style, room=max_width)
         if watcher.pattern:
-            pen.label("pattern", NAMES, y + 12.5, watcher.pattern, "mono t11 ink3", room=room)
+            pen.label("pattern", NAMES, y + 12.5, watcher.pattern, "mono t11 ink3", room=max_width)
         if watcher.done > 0 and watcher.done in plan.revs and watcher.done < watcher.rev:
-            at = plan.x(watcher.done)
-            pen.circle("done", at, y, 6.5, "edge ink2 base-ground", 1.25)
-            pen.add(signs.tick(f"{pen.key}/done/tick", at, y, "edge ink2", 1.5, 2.8))
+            done_x = plan.x(watcher.done)
+            pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
+            pen.add(signs.tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
         pen.add(*signs.eye(pen.key, x, y, not gone))
         rev = amount(watcher.rev) if watcher.rev else "nothing yet"
         rev += ", behind" if behind(bucket, watcher) and watcher.rev and not gone else ""
-        if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, words_at - 8):
+        if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
-        words = "gone" if gone else initial(watcher)
-        pen.label("words", words_at, y + 4.5, words, "t12 ink2", room=self.plan.at.end - words_at)
+        text = "gone" if gone else initial(watcher)
+        pen.label("words", text_x, y + 4.5, text, "t12 ink2", room=self.plan.at.end - text_x)
         late = ", behind" if behind(bucket, watcher) and not gone else ""
-        what = short_name(watcher.pattern, 60) or "all keys"
-        title = f"{name} watches {what}: last told revision {watcher.rev}{late}; {words}."
+        scope = short_name(watcher.pattern, 60) or "all keys"
+        title = f"{name} watches {scope}: last told revision {watcher.rev}{late}; {text}."
         self.pen.add(pen.group(title, state={"revision": watcher.rev, "done": watcher.done >= 0}))
         if not gone:
             self.told(watcher, x, y)
 
     def told(self, watcher: Watcher, x: float, y: float) -> None:
-        """The newest revision falls down to the watchers that were just told."""
+        """Append a flight from the newest revision down to the watcher, if it was just delivered."""
         key = self.bucket.keys.get(self.bucket.last)
         entry = key.entries[-1] if key and key.entries else None
         if entry is None or key is None or watcher.rev != entry.rev or key.name not in self.places:

@@ -1,4 +1,4 @@
-"""What the KV view knows: buckets, their keys with every revision, conditional writes, watchers."""
+"""The state of the KV view: buckets, keys and their revisions, conditional writes, and watchers."""
 
 from __future__ import annotations
 
@@ -8,64 +8,64 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-# Limits of what is remembered singly; counts go on for ever.
+# Limits on how many of each are tracked individually; the counters are unbounded.
 ENTRIES, TRIES, WATCHERS, INBOXES, GHOSTS = 3_000, 100, 100, 300, 6
-STREAM = "KV_"  # a bucket is a stream of this name
+STREAM = "KV_"  # prefix of a bucket's stream name
 
 
 class Entry(msgspec.Struct, array_like=True):
-    """One revision of one key: one message of the bucket's stream."""
+    """One revision of a key, which is one message in the bucket's stream."""
 
     rev: int
-    op: str  # put | del | purge | marker: the server says that the key is gone
-    value: str = ""  # the beginning of it, as text; of a marker its reason
+    op: str  # put | del | purge | marker (written by the server when a key is removed)
+    value: str = ""  # the start of the value as text; for a marker, its reason
     size: int = 0  # bytes
     t: float = 0.0
-    client: str = ""  # who wrote it, where that is a client of this lab
-    ttl: float = 0.0  # seconds it lives by its own Nats-TTL; 0 = no own one
-    why: str = ""  # gone, and why: history | purged | expired | erased | full | gone
-    gone: float = 0.0  # tape seconds at which it went
-    expected: int = -1  # the revision that the writer asked for; -1 = it did not ask
+    client: str = ""  # the writer, if it is a lab client
+    ttl: float = 0.0  # seconds, from its Nats-TTL header; 0 if it has none
+    why: str = ""  # removal reason: history | purged | expired | erased | full | gone; "" if kept
+    gone: float = 0.0  # tape time of its removal
+    expected: int = -1  # the revision that the writer expected; -1 if unconditional
 
     @property
     def kept(self) -> bool:
-        """Whether the bucket still has it."""
+        """Whether the bucket still holds this revision."""
         return not self.why
 
 
 class Key(msgspec.Struct, omit_defaults=True):
-    """One key and its revisions, oldest first; those that are gone stay for a while."""
+    """One key and its revisions, oldest first, including a few that were removed."""
 
     name: str
     entries: list[Entry] = []
-    written: int = 0  # revisions it ever had
-    earlier: int = 0  # of those that are kept, how many are not in `entries` any more
+    written: int = 0  # revisions ever written
+    earlier: int = 0  # retained revisions that were evicted from `entries`
 
     @property
     def kept(self) -> int:
-        """How many of its revisions the bucket has."""
+        """The number of this key's revisions that the bucket holds."""
         return self.earlier + sum(e.kept for e in self.entries)
 
     @property
     def latest(self) -> Entry | None:
-        """Its newest revision that is kept, a delete included."""
+        """The newest retained revision, which may be a delete; None if there is none."""
         return next((e for e in reversed(self.entries) if e.kept), None)
 
     @property
     def value(self) -> str | None:
-        """What get returns, shortened; None where there is nothing to get."""
+        """The value that a get returns, shortened; None if the key has no value."""
         newest = self.latest
         return newest.value if newest is not None and newest.op == "put" else None
 
 
 class Try(msgspec.Struct, omit_defaults=True):
-    """A write that asked for something, and what the server said."""
+    """A conditional or refused write and the server's response; `code` is 0 if it was accepted."""
 
-    n: int  # counts the writes of this bucket that asked or were refused
+    n: int  # serial number among the bucket's conditional or refused writes
     key: str
-    expected: int = -1  # -1: it asked for nothing; 0: that the key is new
-    actual: int = 0  # the revision that the server found, when it refused
-    rev: int = 0  # what it became, when it was accepted
+    expected: int = -1  # expected revision; -1: unconditional; 0: the key must be new
+    actual: int = 0  # the key's revision at the server, if refused
+    rev: int = 0  # the new revision, if accepted
     code: int = 0
     error: str = ""
     client: str = ""
@@ -74,77 +74,77 @@ class Try(msgspec.Struct, omit_defaults=True):
 
     @property
     def ok(self) -> bool:
-        """Whether it was accepted."""
+        """Whether the server accepted the write."""
         return not self.code
 
 
 class Watcher(msgspec.Struct, omit_defaults=True):
-    """A consumer of the bucket's stream that some client listens to."""
+    """A KV watcher's consumer; `came` and `gone` are tape times, `gone` infinite while it is active."""
 
     consumer: str
-    no: int  # counts the bucket's watchers
+    no: int  # serial number within the bucket
     client: str = ""
-    pattern: str = ""  # of keys; "" = all of them
+    pattern: str = ""  # key filter; "" for all keys
     inbox: str = ""
-    rev: int = 0  # the last it was told
-    told: int = 0  # how many revisions it was told
+    rev: int = 0  # the last revision delivered
+    told: int = 0  # number of revisions delivered
     done: int = -1  # the revision at which it had all initial values; -1 = not yet
     came: float = 0.0
     gone: float = math.inf
 
 
 class Bucket(msgspec.Struct, omit_defaults=True):
-    """One bucket: its keys, and how much of each it keeps."""
+    """One KV bucket: its settings, keys, writes and watchers; `gone` is its deletion time, or infinite."""
 
     name: str
-    place: str = ""  # the server whose word it is: the leader of its stream
+    place: str = ""  # the reporting server: its stream's leader
     keys: dict[str, Key] = {}
     history: int = 0  # revisions kept of each key; 0 = not known yet
-    ttl: float = 0.0  # seconds after which a revision goes; 0 = never
+    ttl: float = 0.0  # seconds until a revision expires; 0 = never
     marker: float = 0.0  # seconds that the marker of an expired key stays; 0 = no markers
-    ttls: bool = False  # a key may have a TTL of its own
+    ttls: bool = False  # per-key TTLs are allowed
     rev: int = 0  # the newest revision
-    first: int = 0  # the oldest that the server has
+    first: int = 0  # the oldest revision that the server holds
     told: int = 0  # keys, as the server counts them
     messages: int = 0  # revisions, as the server counts them
-    counted: int = 0  # revisions that came in a rush and were only counted
-    rush: int = 0  # the newest of them
-    singly: int = 0  # the newest that who reads the stream told singly
+    counted: int = 0  # revisions that arrived too fast to be tracked individually
+    rush: int = 0  # the newest of those revisions
+    singly: int = 0  # the newest revision that the stream reader reported individually
     tries: list[Try] = []
     asked: int = 0
     refused: int = 0
     watchers: dict[str, Watcher] = {}
-    watched: int = 0  # how many watchers there ever were
-    where: dict[int, str] = {}  # revision -> key, of all entries
-    last: str = ""  # the key that something happened to last
-    mirror: str = ""  # the stream it is a copy of
+    watched: int = 0  # watchers ever created
+    where: dict[int, str] = {}  # revision -> key, for all tracked entries
+    last: str = ""  # the key with the latest activity
+    mirror: str = ""  # the stream that it mirrors
     gone: float = math.inf
 
     @property
     def live(self) -> list[str]:
-        """Keys that have a value now."""
+        """The names of the keys that currently have a value."""
         return [k.name for k in self.keys.values() if k.value is not None]
 
 
 class State(ViewState, kw_only=True):
-    """All buckets of the lab, or those that `of` names."""
+    """The lab's KV buckets, or those that `of` selects."""
 
     buckets: dict[str, Bucket] = {}
     inboxes: dict[str, str] = {}  # open inbox -> client
-    last: str = ""  # the bucket that something happened to last
+    last: str = ""  # the bucket with the latest activity
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: buckets, or a bucket and one of its keys as BUCKET/KEY; without any, all of them."""
+    """Return an empty state limited to the BUCKET or BUCKET/KEY names in `of`; () shows all buckets."""
     return State(of=of)
 
 
 def age_of(bucket: Bucket, entry: Entry) -> float:
-    """Seconds that the entry may live; 0 = for ever.
+    """Return a revision's lifetime in seconds, from its own TTL and the bucket's; 0 means unlimited.
 
-    A TTL of the message that is shorter than the bucket's markers last is raised to that (measured, 2.15.1).
+    The server raises a message TTL that is shorter than the bucket's marker TTL (measured with 2.15.1).
     """
-    own = max(entry.ttl, bucket.marker) if entry.ttl and entry.op == "put" else entry.ttl
-    if own and bucket.ttl:
-        return min(own, bucket.ttl)
-    return own or bucket.ttl
+    message_ttl = max(entry.ttl, bucket.marker) if entry.ttl and entry.op == "put" else entry.ttl
+    if message_ttl and bucket.ttl:
+        return min(message_ttl, bucket.ttl)
+    return message_ttl or bucket.ttl

@@ -1,4 +1,4 @@
-"""The KV view in words: the sentence, the note under it, and the table."""
+"""The text of the KV view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ GONE = {
 
 
 def span(seconds: float) -> str:
-    """A length of time of a configuration: "1.5 s", "5 min", "2 h"."""
+    """Return a configured duration as text, e.g. "1.5 s", "5 min" or "2 h"."""
     for size, unit in ((86_400.0, "d"), (3_600.0, "h"), (60.0, "min")):
         if seconds >= 2 * size or (seconds >= size and seconds % size == 0):
             return f"{seconds / size:g} {unit}"
@@ -31,7 +31,7 @@ def span(seconds: float) -> str:
 
 
 def rules(bucket: Bucket) -> str:
-    """How much the bucket keeps, and for how long."""
+    """Return a bucket's mirror, history, TTL and marker settings as one line; "" if none is known."""
     parts = []
     if bucket.mirror:
         parts.append(f"a mirror of {short_name(bucket.mirror)}")
@@ -45,12 +45,12 @@ def rules(bucket: Bucket) -> str:
 
 
 def kept_of(bucket: Bucket, key: Key) -> str:
-    """How many revisions of the key are kept: "3 of 5"."""
+    """Return how many revisions of a key are retained: "3 of 5", or "3" if the history is unknown."""
     return f"{key.kept} of {bucket.history}" if bucket.history else amount(key.kept)
 
 
 def verdict(attempt: Try) -> str:
-    """What the server said to a conditional write, and to what."""
+    """Return the outcome of a write attempt, e.g. "refused: expected 4, is 7"."""
     if attempt.ok:
         if attempt.expected:
             return f"accepted: expected {attempt.expected}, became {attempt.rev}"
@@ -63,7 +63,7 @@ def verdict(attempt: Try) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """What happened last to a key, and how much of it the bucket keeps; watchers in the note."""
+    """Return a headline about the last change to a key, and a note with hints and the watchers."""
     if not state.buckets:
         if unheard(state):
             return unheard(state), "Buckets appear here when one is up."
@@ -77,10 +77,12 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def _make(name: str) -> str:
+    """Return a hint with the command that creates bucket `name`, or CFG if it is not an identifier."""
     return f"Make one: %js kv add {name if name.isidentifier() else 'CFG'}"
 
 
 def _sentence(bucket: Bucket) -> str:
+    """Return the headline for a bucket: its deletion, a refused write, or its last changed key."""
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
         keys = count_of(max(len(bucket.keys), bucket.told), "key")
@@ -94,62 +96,67 @@ def _sentence(bucket: Bucket) -> str:
             return f"{name} has {count_of(bucket.told, 'key')}, written before this lab looked."
         return f"{name} is a new bucket: it has no key yet."
     entry = key.entries[-1]
-    which, kept = short_name(key.name), kept_of(bucket, key)
-    many = "" if bucket.history == 1 else f": {kept} revisions kept" if bucket.history else ""
+    key_name, kept = short_name(key.name), kept_of(bucket, key)
+    suffix = "" if bucket.history == 1 else f": {kept} revisions kept" if bucket.history else ""
     if entry.why == "expired":
-        return _expired(bucket, entry, which)
+        return _expired(bucket, entry, key_name)
     if entry.why:
-        return f"Key {which} is gone: revision {entry.rev} was {GONE[entry.why]}."
+        return f"Key {key_name} is gone: revision {entry.rev} was {GONE[entry.why]}."
     if entry.op == "put":
         if entry.expected > 0:
-            was = f"its writer had seen revision {entry.expected}, and nothing came between."
-            return brief(f"Key {which} is at revision {entry.rev}: {was}",
-                          f"Key {which} is at revision {entry.rev}{many}.")  # fmt: skip
+            detail = f"its writer had seen revision {entry.expected}, and nothing came between."
+            return brief(f"Key {key_name} is at revision {entry.rev}: {detail}",
+                          f"Key {key_name} is at revision {entry.rev}{suffix}.")  # fmt: skip
         value = short_name(said(entry), 24) if len(said(entry)) <= 24 else ""
-        now = f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
-        return brief(f"Key {which} {now}{many}.", f"Key {which} is at revision {entry.rev}{many}.")
+        status = (
+            f"is “{value}”, revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
+        )
+        return brief(
+            f"Key {key_name} {status}{suffix}.", f"Key {key_name} is at revision {entry.rev}{suffix}."
+        )
     if entry.op == "del":
         if bucket.history == 1 or key.kept == 1:
-            return f"Key {which} is deleted: revision {entry.rev} is a message that says so."
-        return f"Key {which} is deleted: revision {entry.rev} says so. {kept} revisions are kept."
+            return f"Key {key_name} is deleted: revision {entry.rev} is a message that says so."
+        return f"Key {key_name} is deleted: revision {entry.rev} says so. {kept} revisions are kept."
     if entry.op == "purge":
-        return f"Key {which} is purged: revision {entry.rev} cut off everything before it."
-    return f"Key {which} expired: the server wrote revision {entry.rev} to say so."
+        return f"Key {key_name} is purged: revision {entry.rev} cut off everything before it."
+    return f"Key {key_name} expired: the server wrote revision {entry.rev} to say so."
 
 
-def _expired(bucket: Bucket, entry: Entry, which: str) -> str:
-    """What became of a key whose newest entry ran out of time: that may be the mark of its end itself."""
+def _expired(bucket: Bucket, entry: Entry, key_name: str) -> str:
+    """Return the headline for a key whose newest revision (a value, delete, purge or marker) expired."""
     name = short_name(bucket.name)
     if entry.op == "marker":
         stayed = f"; its marker, revision {entry.rev}, stayed {span(entry.ttl or bucket.marker)} and went too"
-        return brief(f"Key {which} expired{stayed if entry.ttl or bucket.marker else ''}.",
-                      f"Key {which} expired, and so did its marker.")  # fmt: skip
+        return brief(f"Key {key_name} expired{stayed if entry.ttl or bucket.marker else ''}.",
+                      f"Key {key_name} expired, and so did its marker.")  # fmt: skip
     if entry.op in ("del", "purge"):
-        said = "deleted" if entry.op == "del" else "purged"
-        return f"Key {which} is gone: revision {entry.rev}, which said that it was {said}, expired."
+        verb = "deleted" if entry.op == "del" else "purged"
+        return f"Key {key_name} is gone: revision {entry.rev}, which said that it was {verb}, expired."
     if bucket.marker:
-        return f"Key {which} expired: revision {entry.rev} is gone, and a marker says so."
-    return f"Key {which} expired, and nothing tells its watchers: {name} has no markers."
+        return f"Key {key_name} expired: revision {entry.rev} is gone, and a marker says so."
+    return f"Key {key_name} expired, and nothing tells its watchers: {name} has no markers."
 
 
 def _newer(attempt: Try, key: Key | None) -> bool:
-    """Whether nothing was stored for the key after the attempt."""
+    """Return whether no revision of the key was stored after the write attempt."""
     return key is None or not key.entries or attempt.t >= key.entries[-1].t
 
 
 def _refusal(bucket: Bucket, attempt: Try) -> str:
-    which = short_name(attempt.key)
+    """Return the headline for a refused write: a wrong revision, an existing key or another error."""
+    key_name = short_name(attempt.key)
     if attempt.code != 10071:
-        return brief(f"A write of key {which} was refused, error {attempt.code}: {attempt.error}.",
-                      f"A write of key {which} was refused, error {attempt.code}.")  # fmt: skip
+        return brief(f"A write of key {key_name} was refused, error {attempt.code}: {attempt.error}.",
+                      f"A write of key {key_name} was refused, error {attempt.code}.")  # fmt: skip
     if attempt.expected == 0:
-        return f"Key {which} could not be created: it is there, at revision {attempt.actual}."
-    wanted = f"it expected revision {attempt.expected} and found {attempt.actual}"
-    return f"A write of key {which} was refused: {wanted}."
+        return f"Key {key_name} could not be created: it is there, at revision {attempt.actual}."
+    mismatch = f"it expected revision {attempt.expected} and found {attempt.actual}"
+    return f"A write of key {key_name} was refused: {mismatch}."
 
 
 def _notes(state: State, bucket: Bucket) -> Iterator[str]:
-    """What else is worth saying, the most important first."""
+    """Yield the sentences for the note about a bucket, most important first; the first may be ""."""
     yield silent(state, [bucket.place], [STREAM + bucket.name])
     name = short_name(bucket.name)
     if bucket.gone < math.inf:
@@ -180,102 +187,115 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
             yield "Only the mark that it is purged is left."
     if bucket.counted:
         yield f"{count_of(bucket.counted, 'revision')} came in a rush and were only counted."
-    there, more = watchers(state, bucket)
-    there = [w for w in (*there, *more) if w.gone == math.inf]
-    if len(there) == 1:
-        yield f"{watcher_name(there[0])} watches{_far(bucket, there[0])}."
-    elif there:
-        late = [w for w in there if behind(bucket, w)]
-        end = f"{count_of(len(late), 'is', 'are')} behind" if late else "all have seen the newest"
-        yield f"{count_of(len(there), 'watcher')}: {end}."
+    active, hidden = watchers(state, bucket)
+    active = [w for w in (*active, *hidden) if w.gone == math.inf]
+    if len(active) == 1:
+        yield f"{watcher_name(active[0])} watches{_far(bucket, active[0])}."
+    elif active:
+        lagging = [w for w in active if behind(bucket, w)]
+        status = f"{count_of(len(lagging), 'is', 'are')} behind" if lagging else "all have seen the newest"
+        yield f"{count_of(len(active), 'watcher')}: {status}."
 
 
 def behind(bucket: Bucket, watcher: Watcher) -> bool:
-    """Whether a watcher of all keys was not told the newest revision yet."""
+    """Return whether an unfiltered watcher has not yet received the bucket's newest revision."""
     return not watcher.pattern and watcher.rev < bucket.rev
 
 
 def _far(bucket: Bucket, watcher: Watcher) -> str:
+    """Return a sentence ending about the last revision that a watcher received, or that it got none."""
     if not watcher.rev:
         return " and was told nothing yet"
     return f" and was last told revision {watcher.rev}"
 
 
 def watcher_name(watcher: Watcher) -> str:
-    """Who watches: the client, else the consumer's name."""
+    """Return a watcher's display name: its client's name if known, otherwise its consumer's."""
     return short_name(watcher.client or watcher.consumer)
 
 
 def initial(watcher: Watcher) -> str:
-    """Whether it has what was there when it came."""
+    """Return a short text saying whether a watcher has received all initial values."""
     if watcher.done < 0:
         return "initial values under way"
     return f"initial values done at {watcher.done}" if watcher.done else "no initial values to tell"
 
 
 def fate(entry: Entry) -> str:
-    """Whether an entry is kept, else why it is gone."""
+    """Return "kept" for a retained revision, otherwise the reason why it was removed."""
     return "kept" if entry.kept else GONE[entry.why]
 
 
 def said(entry: Entry) -> str:
-    """The value of an entry for a person."""
+    """Return a revision's display value: its text or "(empty)", a marker's reason, else ""."""
     if entry.op == "put":
         return entry.value or "(empty)"
     return entry.value if entry.op == "marker" else ""
 
 
 def table(state: State) -> Table:
-    """One row per bucket, key, revision, conditional write and watcher that the picture shows."""
-    found = Table(columns=["key", "rev", "op", "value", "state", "from"], rows=[], keys=[])
+    """Return a table with a row per drawn bucket, key, revision, conditional write and watcher."""
+    result = Table(columns=["key", "rev", "op", "value", "state", "from"], rows=[], keys=[])
 
-    def row(key: str, *cells: str) -> None:
-        found.rows.append([plain(c) for c in cells])
-        found.keys.append(key)
+    def add_row(key: str, *cells: str) -> None:
+        result.rows.append([plain(c) for c in cells])
+        result.keys.append(key)
 
     sections, others = shown(state)
     for bucket in sections:
-        gone = "deleted" if bucket.gone < math.inf else rules(bucket)
-        facts = [count_of(max(len(bucket.keys), bucket.told), "key")]
-        eyes = [w for w in bucket.watchers.values() if w.gone == math.inf]
-        if eyes:
-            facts.append(count_of(len(eyes), "watcher"))
-        late = sum(behind(bucket, w) for w in eyes)
-        if late:
-            facts.append(f"{late} behind")
+        status = "deleted" if bucket.gone < math.inf else rules(bucket)
+        counts = [count_of(max(len(bucket.keys), bucket.told), "key")]
+        active = [w for w in bucket.watchers.values() if w.gone == math.inf]
+        if active:
+            counts.append(count_of(len(active), "watcher"))
+        lagging = sum(behind(bucket, w) for w in active)
+        if lagging:
+            counts.append(f"{lagging} behind")
         if bucket.counted:
-            facts.append(f"{amount(bucket.counted)} only counted")
-        row(f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", ", ".join(facts), gone, "")
+            counts.append(f"{amount(bucket.counted)} only counted")
+        add_row(
+            f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", ", ".join(counts), status, ""
+        )
         plan = plan_of(state, bucket)
         for key in plan.keys:
             kept = f"{kept_of(bucket, key)} kept"
-            now = key.value if key.value is not None else "no value"
-            row(f"key/{bucket.name}/{key.name}", key.name, "", "", now, kept, "")
-            left = plan.left(key)
-            if left:
-                row(f"earlier/{bucket.name}/{key.name}", key.name, "", "", "", f"{amount(left)} earlier", "")
+            value = key.value if key.value is not None else "no value"
+            add_row(f"key/{bucket.name}/{key.name}", key.name, "", "", value, kept, "")
+            earlier = plan.left(key)
+            if earlier:
+                add_row(
+                    f"earlier/{bucket.name}/{key.name}",
+                    key.name,
+                    "",
+                    "",
+                    "",
+                    f"{amount(earlier)} earlier",
+                    "",
+                )
             for entry in plan.shown(key):
                 cells = (amount(entry.rev), OPS[entry.op], said(entry), fate(entry), entry.client)
-                row(f"msg/KV_{bucket.name}/{entry.rev}", key.name, *cells)
+                add_row(f"msg/KV_{bucket.name}/{entry.rev}", key.name, *cells)
             attempt = newest_try(bucket, key.name)
             if attempt is not None:
                 op = "create" if attempt.expected == 0 else "update" if attempt.expected > 0 else "put"
                 cells = ("", op, attempt.value, verdict(attempt), attempt.client)
-                row(f"try/{bucket.name}/{key.name}", key.name, *cells)
+                add_row(f"try/{bucket.name}/{key.name}", key.name, *cells)
         if plan.rest:
-            more = f"{amount(len(plan.rest))} more keys"
+            rest_text = f"{amount(len(plan.rest))} more keys"
             kept = f"{amount(sum(k.kept for k in plan.rest))} kept"
-            row(f"more/{bucket.name}", more, "", "", "", kept, "")
-        there, more_eyes = watchers(state, bucket)
-        for watcher in there:
-            what = "watcher" if watcher.gone == math.inf else "watcher, gone"
-            row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", amount(watcher.rev), what,
-                "", initial(watcher), watcher_name(watcher))  # fmt: skip
-        if more_eyes:
-            count = sum(w.gone == math.inf for w in (*there, *more_eyes))
-            row(f"watchers/{bucket.name}", f"{len(more_eyes)} more", "", "watchers", "", f"{count} there", "")
+            add_row(f"more/{bucket.name}", rest_text, "", "", "", kept, "")
+        visible, hidden = watchers(state, bucket)
+        for watcher in visible:
+            role = "watcher" if watcher.gone == math.inf else "watcher, gone"
+            add_row(f"watch/{bucket.name}/{watcher.consumer}", watcher.pattern or ">", amount(watcher.rev),
+                role, "", initial(watcher), watcher_name(watcher))  # fmt: skip
+        if hidden:
+            count = sum(w.gone == math.inf for w in (*visible, *hidden))
+            add_row(
+                f"watchers/{bucket.name}", f"{len(hidden)} more", "", "watchers", "", f"{count} there", ""
+            )
     for bucket in others:
-        gone = "deleted" if bucket.gone < math.inf else rules(bucket)
+        status = "deleted" if bucket.gone < math.inf else rules(bucket)
         keys = count_of(max(len(bucket.keys), bucket.told), "key")
-        row(f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", keys, gone, "")
-    return found
+        add_row(f"bucket/{bucket.name}", bucket.name, amount(bucket.rev), "bucket", keys, status, "")
+    return result
