@@ -1,12 +1,12 @@
-"""Mirrors and sources: who copies whom, how far each copy is, and what it keeps that is gone upstream.
+"""The mirrors view: which streams mirror or source which, their lag, and what only the copy still has.
 
 For lessons:
 
     state.streams["COPY"].links[0]          Link(copy="COPY", origin="ORDERS", mirror=True, lag=0, ...)
-    state.links                             all of them; .error, .peak, .filter, .transforms, .pairs, .cut
-    behind(state, link)                     messages that the copy lacks now
-    spared(state, link)                     messages that it has although they are gone upstream
-    state.streams["ALL"].links[1].carried   messages that came from its second source
+    state.links                             all links; .error, .peak, .filter, .transforms, .pairs, .cut
+    behind(state, link)                     number of messages that the copy lacks
+    spared(state, link)                     number of messages that it has but the origin removed
+    state.streams["ALL"].links[1].carried   number of messages from its second source
     state.bounces[-1]                       Bounce(stream="COPY", code=10060, client="shop", ...)
 """
 

@@ -1,4 +1,4 @@
-"""How each event changes what the mirrors view knows."""
+"""Fold tape events into the state of the mirrors view."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _DIGITS = string.digits + string.ascii_uppercase + string.ascii_lowercase
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store):
         if event.code:
@@ -49,6 +49,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _wire(state: State, event: events.Link) -> None:
+    """Add, update or remove a link between two servers in `state.wires`."""
     key = f"{event.a}>{event.b}"
     if event.state == "removed":
         state.wires.pop(key, None)
@@ -57,21 +58,22 @@ def _wire(state: State, event: events.Link) -> None:
 
 
 def _stream(state: State, name: str) -> Stream | None:
-    known = state.streams.get(name)
-    if known is None and len(state.streams) < STREAMS:
-        known = state.streams[name] = Stream(name=name)
-    return known
+    """Return the stream called `name`, creating it if needed; None if the stream limit is reached."""
+    stream = state.streams.get(name)
+    if stream is None and len(state.streams) < STREAMS:
+        stream = state.streams[name] = Stream(name=name)
+    return stream
 
 
 def _refused(state: State, event: Store) -> None:
-    """A stream refused a message; one that was meant for a mirror bounced off it."""
-    wanted = next((v for k, v in event.headers if k.lower() == "nats-expected-stream"), event.stream)
-    stream = state.streams.get(wanted)
+    """Record a refused publish in `state.bounces` if it was meant for a mirror or sourcing stream."""
+    target = next((v for k, v in event.headers if k.lower() == "nats-expected-stream"), event.stream)
+    stream = state.streams.get(target)
     if stream is None or not stream.links:
         return
     state.bounced += 1
     bounce = Bounce(
-        stream=wanted,
+        stream=target,
         code=event.code,
         error=plain(event.error)[:120],
         client=event.client,
@@ -82,6 +84,7 @@ def _refused(state: State, event: Store) -> None:
 
 
 def _store(state: State, event: Store) -> None:
+    """Count a stored message in its stream, and attribute it to a source, the mirror or a publisher."""
     stream = _stream(state, event.stream)
     if stream is None:
         return
@@ -110,34 +113,41 @@ def _store(state: State, event: Store) -> None:
         stream.own += 1
 
 
-def _carried(stream: Stream, header: str, own: int, t: float) -> None:
-    """A sourced message says which of an origin it was: `NAME SEQ FILTER DESTINATION SUBJECT ...`."""
+def _carried(stream: Stream, header: str, copy_seq: int, t: float) -> None:
+    """Record on the matching link that the stream's message `copy_seq` came from one of its sources.
+
+    `header` is the Nats-Stream-Source value: `NAME SEQ FILTER DESTINATION SUBJECT ...`.
+    """
     parts = header.split(" ")
     if len(parts) < 2 or not parts[1].isdigit():
         return
-    (name, _, mark), seq = parts[0].partition(":"), int(parts[1])
-    mine = [li for li in stream.links if li.origin.partition("@")[0] == name]
-    if len({li.external for li in mine}) > 1:
-        mine = [li for li in mine if (_mark(li.external) if li.external else "") == mark] or mine
-    if len(mine) > 1 and len(parts) > 2:
-        mine = [li for li in mine if parts[2] in (li.filter, *(a for a, _ in li.transforms))] or mine
-    if not mine:
+    (name, _, suffix), seq = parts[0].partition(":"), int(parts[1])
+    links = [li for li in stream.links if li.origin.partition("@")[0] == name]
+    if len({li.external for li in links}) > 1:
+        links = [li for li in links if (_mark(li.external) if li.external else "") == suffix] or links
+    if len(links) > 1 and len(parts) > 2:
+        links = [li for li in links if parts[2] in (li.filter, *(a for a, _ in li.transforms))] or links
+    if not links:
         return
-    link = mine[0]
-    if any(b == own for _, b in link.pairs[-RECENT:]):
+    link = links[0]
+    if any(b == copy_seq for _, b in link.pairs[-RECENT:]):
         return
-    link.pairs = [*link.pairs[1 - RECENT :], (seq, own)]
+    link.pairs = [*link.pairs[1 - RECENT :], (seq, copy_seq)]
     link.reached = max(link.reached, seq)
     link.carried += 1
     link.moved = max(link.moved, t)
 
 
 def _mark(external: str) -> str:
-    """What the server puts behind a stream's name for the API prefix through which it reads it (measured)."""
+    """Return the 8-character hash that the server appends to a source's name for an external API prefix.
+
+    The scheme was determined by measurement.
+    """
     return "".join(_DIGITS[byte % len(_DIGITS)] for byte in hashlib.sha256(external.encode()).digest()[:8])
 
 
 def _drop(stream: Stream, event: Drop) -> None:
+    """Record a Drop event's sequences and reason in `stream.missing`, unless the range is too large."""
     last = max(event.last, event.seq)
     if last - event.seq < MISSING:
         for seq in range(event.seq, last + 1):
@@ -147,6 +157,7 @@ def _drop(stream: Stream, event: Drop) -> None:
 
 
 def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
+    """Update a stream and its links from its report, handling deletion and re-creation."""
     name = str(data.get("name", ""))
     stream = _stream(state, name)
     if stream is None:
@@ -164,48 +175,49 @@ def _snap(state: State, data: dict[str, Any], t: float, place: str) -> None:
     if "@" in name:
         for link in (li for s in state.streams.values() for li in s.links if li.external):
             link.origin = _called(state, link.origin, link.external)
-    config, now = data.get("config") or {}, data.get("state") or {}
-    before = stream.last
+    config, stats = data.get("config") or {}, data.get("state") or {}
+    old_last = stream.last
     stream.known, stream.place = True, place
     stream.subjects = [str(s) for s in config.get("subjects") or []]
-    stream.first, stream.messages = int(now.get("first_seq") or 0), int(now.get("messages") or 0)
-    newer = stream.last - int(now.get("last_seq") or 0)
+    stream.first, stream.messages = int(stats.get("first_seq") or 0), int(stats.get("messages") or 0)
+    newer = stream.last - int(stats.get("last_seq") or 0)
     if newer > 0:
-        stream.messages += newer  # that came after the server counted
+        stream.messages += newer  # stored after the server made its report
     else:
         stream.last -= newer
     _links(state, stream, config, data, t)
-    for header, own, at in stream.early:
-        _carried(stream, header, own, at)
+    for header, copy_seq, stored_at in stream.early:
+        _carried(stream, header, copy_seq, stored_at)
     stream.early = []
-    if stream.mirror and stream.last > before:
+    if stream.mirror and stream.last > old_last:
         stream.links[0].moved = t
-    for other in state.streams.values():
-        for link in other.links:
+    for s in state.streams.values():
+        for link in s.links:
             if name in (link.copy, link.origin):
                 link.peak = max(link.peak, behind(state, link))
 
 
 def _links(state: State, stream: Stream, config: dict[str, Any], data: dict[str, Any], t: float) -> None:
+    """Rebuild `stream.links` from its config and reports; links no longer configured are marked as cut."""
     mirror = config.get("mirror")
-    wanted = [(mirror, True)] if mirror else [(s, False) for s in config.get("sources") or []]
-    said = [data.get("mirror") or {}, *(data.get("sources") or [])]
+    configured = [(mirror, True)] if mirror else [(s, False) for s in config.get("sources") or []]
+    reports = [data.get("mirror") or {}, *(data.get("sources") or [])]
     links = []
-    for index, (one, whole) in enumerate(wanted):
-        external = str((one.get("external") or {}).get("api", ""))
+    for index, (source, is_mirror) in enumerate(configured):
+        external = str((source.get("external") or {}).get("api", ""))
         fresh = Link(
             copy=stream.name,
-            origin=_called(state, str(one.get("name", "")), external),
-            mirror=whole,
+            origin=_called(state, str(source.get("name", "")), external),
+            mirror=is_mirror,
             index=index,
-            filter=str(one.get("filter_subject") or ""),
-            transforms=_transforms(one),
-            late=bool(one.get("opt_start_seq") or one.get("opt_start_time")),
+            filter=str(source.get("filter_subject") or ""),
+            transforms=_transforms(source),
+            late=bool(source.get("opt_start_seq") or source.get("opt_start_time")),
             external=external,
         )
         link = next((li for li in stream.links if _same(li, fresh) and li.cut == math.inf), fresh)
         link.index = index
-        for report in said:
+        for report in reports:
             if _same(_like(state, fresh, report), fresh):
                 _report(link, report, t)
                 break
@@ -216,21 +228,22 @@ def _links(state: State, stream: Stream, config: dict[str, Any], data: dict[str,
             link.cut = min(link.cut, t)
             link.index = len(links)
             links.append(link)
-    stream.links = links[: max(len(wanted) + 3, 1)]
+    stream.links = links[: max(len(configured) + 3, 1)]
 
 
-def _transforms(one: dict[str, Any]) -> list[tuple[str, str]]:
-    return [(str(t.get("src", "")), str(t.get("dest", ""))) for t in one.get("subject_transforms") or []]
+def _transforms(source: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return the subject transforms of a mirror or source as (source, destination) pairs."""
+    return [(str(t.get("src", "")), str(t.get("dest", ""))) for t in source.get("subject_transforms") or []]
 
 
 def _called(state: State, name: str, external: str) -> str:
-    """What the stream that is read is called here: NAME@DOMAIN where another domain has one of that name."""
-    other = f"{name}@{domain_in(external)}"
-    return other if other in state.streams else name
+    """Return an origin's key in `state.streams`: NAME@DOMAIN if that exists, otherwise `name`."""
+    qualified = f"{name}@{domain_in(external)}"
+    return qualified if qualified in state.streams else name
 
 
 def _like(state: State, link: Link, report: dict[str, Any]) -> Link:
-    """The link that the server reports on."""
+    """Return a new Link with the identity in a mirror or source report, for comparison with `link`."""
     external = str((report.get("external") or {}).get("api", ""))
     return Link(
         copy=link.copy,
@@ -243,14 +256,17 @@ def _like(state: State, link: Link, report: dict[str, Any]) -> Link:
 
 
 def _same(a: Link, b: Link) -> bool:
+    """Return whether two links have the same origin, kind, filter, transforms and API prefix."""
     return _identity(a) == _identity(b)
 
 
 def _identity(link: Link) -> tuple[object, ...]:
+    """Return the fields that identify a link: origin, mirror, filter, transforms and API prefix."""
     return link.origin, link.mirror, link.filter, link.transforms, link.external
 
 
 def _report(link: Link, report: dict[str, Any], t: float) -> None:
+    """Set a link's lag, error and report time from the server's report."""
     link.lag = int(report.get("lag") or 0)
     link.error = plain(str((report.get("error") or {}).get("description", "")))[:120]
     link.told = t

@@ -1,4 +1,4 @@
-"""The mirrors view as a graph in DOT."""
+"""The mirrors view as a DOT graph."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from natslab.views.mirrors.words import pipe, standing
 
 
 def dot(state: State) -> str:
-    """Streams as boxes, copies as edges from the origin with how far they are."""
+    """Return DOT source with streams as nodes and an edge from origin to copy, labelled with its status."""
     graph = Graph("mirrors")
     links = list(links_of(state))
     for name in sorted({n for li in links for n in (li.copy, li.origin)}):
         graph.node(name, name, **{} if stream_of(state, name).known else {"style": "dashed"})
     for link in links:
-        words = ", ".join(w for w in (standing(state, link), pipe(link)) if w)
+        text = ", ".join(w for w in (standing(state, link), pipe(link)) if w)
         style = "dashed" if link.cut < math.inf else "solid" if link.mirror else "bold"
-        graph.edge(link.origin, link.copy, label=words, style=style)
+        graph.edge(link.origin, link.copy, label=text, style=style)
     return str(graph)

@@ -1,4 +1,4 @@
-"""The mirrors picture: a block per origin with its copies below it, then how braids came together."""
+"""Draw the mirrors picture: a block per origin with its copies below, then multi-source streams."""
 
 from __future__ import annotations
 
@@ -38,37 +38,37 @@ from natslab.views.mirrors.words import (
 
 TITLE_OF_VIEW = "Mirrors and sources"
 SOURCES = "seen in the server's report of each stream"
-TOP = 158.0  # of the first origin's middle
-WORTH = 100  # a lag that was at least so large is worth a word afterwards
-#: Why a message left its stream, as a label.
+TOP = 158.0  # centre y of the first origin's row
+WORTH = 100  # a peak lag of at least this is still mentioned after catching up
+#: The label for each reason why a message was removed from its stream.
 WHY = {"": "gone", "max_age": "too old", "max_msgs": "made room", "max_bytes": "made room", "ttl": "expired",
        "max_msgs_per_subject": "made room", "rollup": "rolled up"}  # fmt: skip
 
 
 def draw(state: State) -> Scene:
-    """Every origin with its copies on one scale; the gap at the right of a copy is its lag."""
+    """Return the scene: each origin and its copies on one sequence scale, where a gap shows the lag."""
     sentence, note = describe(state)
     scene = blank(state, "mirrors", TITLE_OF_VIEW, SOURCES, sentence, note)
-    scene.width, at = state.width, places(state)
+    scene.width, dims = state.width, places(state)
     shown, hidden = blocks(state)
     if not shown:
         return scene
-    room = at.end - at.grid - text_width(totals(state), "t11") - 12
+    max_width = dims.end - dims.grid - text_width(totals(state), "t11") - 12
     pen = Pen()
     pen.label("head/stream", NAMES, 128, "stream", "t11 ink3")
-    pen.label("head/scale", at.grid, 128, _scale(shown, room), "t11 ink3")
-    pen.label("total/", at.end, 128, totals(state), "t11 ink3 end")
+    pen.label("head/scale", dims.grid, 128, _scale(shown, max_width), "t11 ink3")
+    pen.label("total/", dims.end, 128, totals(state), "t11 ink3 end")
     y = TOP
     for block in shown:
         if block is not shown[0]:
             y += 16
-            pen.path(f"line/{block.origin}", f"M{NAMES:g} {y - 46:g}H{at.end:g}", "edge hair")
+            pen.path(f"line/{block.origin}", f"M{NAMES:g} {y - 46:g}H{dims.end:g}", "edge hair")
         part = _Block(state, block, y)
         pen.add(*part.pen.marks)
         scene.flights += part.flights
         y = part.bottom + 34
     for stream in braids(state):
-        marks, y = braid_of(stream, at, y + 2)
+        marks, y = braid_of(stream, dims, y + 2)
         pen.add(*marks)
         y += 34
     if hidden:
@@ -80,48 +80,51 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _scale(shown: list[Block], room: float) -> str:
-    """Which numbers stand in the rows, in so many words as there is room for."""
-    told = ["sequence numbers of the origin, for all its copies", "sequences of the origin", "sequences"]
+def _scale(shown: list[Block], max_width: float) -> str:
+    """Return the longest caption explaining the rows' sequence numbers that fits; "" if none does."""
+    captions = ["sequence numbers of the origin, for all its copies", "sequences of the origin", "sequences"]
     if any(block.slots and any(a != b for li in block.links for a, b in li.pairs) for block in shown):
-        one = "a column is one message"
-        told = [f"{one}, with the number that it has in the stream of its row", one]
-    return next((words for words in told if text_width(words, "t11") <= room), "")
+        base = "a column is one message"
+        captions = [f"{base}, with the number that it has in the stream of its row", base]
+    return next((caption for caption in captions if text_width(caption, "t11") <= max_width), "")
 
 
 def _controls(state: State) -> list[Action]:
-    """Lines that write upstream, or take something away there."""
+    """Return buttons to publish to, delete from and purge the first local origin; [] if none exists."""
     link = next((li for li in links_of(state) if li.cut == math.inf and not li.external), None)
     origin = stream_of(state, link.origin) if link else None
     if origin is None or not origin.known:
         return []
-    out = []
+    actions = []
     subject = next((s for s in origin.subjects if s), "").replace("*", "new").replace(">", "new")
     if subject:
         line = partial(command, "nats pub", subject)
-        out += [Action(line(flags=f"--jetstream --count {n}"), f"Publish {n}") for n in (1, 100)]
+        actions += [Action(line(flags=f"--jetstream --count {n}"), f"Publish {n}") for n in (1, 100)]
     if origin.messages:
         remove = command("nats stream rmm", origin.name, origin.last, flags="-f")
-        out.append(Action(remove, f"Delete {origin.last} upstream"))
-        out.append(Action(command("nats stream purge", origin.name, flags="-f"), "Purge upstream"))
-    return out
+        actions.append(Action(remove, f"Delete {origin.last} upstream"))
+        actions.append(Action(command("nats stream purge", origin.name, flags="-f"), "Purge upstream"))
+    return actions
 
 
 def _legend(marks: list[Mark]) -> list[Legend]:
-    """What the signs mean; they have no count, for of a long stream not every message has one."""
-    there = {str(m.state["what"]) for m in walk(marks) if m.state.get("what")}
-    found = {
+    """Return legend entries for the kinds of marks present, without counts: long streams are bars."""
+    present = {str(m.state["what"]) for m in walk(marks) if m.state.get("what")}
+    entries = {
         "here": Legend("stored edge base-ground", "square", "message"),
         "spared": Legend("ink edge base-panel2", "square", "gone upstream, kept here"),
         "gone lag": Legend("ghost", "square", "gone, or not copied yet"),
         "filtered": Legend("fill line", "circle", "not for this copy"),
         "refused": Legend("dead fill", "square", "refused"),
     }
-    return [item for what, item in found.items() if there & {*what.split()}]
+    return [entry for kinds, entry in entries.items() if present & {*kinds.split()}]
 
 
 class _Block:
-    """The marks of one origin and its copies; `top` is the middle of the origin's row."""
+    """Draws an origin and its copies when constructed; results are in `pen`, `flights` and `bottom`.
+
+    `top` is the centre y of the origin's row.
+    """
 
     def __init__(self, state: State, block: Block, top: float) -> None:
         self.state = state
@@ -134,6 +137,7 @@ class _Block:
         self.bottom = self._everything()
 
     def _everything(self) -> float:
+        """Draw the pipes, the origin's row and each copy's row, and return the y below them."""
         pipes: list[Mark] = []
         y = self.top
         rows = []
@@ -143,20 +147,20 @@ class _Block:
             pipes.append(self.way(link, y))
         self.pen.add(*pipes[::-1])
         self.head()
-        for link, at in rows:
-            self.copy(link, at)
+        for link, row_y in rows:
+            self.copy(link, row_y)
         if self.block.rest:
             y += 40
-            words = f"and {len(self.block.rest)} more copies of {short_name(self.block.origin, 40)}"
-            self.pen.label(f"more/{self.block.origin}", NAMES, y, words, "t12 ink3")
+            text = f"and {len(self.block.rest)} more copies of {short_name(self.block.origin, 40)}"
+            self.pen.label(f"more/{self.block.origin}", NAMES, y, text, "t12 ink3")
         return y + 26
 
     def points(self, y: float) -> list[tuple[float, float]]:
-        """From the origin down the trunk to a copy."""
+        """Return the corner points of the pipe from the origin down to the copy's row at `y`."""
         return [(self.at.trunk, self.top), (self.at.trunk, y), (self.at.grid - 13, y)]
 
     def way(self, link: Link, y: float) -> Path:
-        """The pipe: thick while something comes through, dashed while nothing can."""
+        """Return the pipe to a copy: thick while messages flow, dashed if it is broken or removed."""
         classes, width, dash = "edge ink3", 1.5, ""
         if link.cut < math.inf:
             classes, width, dash = "edge line", 1.5, "2 4"
@@ -170,217 +174,225 @@ class _Block:
         return path(f"pipe/{link.origin}>{link.name}", d, f"{classes} way", width, dash=dash, title=title)
 
     def head(self) -> None:
-        """The origin's row."""
-        at, origin, y, key = self.at, self.origin, self.top, f"origin/{self.block.origin}"
-        there = origin.known or bool(origin.last)
-        pen, ink = Pen(key), "t14 w6" if there and origin.gone == math.inf else "t14 ink3"
-        pen.label("name", NAMES, y - 1, fit(origin.name, at.name, "t14 w6"), ink)
+        """Draw the origin's row: its name, message count, and its messages as slots or as a bar."""
+        dims, origin, y, key = self.at, self.origin, self.top, f"origin/{self.block.origin}"
+        exists = origin.known or bool(origin.last)
+        pen, ink = Pen(key), "t14 w6" if exists and origin.gone == math.inf else "t14 ink3"
+        pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, "t14 w6"), ink)
         pen.label("what", NAMES, y + 14, self.what(), "mono t11 ink2" if origin.subjects else "t11 ink3")
-        pen.add(port(f"{key}/port", at.trunk, y, there))
-        title, facts = f"{block_title(self.block)} It holds {span(origin)}.", {"messages": origin.messages}
+        pen.add(port(f"{key}/port", dims.trunk, y, exists))
+        title, details = f"{block_title(self.block)} It holds {span(origin)}.", {"messages": origin.messages}
         light = [f"stream/{origin.name}"]
-        self.pen.add(pen.group(title, state={**facts, "last": origin.last}, light=light))
-        if not there:
-            words = "deleted" if origin.gone < math.inf else "there is no such stream here"
-            self.pen.rect(f"{key}/none", at.grid, y - 14, at.room, 28, "ghost", 6)
-            self.pen.label(f"{key}/why", at.grid + at.room / 2, y + 4.5, words, "t12 ink3 middle")
+        self.pen.add(pen.group(title, state={**details, "last": origin.last}, light=light))
+        if not exists:
+            text = "deleted" if origin.gone < math.inf else "there is no such stream here"
+            self.pen.rect(f"{key}/none", dims.grid, y - 14, dims.room, 28, "ghost", 6)
+            self.pen.label(f"{key}/why", dims.grid + dims.room / 2, y + 4.5, text, "t12 ink3 middle")
             return
-        held = "deleted" if origin.gone < math.inf else count_of(origin.messages, "message")
-        self.pen.label(f"{key}/count", at.side, y + 4.5, held, "t12 ink2 num", room=at.end - at.side)
+        count_text = "deleted" if origin.gone < math.inf else count_of(origin.messages, "message")
+        self.pen.label(
+            f"{key}/count", dims.side, y + 4.5, count_text, "t12 ink2 num", room=dims.end - dims.side
+        )
         if not self.block.slots:
             self.bar(key, origin, y, origin.first, origin.last)
             return
         gone: list[tuple[float, str]] = []
         for seq in range(self.block.low, origin.last + 1):
-            where, x = f"msg/{origin.name}/{seq}", self.block.x(seq)
+            mark_key, x = f"msg/{origin.name}/{seq}", self.block.x(seq)
             if origin.has(seq):
                 subject = origin.recent.get(seq, "")
-                about = f", {short_name(subject, 60)}" if subject else ""
-                title = f"Message {seq} of {short_name(origin.name, 40)}{about}."
-                self.slot(where, x, y, str(seq), "here", title)
+                suffix = f", {short_name(subject, 60)}" if subject else ""
+                title = f"Message {seq} of {short_name(origin.name, 40)}{suffix}."
+                self.slot(mark_key, x, y, str(seq), "here", title)
             else:
-                why = "deleted" if origin.gone < math.inf else origin.missing.get(seq, "")
-                gone.append((x, WHY.get(why, why)))
+                reason = "deleted" if origin.gone < math.inf else origin.missing.get(seq, "")
+                gone.append((x, WHY.get(reason, reason)))
                 title = f"Message {seq} is not in {short_name(origin.name, 40)} any more: {gone[-1][1]}."
-                self.slot(where, x, y, str(seq), "gone", title)
-        used, said, end = 0.0, "", 0.0
-        for x, why in gone:
-            # Of several in a row with one reason the first says it.
-            if x >= used and not (why == said and x < end):
-                self.pen.label(f"{key}/why/{x:g}", x, y + 26, why, "t11 ink3")
-                used = x + text_width(why, "t11") + 8
-            said, end = why, x + 1.5 * (self.block.x(2) - self.block.x(1))
+                self.slot(mark_key, x, y, str(seq), "gone", title)
+        used, previous, end = 0.0, "", 0.0
+        for x, reason in gone:
+            # Label only the first of consecutive messages with the same reason.
+            if x >= used and not (reason == previous and x < end):
+                self.pen.label(f"{key}/why/{x:g}", x, y + 26, reason, "t11 ink3")
+                used = x + text_width(reason, "t11") + 8
+            previous, end = reason, x + 1.5 * (self.block.x(2) - self.block.x(1))
 
     def what(self) -> str:
-        """What an origin listens to, or what it is itself."""
+        """Return the origin's subjects, or else "itself a mirror", "itself a copy" or ""."""
         origin = self.origin
         if origin.subjects:
             return fit(", ".join(origin.subjects), self.at.name, "mono t11")
         return "itself a mirror" if origin.mirror else "itself a copy" if origin.links else ""
 
-    def slot(self, key: str, x: float, y: float, text: str, what: str, title: str, light: str = "") -> None:
-        """One message: here, spared (gone upstream), gone, or lag (not copied yet)."""
+    def slot(self, key: str, x: float, y: float, text: str, status: str, title: str, light: str = "") -> None:
+        """Draw one message's box; `status` is here, spared (removed upstream), gone or lag (uncopied)."""
         classes, width, style = "stored edge base-ground", 1.75, "t11 num middle"
-        if what == "spared":
+        if status == "spared":
             classes, style = "ink edge base-panel2", "t11 w6 num middle"
-        elif what in ("gone", "lag"):
+        elif status in ("gone", "lag"):
             classes, width, style = "ghost", 1.0, "t11 ink3 num middle"
-        wide = self.block.slot
+        box_width = self.block.slot
         pen = Pen(key)
-        pen.rect("box", 0, 0, wide, SLOT, classes, 5, width=width)
+        pen.rect("box", 0, 0, box_width, SLOT, classes, 5, width=width)
         if text:
-            pen.label("n", wide / 2, 15, text, style)
+            pen.label("n", box_width / 2, 15, text, style)
         lights = [light] if light else []
-        self.pen.add(pen.group(title, x=x, y=y - SLOT / 2, state={"what": what}, light=lights))
+        self.pen.add(pen.group(title, x=x, y=y - SLOT / 2, state={"what": status}, light=lights))
 
     def bar(self, key: str, stream: Stream, y: float, first: int, last: int) -> None:
-        """Many messages as a length with holes, its first and last sequence below."""
+        """Draw the sequences `first` to `last` as a labelled bar with gaps for removed messages."""
         block = self.block
         x0, x1 = block.x(first), block.x(last + 1)
-        wide = max(2.0, x1 - x0)
+        width = max(2.0, x1 - x0)
         if stream.gone < math.inf and last >= first:
-            self.pen.rect(f"{key}/bar", x0, y - 8, wide, 16, "ghost", 3)
+            self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "ghost", 3)
             return
         if not stream.messages or last < first:
             self.pen.label(f"{key}/empty", self.at.grid, y + 4.5, "empty", "t12 ink3")
             return
         title = f"{short_name(stream.name, 40)} holds {count_of(stream.messages, 'message')}, {span(stream)}."
-        facts = {"first": first, "last": last}
-        self.pen.rect(f"{key}/bar", x0, y - 8, wide, 16, "stored fill", 3, title=title, state=facts)
+        details = {"first": first, "last": last}
+        self.pen.rect(f"{key}/bar", x0, y - 8, width, 16, "stored fill", 3, title=title, state=details)
         holes = ""
         for seq in sorted(s for s in stream.missing if first < s < last):
             holes += f"M{block.x(seq + 0.5):g} {y - 8:g}V{y + 8:g}"
         if holes:
-            wide = max(1.0, round(block.x(2) - block.x(1), 2))
-            self.pen.path(f"{key}/holes", holes, "edge ground", wide)
+            width = max(1.0, round(block.x(2) - block.x(1), 2))
+            self.pen.path(f"{key}/holes", holes, "edge ground", width)
         low, high = amount(first), amount(last)
         self.pen.label(f"{key}/last", max(x1, x0 + 40), y + 23, high, "t11 num end")
         if x1 - x0 > text_width(low + high, "t11") + 20:
             self.pen.label(f"{key}/first", x0, y + 23, low, "t11 ink3 num")
 
     def copy(self, link: Link, y: float) -> None:
-        """A copy's row: its name, what the pipe lets through, what it has, and how far behind it is."""
-        at, state, copy = self.at, self.state, stream_of(self.state, link.copy)
+        """Draw a copy's row: its name, filter, status and messages; add a flight if it just copied one."""
+        dims, state, copy = self.at, self.state, stream_of(self.state, link.copy)
         key = f"link/{link.origin}>{link.name}"
         cut = link.cut < math.inf
-        late, kept = behind(state, link), spared(state, link)
-        words = standing(state, link)
+        lag, kept = behind(state, link), spared(state, link)
+        text = standing(state, link)
         pen = Pen(key)
-        pen.label("name", NAMES, y - 1, link.copy, "t14 w6", room=at.name)
-        pen.label("kind", NAMES, y + 14, kind(link, copy), "t11 ink3", room=at.name)
-        pen.add(port(f"{key}/port", at.grid - 13, y, not cut, 3.5))
-        ink = "t13 w6 num" if late or trouble(state, link) else "t13 ink2"
-        pen.label("standing", at.side, y + 1, fit(words, at.end - at.side, "t13 w6"), ink)
+        pen.label("name", NAMES, y - 1, link.copy, "t14 w6", room=dims.name)
+        pen.label("kind", NAMES, y + 14, kind(link, copy), "t11 ink3", room=dims.name)
+        pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
+        ink = "t13 w6 num" if lag or trouble(state, link) else "t13 ink2"
+        pen.label("standing", dims.side, y + 1, fit(text, dims.end - dims.side, "t13 w6"), ink)
         if pipe(link):
-            pen.label("pipe", at.grid, y - 19, pipe(link), "mono t11 ink2", room=at.side - at.grid - 30)
+            pen.label("pipe", dims.grid, y - 19, pipe(link), "mono t11 ink2", room=dims.side - dims.grid - 30)
         pen.add(*self.aside(key, link, y, kept))
-        title = f"{short_name(link.copy, 40)}, {kind(link, copy)} of {short_name(link.origin, 40)}: {words}."
+        title = f"{short_name(link.copy, 40)}, {kind(link, copy)} of {short_name(link.origin, 40)}: {text}."
         if cut_off(state, link):
             title = f"{title[:-1]}: {cut_off(state, link)}."
-        facts = {"behind": late, "reached": reached(state, link), "kept": kept}
-        self.pen.add(pen.group(title, state=facts))
+        details = {"behind": lag, "reached": reached(state, link), "kept": kept}
+        self.pen.add(pen.group(title, state=details))
         if trouble(state, link):
-            d = placed("M-4 -4L4 4M-4 4L4 -4", at.trunk + 13, y)
+            d = placed("M-4 -4L4 4M-4 4L4 -4", dims.trunk + 13, y)
             self.pen.path(f"{key}/cross", d, "edge dead round", 2.5)
-        if not copy.messages and not late:
-            self.pen.label(f"{key}/empty", at.grid, y + 4.5, "nothing yet", "t12 ink3")
+        if not copy.messages and not lag:
+            self.pen.label(f"{key}/empty", dims.grid, y + 4.5, "nothing yet", "t12 ink3")
         elif self.block.slots:
             self.slots(link, copy, y)
         else:
-            self.lengths(key, link, copy, y, late)
+            self.lengths(key, link, copy, y, lag)
         self.fly(link, y)
 
     def aside(self, key: str, link: Link, y: float, kept: int) -> list[Mark]:
-        """The lines under the verdict: what is kept, the worst lag or a loop; and a refused write."""
-        at, words = self.at, ""
+        """Return the marks under a copy's status: a remark (lag, loop or `kept`) and a refused write."""
+        dims, text = self.at, ""
         if claim(self.state, link):
-            words = claim(self.state, link)
+            text = claim(self.state, link)
         elif (link.copy, link.origin) in loops(self.state):
-            words = "a loop: both ways"
+            text = "a loop: both ways"
         elif kept:
-            words = f"{amount(kept)} gone upstream"
+            text = f"{amount(kept)} gone upstream"
         elif link.peak >= WORTH and link.cut == math.inf:
-            words = f"was up to {amount(link.peak)} behind"
+            text = f"was up to {amount(link.peak)} behind"
         pen = Pen(key)
-        if words:
-            pen.label("aside", at.side, y + 17, words, "t12 ink3 num", room=at.end - at.side)
+        if text:
+            pen.label("aside", dims.side, y + 17, text, "t12 ink3 num", room=dims.end - dims.side)
         bounce = next((b for b in reversed(self.state.bounces) if b.stream == link.copy), None)
         if bounce is not None and link.mirror and link.cut == math.inf:
-            y += 16 if words else 0
-            who, to = short_name(bounce.client) or "A client", short_name(bounce.subject, 60)
+            y += 16 if text else 0
+            client, subject = short_name(bounce.client) or "A client", short_name(bounce.subject, 60)
             error = f"{plain(bounce.error)}, {bounce.code}"
-            title = f"{who} published to {to} for {short_name(link.copy, 40)}: {error}."
-            facts = {"what": "refused"}
-            pen.rect("refused", at.side, y + 8, 10, 10, "dead fill", 2, state=facts, title=title)
-            words = f"write refused, {bounce.code}"
-            pen.label("bounce", at.side + 16, y + 17, words, "t12 ink2", room=at.end - at.side - 16)
+            title = f"{client} published to {subject} for {short_name(link.copy, 40)}: {error}."
+            details = {"what": "refused"}
+            pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
+            text = f"write refused, {bounce.code}"
+            pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", room=dims.end - dims.side - 16)
         return pen.marks
 
     def slots(self, link: Link, copy: Stream, y: float) -> None:
-        """The copy's messages, each under the one of the origin that it is."""
+        """Draw a copy's messages as boxes, each under the origin's message that it was copied from."""
         origin, block = self.origin, self.block
         end = reached(self.state, link)
         numbers = dict(link.pairs)
         if not link.mirror and not link.pairs and end >= block.low:
             line = f"M{block.x(block.low):g} {y:g}H{block.x(min(end, block.high)) + self.block.slot:g}"
             title = f"{short_name(link.copy, 40)} has what it takes up to message {end}."
-            where = f"link/{link.origin}>{link.name}/line"
-            self.pen.path(where, line, "edge stored way", 3, title=title)
+            mark_key = f"link/{link.origin}>{link.name}/line"
+            self.pen.path(mark_key, line, "edge stored way", 3, title=title)
         for seq in range(block.low, block.high + 1):
-            x, where = block.x(seq), f"msg/{link.origin}/{seq}@{link.name}"
-            own = seq if link.mirror else numbers.get(seq, 0)
+            x, mark_key = block.x(seq), f"msg/{link.origin}/{seq}@{link.name}"
+            copy_seq = seq if link.mirror else numbers.get(seq, 0)
             light = f"msg/{link.origin}/{seq}"
             name = short_name(link.copy, 40)
-            if own and copy.has(own) and not (link.mirror and link.cut < math.inf and seq > origin.last):
+            if (
+                copy_seq
+                and copy.has(copy_seq)
+                and not (link.mirror and link.cut < math.inf and seq > origin.last)
+            ):
                 gone = bool(origin.last) and not origin.has(seq) and link.cut == math.inf
-                number = f", there number {own}" if own != seq else ""
+                number = f", there number {copy_seq}" if copy_seq != seq else ""
                 title = f"Message {seq} of {short_name(link.origin, 40)} is in {name}{number}"
-                end_of = "; it is gone upstream." if gone else "."
-                self.slot(where, x, y, str(own), "spared" if gone else "here", title + end_of, light)
-            elif own and own <= copy.last:
-                self.slot(where, x, y, str(own), "gone", f"Message {seq} is not in {name} any more.", light)
+                ending = "; it is gone upstream." if gone else "."
+                self.slot(mark_key, x, y, str(copy_seq), "spared" if gone else "here", title + ending, light)
+            elif copy_seq and copy_seq <= copy.last:
+                self.slot(
+                    mark_key, x, y, str(copy_seq), "gone", f"Message {seq} is not in {name} any more.", light
+                )
             elif not link.takes(origin.recent.get(seq, "")) and seq in origin.recent:
-                self.dot(where, x, y, f"Message {seq} is not for {name}.", light)
+                self.dot(mark_key, x, y, f"Message {seq} is not for {name}.", light)
             elif origin.has(seq) and seq > end and link.cut == math.inf:
-                self.slot(where, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
+                self.slot(mark_key, x, y, "", "lag", f"{name} has not copied message {seq} yet.", light)
 
     def dot(self, key: str, x: float, y: float, title: str, light: str) -> None:
-        """A message that the copy does not take."""
-        x, facts = x + self.block.slot / 2, {"what": "filtered"}
-        self.pen.circle(key, x, y, 2.5, "fill line", title=title, state=facts, light=[light])
+        """Draw a dot for a message that the copy's filter excludes."""
+        x, details = x + self.block.slot / 2, {"what": "filtered"}
+        self.pen.circle(key, x, y, 2.5, "fill line", title=title, state=details, light=[light])
 
-    def lengths(self, key: str, link: Link, copy: Stream, y: float, late: int) -> None:
-        """The copy as a length; what it lacks as a gap with its number."""
-        at, block, origin, end = self.at, self.block, self.origin, reached(self.state, link)
+    def lengths(self, key: str, link: Link, copy: Stream, y: float, lag: int) -> None:
+        """Draw a copy's messages as a bar, followed by a labelled gap for its `lag` missing messages."""
+        dims, block, origin, end = self.at, self.block, self.origin, reached(self.state, link)
         if link.mirror:
             last = min(copy.last, block.high)
             self.bar(key, copy, y, copy.first, last)
             upstream = min(origin.first if origin.messages else last + 1, last + 1)
             if copy.messages and link.cut == math.inf and upstream > copy.first:
                 title = f"{short_name(link.copy, 40)} keeps what is gone upstream, before {upstream}."
-                more = {"width": 1.75, "title": title, "state": {"what": "spared"}}
-                x0, wide = block.x(copy.first), max(3.0, block.x(upstream) - block.x(copy.first))
-                self.pen.rect(f"{key}/spared", x0, y - 8, wide, 16, "ink edge base-panel2", 3, **more)
+                attrs = {"width": 1.75, "title": title, "state": {"what": "spared"}}
+                x0, width = block.x(copy.first), max(3.0, block.x(upstream) - block.x(copy.first))
+                self.pen.rect(f"{key}/spared", x0, y - 8, width, 16, "ink edge base-panel2", 3, **attrs)
         elif end >= block.low:
             x1, faint = block.x(min(end, block.high) + 1), 0.6 if link.patterns else 1.0
             title = f"{short_name(link.copy, 40)} has all it takes up to message {end}."
-            wide = max(2.0, x1 - at.grid)
+            width = max(2.0, x1 - dims.grid)
             self.pen.rect(
-                f"{key}/bar", at.grid, y - 8, wide, 16, "stored fill", 3, title=title, opacity=faint
+                f"{key}/bar", dims.grid, y - 8, width, 16, "stored fill", 3, title=title, opacity=faint
             )
-            self.pen.label(f"{key}/last", max(x1, at.grid + 40), y + 23, amount(end), "t11 num end")
-        if late and origin.last > end:
+            self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, amount(end), "t11 num end")
+        if lag and origin.last > end:
             x0, x1 = block.x(end + 1) + 2, block.x(origin.last + 1)
-            title, facts = f"{short_name(link.copy, 40)} lacks {count_of(late, 'message')}.", {"what": "lag"}
+            title, details = f"{short_name(link.copy, 40)} lacks {count_of(lag, 'message')}.", {"what": "lag"}
             self.pen.rect(
-                f"{key}/gap", x0, y - 8, max(2.0, x1 - x0), 16, "ghost", 3, state=facts, title=title
+                f"{key}/gap", x0, y - 8, max(2.0, x1 - x0), 16, "ghost", 3, state=details, title=title
             )
-            words = amount(late)
-            if x1 - x0 > text_width(words, "t11 w6") + 12:
-                self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, words, "t11 w6 num middle")
+            text = amount(lag)
+            if x1 - x0 > text_width(text, "t11 w6") + 12:
+                self.pen.label(f"{key}/late", (x0 + x1) / 2, y + 4, text, "t11 w6 num middle")
 
     def fly(self, link: Link, y: float) -> None:
-        """What came through just now."""
+        """Append a flight along the pipe to a copy if it received a message recently."""
         if link.moved < self.state.now - RECENTLY or link.cut < math.inf:
             return
         self.flights.append(

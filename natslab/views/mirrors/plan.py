@@ -1,4 +1,4 @@
-"""What stands where in the mirrors picture: one block per origin, one scale per block."""
+"""Compute the layout of the mirrors picture: one block per origin, each with its own sequence scale."""
 
 from __future__ import annotations
 
@@ -11,28 +11,28 @@ from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
 from natslab.views.mirrors.state import Link, State, Stream, links_of, reached, urgency
 
-NAMES = 24.0  # begin
+NAMES = 24.0  # x of the stream names
 SLOT, GAP = 22.0, 4.25
-TITLE, ROW = 30.0, 66.0  # block's top to origin's middle; row to row
-BLOCKS, COPIES = 5, 5  # shown singly
+TITLE, ROW = 30.0, 66.0  # block top to the origin's centre; row pitch
+BLOCKS, COPIES = 5, 5  # drawn individually
 
 
 class Places(NamedTuple):
-    """What stands where, from left to right."""
+    """The x positions of the columns in a wide or narrow mirrors picture."""
 
-    trunk: float  # the pipe
-    grid: float  # sequences begin
-    side: float  # words at the right begin
+    trunk: float  # the vertical part of the pipes
+    grid: float  # start of the sequence scale
+    side: float  # start of the status text on the right
     end: float
 
     @property
     def name(self) -> float:
-        """Room for a name."""
+        """The width available for a stream name."""
         return self.trunk - NAMES - 12
 
     @property
     def room(self) -> float:
-        """Room for the sequences."""
+        """The width available for the sequence scale."""
         return self.side - self.grid - 24
 
 
@@ -40,12 +40,12 @@ WIDE, SLIM = Places(152.0, 188.0, 716.0, 876.0), Places(110.0, 140.0, 346.0, NAR
 
 
 def places(state: State) -> Places:
-    """The places of a picture of this width."""
+    """Return the column positions for the picture's width, wide or narrow."""
     return WIDE if state.width == WIDTH else SLIM
 
 
 class Block(msgspec.Struct):
-    """One origin with its copies, on one scale of its sequences."""
+    """One origin and its copies on a shared sequence scale; `links` are drawn, `rest` only counted."""
 
     at: Places
     origin: str
@@ -53,46 +53,50 @@ class Block(msgspec.Struct):
     rest: list[Link]
     low: int  # the first sequence of the scale
     high: int
-    slots: bool  # each message singly
-    slot: float = SLOT  # its width
+    slots: bool  # messages are drawn as individual slots, not as a bar
+    slot: float = SLOT  # width of a slot
 
     def x(self, seq: float) -> float:
-        """Where the message of that sequence begins."""
+        """Return the left x of the message with sequence `seq`."""
         if self.slots:
             return round(self.at.grid + (seq - self.low) * (self.slot + GAP), 2)
         return round(self.at.grid + self.at.room * (seq - self.low) / max(1, self.high + 1 - self.low), 2)
 
 
 def stream_of(state: State, name: str) -> Stream:
-    """The stream, or an empty one that is not there."""
+    """Return the stream called `name`, or an empty placeholder that is not added to the state."""
     return state.streams.get(name) or Stream(name=name)
 
 
 def blocks(state: State) -> tuple[list[Block], list[Block]]:
-    """Origins by name, an origin before its copies' own block; and those that are only counted."""
+    """Return the origins' blocks as (drawn, only counted); the most urgent ones are drawn.
+
+    Both lists are ordered by depth in the chain of copies, then by name.
+    """
     groups: dict[str, list[Link]] = {}
     for link in links_of(state):
         groups.setdefault(link.origin, []).append(link)
     order = sorted(groups, key=lambda o: (_depth(state, o), o))
     worst = sorted(order, key=lambda o: min(urgency(state, li) for li in groups[o]))[:BLOCKS]
-    made = {name: _block(state, name, groups[name]) for name in order}
-    return [made[o] for o in order if o in worst], [made[o] for o in order if o not in worst]
+    by_origin = {name: _block(state, name, groups[name]) for name in order}
+    return [by_origin[o] for o in order if o in worst], [by_origin[o] for o in order if o not in worst]
 
 
 def _depth(state: State, name: str) -> int:
-    """How many copies lie before it; bounded, for there may be loops."""
-    seen, at, depth = {name}, name, 0
+    """Return how many streams lie upstream of `name` along its first active links, stopping at a loop."""
+    seen, current, depth = {name}, name, 0
     while True:
-        origins = [li.origin for li in stream_of(state, at).links if li.cut == math.inf]
+        origins = [li.origin for li in stream_of(state, current).links if li.cut == math.inf]
         if not origins or origins[0] in seen:
             return depth
-        at, depth = origins[0], depth + 1
-        seen.add(at)
+        current, depth = origins[0], depth + 1
+        seen.add(current)
 
 
 def _block(state: State, name: str, links: list[Link]) -> Block:
+    """Return the block of origin `name`: the copies to draw, the sequence range, and slots or bars."""
     origin = stream_of(state, name)
-    # Copies with trouble first, so that none of them is only counted.
+    # Copies with problems come first, so that they are never hidden.
     worst = sorted(links, key=lambda li: (urgency(state, li), li.copy, li.index))
     chosen = {(li.copy, li.index) for li in worst[:COPIES]}
     shown = sorted((li for li in links if (li.copy, li.index) in chosen), key=lambda li: (li.copy, li.index))
@@ -108,27 +112,27 @@ def _block(state: State, name: str, links: list[Link]) -> Block:
             firsts.append(min(a for a, _ in link.pairs))
         lasts.append(min(reached(state, link), max(lasts)) if link.cut < math.inf else reached(state, link))
     low, high = max(1, min(firsts or [1])), max([*lasts, 1])
-    own = [b for li in shown for _, b in li.pairs]
-    slot = slot_for([high, *own])
-    at = places(state)
-    return Block(at, name, shown, rest, low, high, high - low + 1 <= fits(at, slot), slot)
+    copy_seqs = [b for li in shown for _, b in li.pairs]
+    slot = slot_for([high, *copy_seqs])
+    dims = places(state)
+    return Block(dims, name, shown, rest, low, high, high - low + 1 <= fits(dims, slot), slot)
 
 
 def slot_for(numbers: list[int]) -> float:
-    """How wide a slot must be for such sequence numbers."""
+    """Return the slot width in pixels that fits the largest of these sequence numbers."""
     return max(SLOT, round(text_width(str(max(numbers, default=0)), "t11") + 7, 2))
 
 
-def fits(at: Places, slot: float) -> int:
-    """How many slots there is room for."""
-    return int(at.room / (slot + GAP))
+def fits(dims: Places, slot: float) -> int:
+    """Return how many slots of width `slot` fit on the sequence scale."""
+    return int(dims.room / (slot + GAP))
 
 
 def braids(state: State) -> list[Stream]:
-    """Streams with several sources: a block each for how they came together."""
-    made = {li.copy for li in links_of(state)}
+    """Return the first few shown streams that have more than one active source, sorted by name."""
+    copies = {li.copy for li in links_of(state)}
     return [
         s
         for name, s in sorted(state.streams.items())
-        if name in made and sum(not li.mirror and li.cut == math.inf for li in s.links) > 1
+        if name in copies and sum(not li.mirror and li.cut == math.inf for li in s.links) > 1
     ][:BLOCKS]

@@ -1,4 +1,4 @@
-"""What the mirrors view knows: streams, who copies whom, and how far each copy is."""
+"""The state of the mirrors view: streams, their mirror and source links, and each copy's progress."""
 
 from __future__ import annotations
 
@@ -10,78 +10,78 @@ import msgspec
 from natslab.tape.subject import matches
 from natslab.views._contract import ViewState
 
-# Limits of what is remembered singly; counts go on for ever.
+# Limits on how many of each are tracked individually; the counters are unbounded.
 STREAMS, MISSING, RECENT, BOUNCES, WIRES = 300, 500, 64, 20, 400
 
 
 class Link(msgspec.Struct, omit_defaults=True):
-    """One copy reads one origin."""
+    """A mirror or source relationship: the stream `copy` reads from the stream `origin`."""
 
     copy: str
     origin: str
-    mirror: bool = False  # a mirror keeps sequence numbers; a source gives its own
-    index: int = 0  # of the sources of that copy
+    mirror: bool = False  # a mirror keeps the origin's sequence numbers; a source assigns new ones
+    index: int = 0  # position among the copy's sources
     filter: str = ""
-    transforms: list[tuple[str, str]] = []  # subject as it was -> as it becomes
-    late: bool = False  # it does not begin with the first message of the origin
+    transforms: list[tuple[str, str]] = []  # (source subject, destination subject)
+    late: bool = False  # it starts at a configured sequence or time
     external: str = ""  # the API prefix of another domain or account
-    lag: int = 0  # messages it has not copied yet, as the server says
-    peak: int = 0  # the most that ever were
-    error: str = ""  # the server's own words
-    told: float = 0.0  # tape seconds of the server's last report of it
-    moved: float = -math.inf  # tape seconds at which something came through last
-    reached: int = 0  # the last sequence of the origin that came through, where messages tell it
-    carried: int = 0  # messages that were seen to come through
-    pairs: list[tuple[int, int]] = []  # the newest of them: (origin's sequence, copy's)
-    cut: float = math.inf  # it copies no more since: promoted, or the source was taken away
+    lag: int = 0  # messages not copied yet, as the server reports
+    peak: int = 0  # the highest lag seen
+    error: str = ""  # the server's error description
+    told: float = 0.0  # tape time of the server's last report on it
+    moved: float = -math.inf  # tape time of the last copied message
+    reached: int = 0  # last origin sequence copied, from the messages' source headers
+    carried: int = 0  # number of messages seen being copied
+    pairs: list[tuple[int, int]] = []  # the newest of those: (origin sequence, copy sequence)
+    cut: float = math.inf  # tape time when the mirror was promoted or the source removed
     skips: int = 0  # a mirror's last sequence when its origin was recreated: it continues after that
 
     @property
     def patterns(self) -> list[str]:
-        """What it takes; everything when empty."""
+        """The subject filters of the link; empty if it copies everything."""
         return [self.filter] if self.filter else [a for a, _ in self.transforms]
 
     @property
     def name(self) -> str:
-        """The last part of the keys of its marks."""
+        """The link's suffix in mark keys: the copy's name, plus "/<index>" after its first source."""
         return f"{self.copy}/{self.index}" if self.index else self.copy
 
     def takes(self, subject: str) -> bool:
-        """Whether a message to `subject` is one for the copy."""
+        """Return whether a message on `subject` passes the link's filters."""
         return not self.patterns or any(matches(p, subject) for p in self.patterns)
 
 
 class Stream(msgspec.Struct, omit_defaults=True):
-    """One stream, as an origin or as a copy."""
+    """A stream as an origin or a copy; `gone` is the tape time of its deletion, or infinite."""
 
     name: str
-    place: str = ""  # the server whose word it is: its leader
-    known: bool = False  # the server said that it is there
+    place: str = ""  # the reporting server: its leader
+    known: bool = False  # a server has reported it
     subjects: list[str] = []
     first: int = 0
     last: int = 0
     messages: int = 0
-    missing: dict[int, str] = {}  # sequences inside it that are gone, with the reason
+    missing: dict[int, str] = {}  # removed sequence -> reason
     recent: dict[int, str] = {}  # subjects of the newest messages
-    singly: int = 0  # the newest sequence that was told singly
-    own: int = 0  # messages that were written into it, not copied
-    rushed: int = 0  # messages that came so fast that they are only counted
-    links: list[Link] = []  # what it copies; one for a mirror
-    early: list[tuple[str, int, float]] = []  # told before its links were: source header, sequence, time
+    singly: int = 0  # the newest sequence that was reported individually
+    own: int = 0  # messages published directly, not copied
+    rushed: int = 0  # messages that arrived too fast to be tracked individually
+    links: list[Link] = []  # its mirror or its sources
+    early: list[tuple[str, int, float]] = []  # seen before its config: (source header, sequence, time)
     gone: float = math.inf
 
     @property
     def mirror(self) -> bool:
-        """Whether it is a mirror now."""
+        """Whether the stream is currently a mirror."""
         return any(li.mirror and li.cut == math.inf for li in self.links)
 
     def has(self, seq: int) -> bool:
-        """Whether the message is in it, as far as is known."""
+        """Return whether the stream holds the message with sequence `seq`, as far as is known."""
         return 0 < self.first <= seq <= self.last and seq not in self.missing and self.gone == math.inf
 
 
 class Wire(msgspec.Struct, omit_defaults=True):
-    """A wire between two servers of the lab."""
+    """A network link between two lab servers."""
 
     a: str
     b: str
@@ -90,12 +90,12 @@ class Wire(msgspec.Struct, omit_defaults=True):
 
     @property
     def blocked(self) -> bool:
-        """Whether somebody has seen to it that nothing passes."""
+        """Whether the link is cut or held."""
         return self.state in ("cut", "held")
 
 
 class Bounce(msgspec.Struct, omit_defaults=True):
-    """Somebody tried to write into a copy."""
+    """A publish that a mirror or sourcing stream refused."""
 
     stream: str
     code: int
@@ -106,7 +106,7 @@ class Bounce(msgspec.Struct, omit_defaults=True):
 
 
 class State(ViewState, kw_only=True):
-    """All streams of the lab; those that `of` names with what they copy and who copies them."""
+    """The lab's streams; `of` limits the view to links from or to the named streams."""
 
     streams: dict[str, Stream] = {}
     bounces: list[Bounce] = []
@@ -116,21 +116,21 @@ class State(ViewState, kw_only=True):
 
     @property
     def links(self) -> list[Link]:
-        """Every copy's reading of an origin, former ones included."""
+        """All mirror and source links that pass the filter, including removed ones."""
         return list(links_of(self))
 
     def behind(self, link: Link) -> int:
-        """How many messages a copy lacks now."""
+        """Return how many of the origin's messages the link's copy currently lacks."""
         return behind(self, link)
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: streams; without any, every stream that copies or is copied."""
+    """Return an empty state limited to links from or to the streams in `of`; () shows all links."""
     return State(of=of)
 
 
 def links_of(state: State) -> Iterator[Link]:
-    """Every link that the view shows."""
+    """Yield every mirror or source link that passes the view's filter, including removed ones."""
     for stream in state.streams.values():
         for link in stream.links:
             if not state.of or link.copy in state.of or link.origin in state.of:
@@ -138,15 +138,15 @@ def links_of(state: State) -> Iterator[Link]:
 
 
 def domain_in(external: str) -> str:
-    """The JetStream domain that an API prefix leads to; "" where it is another prefix."""
+    """Return the domain of an API prefix `$JS.<domain>.API`; "" for any other prefix."""
     parts = external.split(".")
     return parts[1] if len(parts) == 3 and (parts[0], parts[2]) == ("$JS", "API") else ""
 
 
 def origin_of(state: State, link: Link) -> Stream | None:
-    """The stream that is read, where it is one whose own report is heard; else None.
+    """Return a link's origin stream, or None if it is not tracked.
 
-    An `external` one is looked for in its JetStream domain; what another prefix leads to is not known.
+    An external origin must be in the JetStream domain of its API prefix; other prefixes give None.
     """
     if not link.external:
         return state.streams.get(link.origin)
@@ -157,7 +157,7 @@ def origin_of(state: State, link: Link) -> Stream | None:
 
 
 def counted(state: State, link: Link) -> bool:
-    """Whether `behind` follows from what both streams hold, and not from the word of the copy's server."""
+    """Return whether `behind` can derive the lag from both streams' contents instead of the report."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if link.cut < math.inf or origin is None or copy is None or not origin.known or link.patterns:
         return False
@@ -167,116 +167,117 @@ def counted(state: State, link: Link) -> bool:
 
 
 def behind(state: State, link: Link) -> int:
-    """How many messages the copy lacks now.
+    """Return how many of the origin's messages the copy currently lacks; 0 for a removed link.
 
-    The server counts that when something comes through, and cannot while the origin is out of its reach;
-    of a copy of everything the sequences tell more.
+    The server updates its lag only when a message arrives, so it is stale while the origin is unreachable.
+    For an unfiltered copy the lag is therefore computed from the sequence numbers.
     """
     if link.cut < math.inf:
         return 0
     if not counted(state, link):
         return link.lag
     origin, copy = state.streams[link.origin], state.streams[link.copy]
-    have = copy.last if link.mirror else link.reached
-    if not have and link.late:
+    copied = copy.last if link.mirror else link.reached
+    if not copied and link.late:
         return link.lag
-    have = max(have, origin.first - 1)
-    lacks = max(0, origin.last - have - sum(have < seq <= origin.last for seq in origin.missing))
-    return lacks if link.mirror else max(link.lag, lacks)
+    copied = max(copied, origin.first - 1)
+    missing = max(0, origin.last - copied - sum(copied < seq <= origin.last for seq in origin.missing))
+    return missing if link.mirror else max(link.lag, missing)
 
 
 def parted(state: State, link: Link) -> str:
-    """Why nothing can come from the origin to the copy now, by the wires and servers of the lab; else ""."""
+    """Return which stopped server or blocked link separates the copy from its origin; "" if none does."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if link.cut < math.inf or origin is None or copy is None or not origin.place or not copy.place:
         return ""
     if origin.place == copy.place:
         return ""
     for server in (origin.place, copy.place):
-        if (is_ := state.servers.get(server, "up")) in ("down", "frozen"):
-            return f"{server} is {is_}"
-    near, ends = _near(state, copy.place), {origin.place, copy.place}
-    shut = [w for w in state.wires.values() if w.blocked]
-    direct = [w for w in shut if {w.a, w.b} == ends]
-    # Between routes nobody relays.
-    if origin.place in near and not any(w.type == "route" for w in direct):
+        if (status := state.servers.get(server, "up")) in ("down", "frozen"):
+            return f"{server} is {status}"
+    reachable, ends = _near(state, copy.place), {origin.place, copy.place}
+    blocked = [w for w in state.wires.values() if w.blocked]
+    direct = [w for w in blocked if {w.a, w.b} == ends]
+    # Routes do not relay, so a blocked direct route cannot be bypassed.
+    if origin.place in reachable and not any(w.type == "route" for w in direct):
         return ""
-    shut = direct or [w for w in shut if (w.a in near) != (w.b in near)]
-    if not shut:
+    blocked = direct or [w for w in blocked if (w.a in reachable) != (w.b in reachable)]
+    if not blocked:
         return ""
-    word = "held" if all(w.state == "held" for w in shut) else "cut"
-    if len(shut) > 1:
-        return f"{len(shut)} wires between {copy.place} and {origin.place} are {word}"
-    return f"the wire between {shut[0].a} and {shut[0].b} is {word}"
+    fault = "held" if all(w.state == "held" for w in blocked) else "cut"
+    if len(blocked) > 1:
+        return f"{len(blocked)} wires between {copy.place} and {origin.place} are {fault}"
+    return f"the wire between {blocked[0].a} and {blocked[0].b} is {fault}"
 
 
 def _near(state: State, server: str) -> set[str]:
-    """The servers to which a message can get from that one."""
-    found, todo = {server}, [server]
+    """Return the servers reachable from `server` over unblocked links, including itself."""
+    seen, todo = {server}, [server]
     while todo:
-        at = todo.pop()
+        current = todo.pop()
         for wire in state.wires.values():
-            if at in (wire.a, wire.b) and not wire.blocked:
-                other = wire.b if at == wire.a else wire.a
-                if other not in found and state.servers.get(other, "up") not in ("down", "frozen"):
-                    found.add(other)
-                    todo.append(other)
-    return found
+            if current in (wire.a, wire.b) and not wire.blocked:
+                peer = wire.b if current == wire.a else wire.a
+                if peer not in seen and state.servers.get(peer, "up") not in ("down", "frozen"):
+                    seen.add(peer)
+                    todo.append(peer)
+    return seen
 
 
 def reached(state: State, link: Link) -> int:
-    """The last sequence of the origin that the copy has, or has passed over."""
+    """Return the last sequence of the origin that the copy has stored or skipped."""
     origin, copy = state.streams.get(link.origin), state.streams.get(link.copy)
     if link.mirror and copy is not None and not link.patterns:
         return copy.last
     if origin is None:
         return link.reached
     if parted(state, link) and not counted(state, link):
-        alone = copy is not None and not copy.own and sum(li.cut == math.inf for li in copy.links) == 1
-        return max(link.reached, min(origin.last, copy.last) if alone and copy is not None else 0)
+        only_input = copy is not None and not copy.own and sum(li.cut == math.inf for li in copy.links) == 1
+        return max(link.reached, min(origin.last, copy.last) if only_input and copy is not None else 0)
     return max(link.reached, origin.last - behind(state, link))
 
 
 def spared(state: State, link: Link) -> int:
-    """How many messages the copy still has although they are gone upstream."""
+    """Return how many messages the copy still holds although the origin has removed them."""
     origin, copy = origin_of(state, link), state.streams.get(link.copy)
     if origin is None or copy is None or not origin.known or link.cut < math.inf:
         return 0
     if link.mirror and not link.patterns:
-        early = max(0, copy.last - origin.last)  # the report of the origin is the older one
+        early = max(0, copy.last - origin.last)  # the origin's report is older than the copy's
         return max(0, copy.messages - origin.messages + behind(state, link) - early)
     return sum(not origin.has(a) and copy.has(b) for a, b in link.pairs)
 
 
 def loops(state: State) -> set[tuple[str, str]]:
-    """Links (copy, origin) that lie on a circle: what goes in may come back."""
+    """Return the (copy, origin) pairs of the active links that are part of a cycle."""
     reads: dict[str, set[str]] = {}
     for link in links_of(state):
         if link.cut == math.inf:
             reads.setdefault(link.copy, set()).add(link.origin)
 
-    def leads(start: str, goal: str) -> bool:
+    def reaches(start: str, goal: str) -> bool:
+        """Return whether `goal` is `start` or one of its direct or indirect origins."""
         seen, todo = set(), [start]
         while todo:
-            at = todo.pop()
-            if at == goal:
+            current = todo.pop()
+            if current == goal:
                 return True
-            if at not in seen:
-                seen.add(at)
-                todo += reads.get(at, ())
+            if current not in seen:
+                seen.add(current)
+                todo += reads.get(current, ())
         return False
 
-    return {(copy, origin) for copy, many in reads.items() for origin in many if leads(origin, copy)}
+    return {(copy, origin) for copy, origins in reads.items() for origin in origins if reaches(origin, copy)}
 
 
 def ahead(state: State, link: Link) -> bool:
-    """Whether a mirror skips new messages, because its recreated origin has not reached its sequence yet."""
+    """Return whether a mirror skips new messages because its recreated origin is below its sequence."""
     origin = origin_of(state, link)
     return origin is not None and origin.known and origin.last < link.skips
 
 
 def trouble(state: State, link: Link) -> str:
-    """What keeps the copy from its origin: the server's words, or that it is gone; "" if nothing does."""
+    """Return why a link cannot copy (origin deleted, server error, unreachable, ...); "" if it can."""
     if link.cut < math.inf:
         return ""
     origin = state.streams.get(link.origin) or Stream(name=link.origin)
@@ -292,5 +293,5 @@ def trouble(state: State, link: Link) -> str:
 
 
 def urgency(state: State, link: Link) -> tuple[bool, int, int]:
-    """Sorts what a person must see first: trouble, then lag, then what is kept."""
+    """Return a sort key that puts links with problems first, then by lag, then by spared messages."""
     return not trouble(state, link), -behind(state, link), -spared(state, link)

@@ -1,4 +1,4 @@
-"""The mirrors view in words: the sentence, the note under it, and the table."""
+"""The text of the mirrors view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from natslab.views.mirrors.state import (
 
 
 def describe(state: State) -> tuple[str, str]:
-    """What is wrong or late, else what is copied; what a copy keeps in the note."""
+    """Return a headline about the worst problem or lag, or else what is copied, and a note."""
     links = list(links_of(state))
     if not links:
         return _nothing(state)
@@ -36,6 +36,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def _nothing(state: State) -> tuple[str, str]:
+    """Return the headline and a hint for when no mirror or source is shown."""
     if unheard(state):
         return unheard(state), "Mirrors and sources appear here when one is up."
     if state.of:
@@ -51,119 +52,129 @@ def _nothing(state: State) -> tuple[str, str]:
 
 
 def _name(stream: str) -> str:
+    """Return a stream name shortened to 24 characters for use in a sentence."""
     return short_name(stream, 24)
 
 
 def _sentence(state: State, links: list[Link]) -> str:
-    there = [li for li in links if li.cut == math.inf]
-    broken = [li for li in there if trouble(state, li)]
+    """Return the headline for the most urgent link: a problem, lag, spared messages, or all caught up."""
+    active = [li for li in links if li.cut == math.inf]
+    broken = [li for li in active if trouble(state, li)]
     if broken:
         link = min(broken, key=lambda li: (bool(cut_off(state, li)), -behind(state, li)))
-        more = f" {count_of(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
+        suffix = f" {count_of(len(broken), 'copy', 'copies')} have trouble." if len(broken) > 1 else ""
         start = f"{_name(link.copy)} cannot copy {_name(link.origin)}"
         if cut_off(state, link):
             start = _part(state, link)
-        return brief(f"{start}: {trouble(state, link)}.{more}", f"{start}.{more}")
-    late = sorted((li for li in there if behind(state, li)), key=lambda li: -behind(state, li))
-    if late:
-        link, count = late[0], count_of(behind(state, late[0]), "message")
-        more = f"; {len(late)} copies are behind" if len(late) > 1 else ""
-        return f"{_name(link.copy)} is {count} behind {_name(link.origin)}{more}."
-    kept = sorted((li for li in there if spared(state, li)), key=lambda li: -spared(state, li))
+        return brief(f"{start}: {trouble(state, link)}.{suffix}", f"{start}.{suffix}")
+    lagging = sorted((li for li in active if behind(state, li)), key=lambda li: -behind(state, li))
+    if lagging:
+        link, count = lagging[0], count_of(behind(state, lagging[0]), "message")
+        suffix = f"; {len(lagging)} copies are behind" if len(lagging) > 1 else ""
+        return f"{_name(link.copy)} is {count} behind {_name(link.origin)}{suffix}."
+    kept = sorted((li for li in active if spared(state, li)), key=lambda li: -spared(state, li))
     if kept:
         link = kept[0]
         count = count_of(spared(state, link), "message")
         return f"{_name(link.copy)} still has {count} that {_name(link.origin)} has no more."
     cut = [li for li in links if li.cut < math.inf]
-    if cut and not there:
+    if cut and not active:
         link = max(cut, key=lambda li: li.cut)
         return f"{_name(link.copy)} is a stream of its own: it no longer copies {_name(link.origin)}."
-    if len(there) == 1:
-        return f"{_calm(state, there[0])}."
-    wholes = sum(li.mirror for li in there)
-    parts = [count_of(wholes, "mirror")] if wholes else []
-    if len(there) > wholes:
-        parts.append(count_of(len(there) - wholes, "source"))
+    if len(active) == 1:
+        return f"{_calm(state, active[0])}."
+    mirrors = sum(li.mirror for li in active)
+    parts = [count_of(mirrors, "mirror")] if mirrors else []
+    if len(active) > mirrors:
+        parts.append(count_of(len(active) - mirrors, "source"))
     return f"{listed(parts).capitalize()}: every copy is caught up."
 
 
 def cut_off(state: State, link: Link) -> str:
-    """Why nothing can come through, where that is the only trouble; else ""."""
-    why = parted(state, link)
-    return why if why and trouble(state, link) == why else ""
+    """Return why the origin is unreachable, if that is the link's only problem; otherwise ""."""
+    reason = parted(state, link)
+    return reason if reason and trouble(state, link) == reason else ""
 
 
 def _part(state: State, link: Link) -> str:
-    """How much of its origin a copy has that is cut off from it."""
+    """Return a clause saying how many of the origin's messages a cut-off copy has."""
     copy, origin = _name(link.copy), _name(link.origin)
     total = stream_of(state, link.origin).messages
-    late = min(behind(state, link), total)
+    lag = min(behind(state, link), total)
     if not counted(state, link):
         return f"{copy} gets nothing of {origin} now"
-    if not late:
+    if not lag:
         return f"{copy} has all of {origin} and gets nothing now"
-    return f"{copy} has {amount(total - late)} of the {count_of(total, 'message')} of {origin}"
+    return f"{copy} has {amount(total - lag)} of the {count_of(total, 'message')} of {origin}"
 
 
 def _calm(state: State, link: Link) -> str:
+    """Return a clause saying that a link's copy is caught up, with its message count."""
     copy = stream_of(state, link.copy)
-    have = count_of(copy.messages, "message")
+    count = count_of(copy.messages, "message")
     if link.mirror:
-        return f"{_name(link.copy)} mirrors {_name(link.origin)} and is caught up: {have}"
-    return f"{_name(link.copy)} takes from {_name(link.origin)} and is caught up: {have}"
+        return f"{_name(link.copy)} mirrors {_name(link.origin)} and is caught up: {count}"
+    return f"{_name(link.copy)} takes from {_name(link.origin)} and is caught up: {count}"
 
 
 def _notes(state: State, links: list[Link]) -> Iterator[str]:
-    there = [li for li in links if li.cut == math.inf]
-    names = [name for li in there for name in (li.copy, li.origin)]
+    """Yield the sentences for the note about these links, most important first; the first may be ""."""
+    active = [li for li in links if li.cut == math.inf]
+    names = [name for li in active for name in (li.copy, li.origin)]
     yield silent(state, [stream_of(state, name).place for name in names], names)
-    blind = [li for li in there if cut_off(state, li) and behind(state, li) > li.lag]
-    if blind:
-        place, what = stream_of(state, blind[0].copy).place, _name(blind[0].origin)
-        yield f"{place} still reports lag {amount(blind[0].lag)}: it cannot know what came into {what}."
-    if skipping := next((li for li in there if ahead(state, li)), None):
+    stale = [li for li in active if cut_off(state, li) and behind(state, li) > li.lag]
+    if stale:
+        place, origin = stream_of(state, stale[0].copy).place, _name(stale[0].origin)
+        yield f"{place} still reports lag {amount(stale[0].lag)}: it cannot know what came into {origin}."
+    if skipping := next((li for li in active if ahead(state, li)), None):
         yield f"{_name(skipping.copy)} skips the new messages up to sequence {amount(skipping.skips)}."
-    elif any(trouble(state, li) for li in there):
-        far = any(cut_off(state, li) for li in there)
-        yield "It goes on by itself when it can." if far else "It goes on by itself when the origin is there."
+    elif any(trouble(state, li) for li in active):
+        unreachable = any(cut_off(state, li) for li in active)
+        yield (
+            "It goes on by itself when it can."
+            if unreachable
+            else "It goes on by itself when the origin is there."
+        )
     bounce = state.bounces[-1] if state.bounces else None
     if bounce is not None and stream_of(state, bounce.stream).mirror:
-        who = short_name(bounce.client) or "A client"
-        yield f"{who} tried to write into {_name(bounce.stream)}: refused, {bounce.code}."
+        client = short_name(bounce.client) or "A client"
+        yield f"{client} tried to write into {_name(bounce.stream)}: refused, {bounce.code}."
     if loops(state):
         yield "Streams copy each other: only their filters keep messages from going round."
-    kept = [li for li in there if spared(state, li)]
-    if kept and {why for li in kept for why in stream_of(state, li.origin).missing.values()} == {"acked"}:
+    kept = [li for li in active if spared(state, li)]
+    if kept and {reason for li in kept for reason in stream_of(state, li.origin).missing.values()} == {
+        "acked"
+    }:
         yield "What is acked is deleted there, and being copied counts as an ack. The copy keeps it."
     elif kept:
         yield "A delete or a purge is not copied. Yet it is no backup: later writes are."
-    late = [li for li in there if behind(state, li)]
-    if late:
+    lagging = [li for li in active if behind(state, li)]
+    if lagging:
         yield "A copy is made after the publisher has its answer: there is always some lag."
     cut = [li for li in links if li.cut < math.inf]
-    if cut and cut[-1].mirror and there:
+    if cut and cut[-1].mirror and active:
         yield f"{_name(cut[-1].copy)} was promoted: it takes writes of its own."
-    wholes, parts = any(li.mirror for li in there), any(not li.mirror for li in there)
-    if wholes and parts:
+    has_mirror, has_source = any(li.mirror for li in active), any(not li.mirror for li in active)
+    if has_mirror and has_source:
         yield "A mirror keeps sequence numbers, a source gives its own."
-    elif wholes and not late:
+    elif has_mirror and not lagging:
         yield "A mirror keeps the sequence numbers and takes no writes of its own."
-    elif parts and not late:
+    elif has_source and not lagging:
         yield "A sourced message gets a number of its own and says where it came from."
 
 
 def kind(link: Link, stream: Stream) -> str:
-    """mirror, source, or source 2 of 3."""
+    """Return a link's kind: "mirror", "source", "source 2 of 3", "was a mirror" or "was a source"."""
     if link.cut < math.inf:
         return "was a mirror" if link.mirror else "was a source"
     if link.mirror:
         return "mirror"
-    many = sum(not li.mirror and li.cut == math.inf for li in stream.links)
-    return f"source {link.index + 1} of {many}" if many > 1 else "source"
+    sources = sum(not li.mirror and li.cut == math.inf for li in stream.links)
+    return f"source {link.index + 1} of {sources}" if sources > 1 else "source"
 
 
 def pipe(link: Link) -> str:
-    """What the pipe lets through, and what it makes of it."""
+    """Return a link's filter, subject transforms and external API prefix as text; "" if it has none."""
     parts = []
     if link.filter and not link.transforms:
         parts.append(f"only {plain(link.filter)}")
@@ -174,69 +185,84 @@ def pipe(link: Link) -> str:
 
 
 def standing(state: State, link: Link) -> str:
-    """How far the copy is, in a few words."""
+    """Return a link's short status, e.g. "caught up", "12 behind", "cut off" or its problem."""
     if link.cut < math.inf:
         return "copies no more"
-    words, late = trouble(state, link), behind(state, link)
-    if words == "it was recreated":
+    problem, lag = trouble(state, link), behind(state, link)
+    if problem == "it was recreated":
         return f"skips 1–{amount(link.skips)}"
     if cut_off(state, link):
-        return f"{amount(late)} behind, cut off" if late else "cut off"
-    if words:
-        return f"its origin{words[2:]}" if words in ("it was deleted", "it is not there") else words
-    return f"{amount(late)} behind" if late else "caught up"
+        return f"{amount(lag)} behind, cut off" if lag else "cut off"
+    if problem:
+        return f"its origin{problem[2:]}" if problem in ("it was deleted", "it is not there") else problem
+    return f"{amount(lag)} behind" if lag else "caught up"
 
 
 def claim(state: State, link: Link) -> str:
-    """What the copy's server says of its lag, where that is less than there is; else ""."""
+    """Return "<server> says lag N" if a cut-off copy's server reports too small a lag; otherwise ""."""
     if not cut_off(state, link) or behind(state, link) <= link.lag:
         return ""
     return f"{plain(stream_of(state, link.copy).place)} says lag {amount(link.lag)}"
 
 
 def span(stream: Stream) -> str:
-    """The sequences of a stream: "3 to 9"."""
+    """Return a stream's sequence range, e.g. "3 to 9", or "empty"."""
     return f"{amount(stream.first)} to {amount(stream.last)}" if stream.messages else "empty"
 
 
 def table(state: State) -> Table:
-    """One row per origin, per copy that reads it, and per source of a braid."""
-    found = Table(columns=["stream", "from", "how", "sequences", "messages", "state"], rows=[], keys=[])
+    """Return a table with a row per origin, per copy and per source of a multi-source stream."""
+    result = Table(columns=["stream", "from", "how", "sequences", "messages", "state"], rows=[], keys=[])
 
-    def row(key: str, *cells: str) -> None:
-        found.rows.append([plain(c) for c in cells])
-        found.keys.append(key)
+    def add_row(key: str, *cells: str) -> None:
+        result.rows.append([plain(c) for c in cells])
+        result.keys.append(key)
 
     shown, hidden = blocks(state)
     for block in shown:
         origin = stream_of(state, block.origin)
-        where = "" if origin.known else "deleted" if origin.gone < math.inf else "not there"
-        row(
-            f"origin/{block.origin}", block.origin, "", "stream", span(origin), amount(origin.messages), where
+        status = "" if origin.known else "deleted" if origin.gone < math.inf else "not there"
+        add_row(
+            f"origin/{block.origin}",
+            block.origin,
+            "",
+            "stream",
+            span(origin),
+            amount(origin.messages),
+            status,
         )
         for link in block.links:
             copy = stream_of(state, link.copy)
-            row(f"link/{link.origin}>{link.name}", link.copy, link.origin, kind(link, copy), span(copy),
+            add_row(f"link/{link.origin}>{link.name}", link.copy, link.origin, kind(link, copy), span(copy),
                 amount(copy.messages), "; ".join(_facts(state, link)))  # fmt: skip
         if block.rest:
-            late_ones = sum(behind(state, li) > 0 for li in block.rest)
-            row(f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
-                f"{late_ones} behind")  # fmt: skip
+            lagging = sum(behind(state, li) > 0 for li in block.rest)
+            add_row(f"more/{block.origin}", f"{len(block.rest)} more", block.origin, "copies", "", "",
+                f"{lagging} behind")  # fmt: skip
     for stream in braids(state):
         for link in stream.links:
             if not link.mirror and link.cut == math.inf:
-                got = amount(link.carried) if link.carried else ""
-                row(f"braid/{stream.name}/{link.index}", stream.name, link.origin, "came from", "", got, "")
+                carried = amount(link.carried) if link.carried else ""
+                add_row(
+                    f"braid/{stream.name}/{link.index}",
+                    stream.name,
+                    link.origin,
+                    "came from",
+                    "",
+                    carried,
+                    "",
+                )
         if beside(stream):
-            row(f"braid/{stream.name}/rest", stream.name, "", "beside", "", "", beside(stream))
+            add_row(f"braid/{stream.name}/rest", stream.name, "", "beside", "", "", beside(stream))
     if hidden:
-        row("more/", f"{len(hidden)} more", "", "origins", "", "", "")
+        add_row("more/", f"{len(hidden)} more", "", "origins", "", "", "")
     if shown:
-        row("total/", "", "", "all", "", "", totals(state))
-    return found
+        add_row("total/", "", "", "all", "", "", totals(state))
+    return result
 
 
 def _facts(state: State, link: Link) -> Iterator[str]:
+    """Yield the parts of a link's "state" cell: status, cause, filters, progress, refused write, loop."""
     yield standing(state, link)
     if cut_off(state, link):
         yield cut_off(state, link)
@@ -258,20 +284,20 @@ def _facts(state: State, link: Link) -> Iterator[str]:
 
 
 def totals(state: State) -> str:
-    """How many copies there are, and how many of them have trouble."""
+    """Return the counts of active mirrors and sources, and of those that lag or have problems."""
     links = [li for li in links_of(state) if li.cut == math.inf]
-    wholes = sum(li.mirror for li in links)
-    late = sum(behind(state, li) > 0 for li in links)
+    mirrors = sum(li.mirror for li in links)
+    lagging = sum(behind(state, li) > 0 for li in links)
     broken = sum(bool(trouble(state, li)) for li in links)
-    counts = ((wholes, "mirror"), (len(links) - wholes, "source"))
-    parts = [count_of(n, one) for n, one in counts if n] or ["nothing is copied now"]
-    if late:
-        parts.append(f"{late} behind")
+    counts = ((mirrors, "mirror"), (len(links) - mirrors, "source"))
+    parts = [count_of(n, noun) for n, noun in counts if n] or ["nothing is copied now"]
+    if lagging:
+        parts.append(f"{lagging} behind")
     if broken:
         parts.append(f"{broken} with trouble")
     return ", ".join(parts)
 
 
 def block_title(block: Block) -> str:
-    """The origin and how often it is copied."""
+    """Return a sentence that says how many copies a block's origin has."""
     return f"{short_name(block.origin, 60)} is copied {count_of(len(block.links) + len(block.rest), 'time')}."
