@@ -1,17 +1,17 @@
-"""Events: everything that happened, in plain words, one line each, the newest last.
+"""The events view: a readable log of what happened, one line per entry, newest last.
 
 For lessons:
 
-    state.entries                  the newest 300, oldest first; of each:
+    state.entries                  the newest 300, oldest first; each has:
         .kind                      server wire client stream consumer leader message health fault check
         .verb                      what happened, e.g. "down", "cut", "lost", "created", "leads", "nak"
-        .items, .count             to whom (at most 12 names), to how many
+        .items, .count             the affected names (at most 12), and how many were affected
         .places                    the servers where it happened
-        .note, .t                  a reason or a detail; tape seconds
-    state.of_kind("server")        those of one kind
-    state.total, state.counts      how much happened, and of each kind
+        .note, .t                  a reason or a detail; tape time in seconds
+    state.of_kind("server")        the entries of one kind
+    state.total, state.counts      the number of events, in total and per kind
 
-Things of a kind that happen together are one entry. Sentence and table have no times; the picture has.
+Similar events that happen together share an entry. Times appear in the picture, not in the headline or table.
 """
 
 from natslab.views.events.fold import fold

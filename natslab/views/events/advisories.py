@@ -1,4 +1,4 @@
-"""What the servers' announcements and counters mean, as entries of the events view."""
+"""Translate JetStream advisories and server counters into entries of the events view."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from typing import Any
 
 import msgspec
 
-#: Actions of the announcements about a stream or a consumer.
+#: The action of a stream or consumer advisory -> verb.
 _ACTIONS = {"create": "created", "delete": "deleted", "modify": "changed"}
-#: Other announcements: the last word of their type -> kind and verb.
+#: Other advisories: the last token of their type -> (kind, verb).
 _OTHERS = {
     "snapshot_create": ("stream", "backup begun"),
     "snapshot_complete": ("stream", "backup made"),
@@ -23,12 +23,12 @@ _OTHERS = {
     "api_limit_reached": ("health", "busy"),
     "domain_leader_elected": ("leader", "leads"),
 }
-#: Counters of a server that mean something when they grow.
+#: The varz counters whose growth is reported -> verb.
 _COUNTERS = {"slow_consumers": "slow consumer", "stalled_clients": "stalled", "stale_connections": "stale"}
 
 
 class Found(msgspec.Struct):
-    """What an announcement tells."""
+    """An advisory translated into the fields of an events view entry."""
 
     kind: str
     verb: str
@@ -41,27 +41,27 @@ class Found(msgspec.Struct):
 
 
 def advisory(data: dict[str, Any]) -> Found | None:
-    """What an announcement means; None for those that other events tell better."""
+    """Return the entry fields for a JetStream advisory; None if unknown or covered by other events."""
     kind = str(data.get("type", "")).rpartition(".")[2]
     stream, consumer = str(data.get("stream") or ""), str(data.get("consumer") or "")
-    of = f"{stream} {consumer}" if consumer else stream
+    item = f"{stream} {consumer}" if consumer else stream
     names = tuple(n for n in (stream, consumer) if n)
     if kind in ("stream_action", "consumer_action"):
         verb = _ACTIONS.get(str(data.get("action", "")))
-        what = "consumer" if kind == "consumer_action" else "stream"
-        return Found(what, verb, of, names=names) if verb and of else None
+        target = "consumer" if kind == "consumer_action" else "stream"
+        return Found(target, verb, item, names=names) if verb and item else None
     if kind in (
         "stream_leader_elected",
         "consumer_leader_elected",
         "stream_quorum_lost",
         "consumer_quorum_lost",
     ):
-        group = f"consumer {of}" if consumer else f"stream {of}"
+        group = f"consumer {item}" if consumer else f"stream {item}"
         if kind.endswith("lost"):
             return Found("leader", "quorum lost", group, names=names)
         return Found("leader", "leads", group, str(data.get("leader") or ""), names=names)
     if kind == "consumer_pause":
-        return Found("consumer", "paused" if data.get("paused") else "goes on", of, names=names)
+        return Found("consumer", "paused" if data.get("paused") else "goes on", item, names=names)
     if kind == "api_audit":
         return _audit(data)
     if kind == "domain_leader_elected":
@@ -69,40 +69,46 @@ def advisory(data: dict[str, Any]) -> Found | None:
     if kind in _OTHERS:
         group, verb = _OTHERS[kind]
         note = str(data.get("reason") or data.get("client_id") or "")
-        return Found(group, verb, of or str(data.get("server") or ""), note=note, names=names)
+        return Found(group, verb, item or str(data.get("server") or ""), note=note, names=names)
     return None
 
 
 def _audit(data: dict[str, Any]) -> Found | None:
-    """A request that changed something of which there is no other announcement."""
+    """Return the entry fields for an audited purge, message delete, step-down or peer removal, or None.
+
+    These API requests have no advisory of their own.
+    """
     parts = str(data.get("subject", "")).removeprefix("$JS.API.").split(".")
-    who = str(data.get("client") or "")
+    client = str(data.get("client") or "")
     match parts:
         case ["STREAM", "PURGE", stream]:
             count = int(data.get("purged") or 0)
-            return Found("stream", "purged", stream, note=str(count), names=(stream, who))
+            return Found("stream", "purged", stream, note=str(count), names=(stream, client))
         case ["STREAM", "MSG", "DELETE", stream]:
-            return Found("stream", "message deleted", stream, names=(stream, who))
+            return Found("stream", "message deleted", stream, names=(stream, client))
         case ["STREAM", "LEADER", "STEPDOWN", stream]:
-            return Found("leader", "asked to step down", f"stream {stream}", names=(stream, who))
+            return Found("leader", "asked to step down", f"stream {stream}", names=(stream, client))
         case ["CONSUMER", "LEADER", "STEPDOWN", stream, consumer]:
             return Found(
                 "leader", "asked to step down", f"consumer {stream} {consumer}", names=(stream, consumer)
             )
         case ["META", "LEADER", "STEPDOWN"]:
-            return Found("leader", "asked to step down", "meta", names=(who,))
+            return Found("leader", "asked to step down", "meta", names=(client,))
         case ["STREAM", "PEER", "REMOVE", stream]:
-            return Found("stream", "replica removed", stream, names=(stream, who))
+            return Found("stream", "replica removed", stream, names=(stream, client))
     return None
 
 
-def health(known: dict[str, dict[str, int]], server: str, data: dict[str, Any]) -> Iterator[tuple[str, int]]:
-    """The counters of a server that grew since it was heard last: what that means, and by how much."""
-    before = known.get(server)
-    now = {name: int(data.get(name) or 0) for name in _COUNTERS}
-    known[server] = now
+def health(cache: dict[str, dict[str, int]], server: str, data: dict[str, Any]) -> Iterator[tuple[str, int]]:
+    """Yield (verb, increase) for each health counter in a varz report that grew, and update `cache`.
+
+    A server's first report yields nothing.
+    """
+    previous = cache.get(server)
+    current = {name: int(data.get(name) or 0) for name in _COUNTERS}
+    cache[server] = current
     for name, verb in _COUNTERS.items():
-        # A server that was started again counts from nothing.
-        grown = now[name] - (before or {}).get(name, 0)
-        if grown > 0 and before is not None:
-            yield verb, grown
+        # A restarted server's counters begin at zero, so ignore decreases.
+        increase = current[name] - (previous or {}).get(name, 0)
+        if increase > 0 and previous is not None:
+            yield verb, increase

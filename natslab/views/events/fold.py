@@ -1,4 +1,4 @@
-"""How each event becomes an entry of the events view, or adds to one."""
+"""Fold tape events into the entries of the events view."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from natslab.views.events.state import (
 )
 
 META = "_meta_"
-SOON = 0.05  # seconds in which the end of a server is seen at its connections before it is seen itself
+SOON = 0.05  # seconds by which a crash may show at its connections before it is reported
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap):
         _snap(state, event)
@@ -66,14 +66,17 @@ def tell(
     note: str = "",
     names: Iterable[str] = (),
 ) -> None:
-    """Add to an entry of just now that tells the same, or make one. `names`: of whom else it tells."""
-    where = [p for p in dict.fromkeys(places) if p]
-    if not wants(state, kind, (item, *where, *names)):
+    """Count an event and merge it into a recent similar entry, or insert a new entry in time order.
+
+    Do nothing if it fails the view's filter; `names` are extra names that the filter may match.
+    """
+    servers = [p for p in dict.fromkeys(places) if p]
+    if not wants(state, kind, (item, *servers, *names)):
         return
     note = plain(note)[:160]
     state.total += count
     state.counts[kind] = state.counts.get(kind, 0) + count
-    # Who leads stands where it came about: what was between may be its cause.
+    # A leader change merges only with the last entry: anything in between may be its cause.
     for entry in reversed(state.entries[-(1 if kind == "leader" else NEAR) :]):
         same = (entry.kind, entry.verb, entry.about, entry.note) == (kind, verb, about, note)
         if same and abs(event.t - entry.last) <= TOGETHER:
@@ -82,10 +85,10 @@ def tell(
             entry.guess = entry.guess or event.how == "inferred"
             if item not in entry.items and len(entry.items) < ITEMS:
                 entry.items.append(item)
-            entry.places += [p for p in where if p not in entry.places]
+            entry.places += [p for p in servers if p not in entry.places]
             return
         if entry.kind == kind and item in entry.items:
-            break  # what happened to the same in between is not passed over
+            break  # do not merge across another event about the same item
     entry = Entry(
         n=event.n,
         t=event.t,
@@ -94,58 +97,63 @@ def tell(
         verb=verb,
         items=[item],
         count=count,
-        places=where,
+        places=servers,
         about=about,
         note=note,
         guess=event.how == "inferred",
     )
-    # Some sources tell a moment late; all have the same clock.
-    at = len(state.entries)
-    for i in range(at - 1, max(-1, at - 1 - LATE), -1):
+    # Some sources report slightly late, but all share one clock: insert in time order.
+    position = len(state.entries)
+    for i in range(position - 1, max(-1, position - 1 - LATE), -1):
         if _after(state.entries[i], entry):
-            at = i
+            position = i
         elif not _death(entry):
-            break  # what a death led to may stand before other news
-    state.entries.insert(at, entry)
+            break  # a crash keeps looking: its effects may precede other entries
+    state.entries.insert(position, entry)
     del state.entries[:-KEPT]
 
 
 def _death(entry: Entry) -> bool:
+    """Return whether an entry reports that a server went down."""
     return entry.kind == "server" and entry.verb == "down"
 
 
 def _after(other: Entry, entry: Entry) -> bool:
-    """Whether `other` belongs after `entry`: it is later, or what `entry` led to and was noticed first."""
+    """Return whether `other` sorts after `entry`: it is an effect of it, or later and not its cause."""
     if _led_to(entry, other):
         return True
     return other.t > entry.t and not _led_to(other, entry)
 
 
-def _led_to(death: Entry, other: Entry) -> bool:
-    """Whether a server's death did that. Its clients may be with another before anybody is told of it."""
-    if not _death(death) or abs(other.t - death.t) >= SOON:
+def _led_to(crash: Entry, effect: Entry) -> bool:
+    """Return whether `crash` is a server going down and `effect` a disconnect or reconnect it caused.
+
+    Clients may reconnect to another server before the crash is reported.
+    """
+    if not _death(crash) or abs(effect.t - crash.t) >= SOON:
         return False
-    lost = other.verb == "lost" and bool(set(death.places) & set(other.places))
-    return lost or (other.kind, other.verb) == ("client", "moved")
+    lost = effect.verb == "lost" and bool(set(crash.places) & set(effect.places))
+    return lost or (effect.kind, effect.verb) == ("client", "moved")
 
 
 # --- servers and wires ------------------------------------------------------------------------
 
 
 def _server(state: State, event: Server) -> None:
-    name, before = event.name, state.known.get(event.name, "")
+    """Record a server's new state and add an entry for the change, except for "starting"."""
+    name, previous = event.name, state.known.get(event.name, "")
     state.clusters[name] = event.cluster or state.clusters.get(name, "")
     if event.state == "starting":
         state.known.setdefault(name, "starting")
         return
-    if event.state == before:
+    if event.state == previous:
         return
     state.known[name] = event.state
     state.lives.append(Life(event.n, name, event.state))
     del state.lives[:-LIVES]
     verb: str = event.state
     if event.state == "up":
-        verb = {"down": "again", "frozen": "goes on", "removed": "again"}.get(before, "up")
+        verb = {"down": "again", "frozen": "goes on", "removed": "again"}.get(previous, "up")
     elif event.state == "removed" and state.foreign:
         verb = "no longer reported"
     note = event.version if verb == "up" else event.why
@@ -153,23 +161,24 @@ def _server(state: State, event: Server) -> None:
 
 
 def _link(state: State, event: Link) -> None:
+    """Track a link's state and add an entry if it was cut, held, delayed, healed, connected or lost."""
     key = f"{event.a}>{event.b}"
-    before, was = state.wires.get(key, ("", False))
+    previous, was_connected = state.wires.get(key, ("", False))
     if event.state == "removed":
         state.wires.pop(key, None)
         return
     if len(state.wires) < WIRES or key in state.wires:
         state.wires[key] = event.state, event.connected
     verb, note = "", ""
-    if event.state in ("cut", "held", "delayed") and event.state != before:
+    if event.state in ("cut", "held", "delayed") and event.state != previous:
         verb = event.state
         if verb == "delayed":
             note = interval(event.delay)
-    elif event.state == "open" and before in ("cut", "held", "delayed"):
+    elif event.state == "open" and previous in ("cut", "held", "delayed"):
         verb = "healed"
-    elif event.connected and not was:
+    elif event.connected and not was_connected:
         verb = "connected"
-    elif was and not event.connected:
+    elif was_connected and not event.connected:
         verb, note = "lost", event.why
     if verb:
         about = event.type if verb in ("connected", "lost") else ""
@@ -180,11 +189,12 @@ def _link(state: State, event: Link) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
+    """Track a client's connection and add an entry for it, ignoring the lab's internal accounts."""
     if event.account in ("SYS", "LAB") and not state.foreign:
         return
-    before = state.clients.get(event.client, ("", ""))[1]
+    previous = state.clients.get(event.client, ("", ""))[1]
     verb = {"open": "connected", "lost": "lost", "closed": "closed"}[event.state]
-    if event.state == "open" and before == "lost":
+    if event.state == "open" and previous == "lost":
         verb = "moved"
     if event.state == "closed":
         state.clients.pop(event.client, None)
@@ -194,10 +204,11 @@ def _conn(state: State, event: Conn) -> None:
     tell(state, event, "client", verb, event.client, places=[event.place], note=note)
 
 
-# --- messages that did not simply pass ----------------------------------------------------------
+# --- failed deliveries ------------------------------------------------------------------------
 
 
 def _ack(state: State, event: Ack) -> None:
+    """Add an entry for a nak, term, expired ack wait or exhausted max_deliver; ignore other acks."""
     if event.verb not in ("nak", "term", "exhausted", "expired") or event.removed or event.ignored:
         return
     note = event.reason if event.verb == "term" else ""
@@ -220,47 +231,47 @@ def _ack(state: State, event: Ack) -> None:
 
 
 def _group(state: State, group: str) -> str:
-    """What a group is for, or the group itself as long as nothing tells."""
+    """Return a RAFT group's title ("meta", "stream X", "consumer X Y"), or its id if that is unknown."""
     return "meta" if group == META else state.groups.get(group, group)
 
 
-def leads(state: State, event: Base, what: str, leader: str) -> None:
-    """Somebody leads a group, or nobody does any more."""
-    before = state.leaders.get(what)
-    if before == leader or (before is None and not leader):
+def leads(state: State, event: Base, title: str, leader: str) -> None:
+    """Record the leader of the group `title` ("" for none) and add an entry if it changed."""
+    previous = state.leaders.get(title)
+    if previous == leader or (previous is None and not leader):
         return
-    if what in state.leaders or len(state.leaders) < GROUPS:
-        state.leaders[what] = leader
-    names = what.split(" ")[1:]
+    if title in state.leaders or len(state.leaders) < GROUPS:
+        state.leaders[title] = leader
+    names = title.split(" ")[1:]
     tell(
         state,
         event,
         "leader",
         "leads" if leader else "nobody",
-        what,
+        title,
         places=[leader or event.place],
         about=leader,
         names=names,
     )
 
 
-def quorum(state: State, event: Base, what: str, lost: bool) -> None:
-    """A group lost its quorum or has it again."""
-    if state.unsafe.get(what, False) == lost:
+def quorum(state: State, event: Base, title: str, lost: bool) -> None:
+    """Record whether the group `title` has lost its quorum and add an entry if that changed."""
+    if state.unsafe.get(title, False) == lost:
         return
-    if what in state.unsafe or len(state.unsafe) < GROUPS:
-        state.unsafe[what] = lost
+    if title in state.unsafe or len(state.unsafe) < GROUPS:
+        state.unsafe[title] = lost
     verb = "quorum lost" if lost else "quorum back"
-    tell(state, event, "leader", verb, what, places=[event.place], names=what.split(" ")[1:])
+    tell(state, event, "leader", verb, title, places=[event.place], names=title.split(" ")[1:])
 
 
-def _named(state: State, group: str, what: str) -> None:
-    """It is known now what a group is for: what was told of it by its id is told by that, and once."""
-    told = [entry for entry in state.entries if entry.kind == "leader"]
-    for entry in [entry for entry in told if group in entry.items]:
-        same = [e for e in told if (e.verb, e.about) == (entry.verb, entry.about) and what in e.items]
+def _named(state: State, group: str, title: str) -> None:
+    """Replace the RAFT group id `group` with `title` in earlier leader entries, removing duplicates."""
+    entries = [entry for entry in state.entries if entry.kind == "leader"]
+    for entry in [entry for entry in entries if group in entry.items]:
+        same = [e for e in entries if (e.verb, e.about) == (entry.verb, entry.about) and title in e.items]
         if not any(abs(e.t - entry.t) <= TOGETHER for e in same):
-            entry.items[entry.items.index(group)] = what
+            entry.items[entry.items.index(group)] = title
             continue
         entry.items.remove(group)
         entry.count -= 1
@@ -271,49 +282,51 @@ def _named(state: State, group: str, what: str) -> None:
 
 
 def _snap(state: State, event: Snap) -> None:
+    """Apply a snapshot: learn a RAFT group's title, or add entries for an advisory or varz counters."""
     data = event.data
     if event.what == "group":
         group, stream, consumer = (str(data.get(k) or "") for k in ("group", "stream", "consumer"))
         if group == META or data.get("gone") or not stream or len(state.groups) >= GROUPS:
             return
-        what = state.groups[group] = f"consumer {stream} {consumer}" if consumer else f"stream {stream}"
+        title = state.groups[group] = f"consumer {stream} {consumer}" if consumer else f"stream {stream}"
         if group in state.leaders:
-            state.leaders.setdefault(what, state.leaders.pop(group))
+            state.leaders.setdefault(title, state.leaders.pop(group))
         if group in state.unsafe:
-            state.unsafe.setdefault(what, state.unsafe.pop(group))
-        _named(state, group, what)
+            state.unsafe.setdefault(title, state.unsafe.pop(group))
+        _named(state, group, title)
     elif event.what == "advisory":
-        found = advisory(data)
-        if found is None:
+        parsed = advisory(data)
+        if parsed is None:
             return
-        if found.kind == "leader" and found.verb in ("leads", "quorum lost"):
-            what = found.item
-            if found.verb == "leads":
-                leads(state, event, what, found.where)
-            elif (leader := state.leaders.get(what, "")) and leader != event.place:
-                tell(state, event, "leader", "stood down", what, places=[event.place], about=leader,
-                     names=found.names)  # fmt: skip
+        if parsed.kind == "leader" and parsed.verb in ("leads", "quorum lost"):
+            title = parsed.item
+            if parsed.verb == "leads":
+                leads(state, event, title, parsed.where)
+            elif (leader := state.leaders.get(title, "")) and leader != event.place:
+                tell(state, event, "leader", "stood down", title, places=[event.place], about=leader,
+                     names=parsed.names)  # fmt: skip
             else:
-                quorum(state, event, what, True)
+                quorum(state, event, title, True)
             return
-        places = [found.where or event.place]
-        tell(state, event, found.kind, found.verb, found.item, count=found.count, places=places,
-             about=found.about, note=found.note, names=found.names)  # fmt: skip
+        places = [parsed.where or event.place]
+        tell(state, event, parsed.kind, parsed.verb, parsed.item, count=parsed.count, places=places,
+             about=parsed.about, note=parsed.note, names=parsed.names)  # fmt: skip
     elif event.what == "varz":
         for verb, count in health(state.health, event.place, data):
             tell(state, event, "health", verb, event.place, count=count, places=[event.place])
 
 
-# --- what a person did ------------------------------------------------------------------------
+# --- user actions -----------------------------------------------------------------------------
 
 
 def _mark(state: State, event: Mark) -> None:
+    """Add an entry for a user's fault command, check or bet, or mark the command's entry as refused."""
     if event.what == "run":
         return
     text = plain(event.text)[:160]
     kind = "fault" if event.what == "fault" else "check"
     if kind == "fault" and not event.ok:
-        # The line was told when it began; now it is known that it was refused.
+        # The command was recorded when it started; now it turns out to have been refused.
         for entry in reversed(state.entries[-20:]):
             if entry.kind == "fault" and entry.items == [text] and entry.verb == "did":
                 entry.verb = "refused"

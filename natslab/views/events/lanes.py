@@ -1,4 +1,4 @@
-"""The lanes of the events picture: one per server, with what became of it and where things happened."""
+"""Draw the server lanes of the events picture, which show each server's state and where events occurred."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ MOST = 9
 
 
 class Places(NamedTuple):
-    """What stands where, from left to right."""
+    """The horizontal positions of the events picture's columns, in pixels."""
 
-    time: float  # times end
+    time: float  # right edge of the times
     axis: float
-    first: float  # the lanes begin
-    pitch: float  # lane to lane
-    gap: float  # from the lanes to the signs
-    end: float  # words end
+    first: float  # left edge of the lanes
+    pitch: float  # minimum lane width
+    gap: float  # from the lanes to the icons
+    end: float  # right edge of the text
 
 
 WIDE, SLIM = Places(84.0, 96.0, 118.0, 24.0, 22.0, 876.0), Places(72.0, 82.0, 93.0, 18.0, 14.0, NARROW - 24.0)
 
 
 def places(state: State) -> Places:
-    """The places of a picture of this width."""
+    """Return the column positions for the picture's width, wide or narrow."""
     return WIDE if state.width == WIDTH else SLIM
 
 
@@ -39,7 +39,7 @@ STATES = {"up": "", "lame duck": "", "frozen": "2 3", "starting": "2 3"}
 
 
 class Lane(msgspec.Struct):
-    """One server's line."""
+    """One server's vertical lane: its name, heading text and centre x."""
 
     name: str
     text: str
@@ -47,37 +47,38 @@ class Lane(msgspec.Struct):
 
 
 def lanes_of(state: State) -> tuple[list[Lane], float]:
-    """A lane per server that there is or was, in the order of their names, and where they end."""
+    """Return lanes for up to nine current or former servers, by cluster and name, and their right edge."""
     names = sorted(state.known, key=lambda n: (state.clusters.get(n, ""), natural(n)))[:MOST]
     texts = [_short(state, n) for n in names]
-    at = places(state)
-    most = 52.0 if at is WIDE else min(40.0, 140.0 / max(1, len(texts)))
-    wide = max([at.pitch, *(min(text_width(t, "t11") + 8, most) for t in texts)])
+    cols = places(state)
+    max_width = 52.0 if cols is WIDE else min(40.0, 140.0 / max(1, len(texts)))
+    width = max([cols.pitch, *(min(text_width(t, "t11") + 8, max_width) for t in texts)])
     lanes = [
-        Lane(name, _cut(text, wide), round(at.first + wide * (i + 0.5), 2))
+        Lane(name, _cut(text, width), round(cols.first + width * (i + 0.5), 2))
         for i, (name, text) in enumerate(zip(names, texts, strict=True))
     ]
-    return lanes, at.first + wide * len(lanes)
+    return lanes, cols.first + width * len(lanes)
 
 
-def _cut(text: str, room: float) -> str:
-    """As much of a name as fits a lane; of one with wide letters that may be none."""
-    cut = fit(text, room - 6, "t11")
-    return cut if text_width(cut, "t11") <= room else "…"
+def _cut(text: str, width: float) -> str:
+    """Return `text` shortened to fit a lane of `width` px, or "…" if not even one letter fits."""
+    cut = fit(text, width - 6, "t11")
+    return cut if text_width(cut, "t11") <= width else "…"
 
 
 def _short(state: State, name: str) -> str:
+    """Return a server's name without its cluster prefix, sanitised for display."""
     cluster = state.clusters.get(name, "")
     return plain((name.removeprefix(f"{cluster}-") if cluster else name) or name)
 
 
 def several(state: State, lanes: list[Lane]) -> bool:
-    """Whether the lanes are of several clusters."""
+    """Return whether the lanes' servers belong to more than one cluster."""
     return len({state.clusters.get(lane.name, "") for lane in lanes} - {""}) > 1
 
 
 def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
-    """The names over the lanes; over those of several clusters also the clusters'."""
+    """Return the server names above the lanes, with cluster names if there are several clusters."""
     pen = Pen("lane")
     groups: dict[str, list[Lane]] = {}
     for lane in lanes:
@@ -86,9 +87,9 @@ def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
         groups.setdefault(state.clusters.get(lane.name, ""), []).append(lane)
     if several(state, lanes):
         for name, group in groups.items():
-            room = group[-1].x - group[0].x + places(state).pitch - 4
-            text = fit(name, room, "t11")
-            if name and text_width(text, "t11") <= room:
+            max_width = group[-1].x - group[0].x + places(state).pitch - 4
+            text = fit(name, max_width, "t11")
+            if name and text_width(text, "t11") <= max_width:
                 middle = (group[0].x + group[-1].x) / 2
                 pen.label(f"{name}/cluster", middle, y - 14, text, "t11 ink3 middle")
     return pen.marks
@@ -97,10 +98,10 @@ def heads(state: State, lanes: list[Lane], y: float) -> list[Mark]:
 def lines(
     state: State, lanes: list[Lane], shown: list[Entry], rows: list[float], top: float, end: float
 ) -> list[Mark]:
-    """What became of each server: a line while it is up, dotted while it is frozen, none while it is down."""
+    """Return each server's vertical line: solid while up, dotted while frozen, absent while down."""
     marks: list[Mark] = []
     for lane in lanes:
-        at, now = top, _before(state, lane.name, shown[0].n)
+        start, status = top, _before(state, lane.name, shown[0].n)
         n = 0
         for life in state.lives:
             if life.name != lane.name or life.n < shown[0].n:
@@ -108,22 +109,23 @@ def lines(
             y = next(
                 (row for e, row in zip(reversed(shown), reversed(rows), strict=True) if e.n <= life.n), top
             )
-            marks += _stretch(f"lane/{lane.name}/{n}", lane.x, at, y, now)
-            at, now, n = max(at, y), life.state, n + 1
-        marks += _stretch(f"lane/{lane.name}/{n}", lane.x, at, end, now)
+            marks += _stretch(f"lane/{lane.name}/{n}", lane.x, start, y, status)
+            start, status, n = max(start, y), life.state, n + 1
+        marks += _stretch(f"lane/{lane.name}/{n}", lane.x, start, end, status)
     return marks
 
 
 def _before(state: State, name: str, n: int) -> str:
-    """What a server was right before event `n`."""
-    known = [life.state for life in state.lives if life.name == name and life.n < n]
-    if known:
-        return known[-1]
+    """Return a server's state just before event number `n`; "" if it is not known."""
+    states = [life.state for life in state.lives if life.name == name and life.n < n]
+    if states:
+        return states[-1]
     later = any(life.name == name for life in state.lives)
     return "" if later else state.known.get(name, "")
 
 
 def _stretch(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]:
+    """Return a lifeline segment styled for a server state; [] if it is down or the segment is too short."""
     if state not in STATES or y1 - y0 < 1:
         return []
     dash = STATES[state]
@@ -131,12 +133,14 @@ def _stretch(key: str, x: float, y0: float, y1: float, state: str) -> list[Mark]
 
 
 def spots(key: str, entry: Entry, lanes: list[Lane], y: float) -> list[Mark]:
-    """Where an entry happened: a dot in the lane of each server, joined for what joins servers."""
+    """Return a dot or cross in the lane of each server of an entry, joined by a line for link events."""
     xs = [lane.x for lane in lanes if lane.name in entry.places]
     pen = Pen(key)
     if entry.kind == "wire" and len(xs) > 1:
-        shut = entry.verb in ("cut", "held", "lost")
-        pen.path("join", f"M{min(xs):g} {y:g}H{max(xs):g}", "edge ink2 none", 1.5, dash="3 3" if shut else "")
+        broken = entry.verb in ("cut", "held", "lost")
+        pen.path(
+            "join", f"M{min(xs):g} {y:g}H{max(xs):g}", "edge ink2 none", 1.5, dash="3 3" if broken else ""
+        )
     strong = entry.kind in ("server", "wire", "leader", "health")
     for i, x in enumerate(xs):
         classes = "fill ink" if strong else "fill ink2"

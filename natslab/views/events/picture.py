@@ -1,4 +1,4 @@
-"""The events picture: a line per thing that happened, newest last, with its time and its servers."""
+"""Draw the events picture: one line per entry, newest last, with its time and its servers."""
 
 from __future__ import annotations
 
@@ -15,45 +15,47 @@ from natslab.views.events.words import describe, key_of, older_of, shown_of
 
 TITLE = "Events"
 SOURCES = "told by servers, clients and wires"
-ROW, IDLE = 24.0, 26.0  # line to line; more where time passed
-PAUSE = 5.0  # seconds without anything that are shown as such
-SOON = 1.0  # seconds after another line for which only the difference is told
+ROW, IDLE = 24.0, 26.0  # row pitch; extra height of an idle gap
+PAUSE = 5.0  # idle seconds that are drawn as a gap
+SOON = 1.0  # seconds; a row this close to the previous one shows a relative time
 
 
 def draw(state: State) -> Scene:
-    """The newest lines; lanes show where, the axis shows when."""
+    """Return the scene: the newest entries on a time axis, with lanes that show their servers."""
     scene = blank(state, "events", TITLE, REPORTED if state.foreign else SOURCES, *describe(state))
     scene.width = state.width
-    spot = places(state)
+    cols = places(state)
     shown = shown_of(state)
     if not shown:
         if state.of:
             kinds = f"kinds of things: {', '.join(KINDS.values())}; or a name"
-            scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", room=spot.end - 24)]
+            scene.marks = [label("nothing/", 24, 124, kinds, "t11 ink3", room=cols.end - 24)]
         return scene
     lanes, left = lanes_of(state)
     head = 142.0 if several(state, lanes) else 128.0
     top = head + 24
     rows, gaps, y = _rows(shown, top, bool(older_of(state)))
     bottom = y + 4
-    of = fit(listed(list(state.of)), 300, "t11") if state.of else ""
+    filters = fit(listed(list(state.of)), 300, "t11") if state.of else ""
     pen = Pen()
-    pen.label("head/time", spot.time, head, "time", "t11 ink3 end")
+    pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
     pen.add(*heads(state, lanes, head))
-    total = f"{amount(state.total)} {f'about {of}' if of else 'in all'}"
-    pen.label("total/", spot.end, head, total, "t11 ink3 end num")
+    total = f"{amount(state.total)} {f'about {filters}' if filters else 'in all'}"
+    pen.label("total/", cols.end, head, total, "t11 ink3 end num")
     first, top = top, top - 16
     pen.add(*lines(state, lanes, shown, rows, top, bottom))
-    pen.path("axis", f"M{spot.axis:g} {top:g}V{bottom:g}", "edge hair")
-    x = max(left, spot.axis + 8) + spot.gap
+    pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
+    x = max(left, cols.axis + 8) + cols.gap
     if older_of(state):
         pen.label("more/", x + 16, first + 4, f"{amount(older_of(state))} before", "t12 ink3")
-    for key, at, seconds in gaps:
-        pen.add(_gap(key, spot, at, seconds))
-    before: Entry | None = None
-    for entry, at in zip(shown, rows, strict=True):
-        pen.add(_line(entry, spot, at, x, _when(entry, before), spots(key_of(entry), entry, lanes, at)))
-        before = entry
+    for key, row_y, seconds in gaps:
+        pen.add(_gap(key, cols, row_y, seconds))
+    previous: Entry | None = None
+    for entry, row_y in zip(shown, rows, strict=True):
+        pen.add(
+            _line(entry, cols, row_y, x, _when(entry, previous), spots(key_of(entry), entry, lanes, row_y))
+        )
+        previous = entry
     scene.marks = pen.marks
     scene.height = bottom + 16
     scene.legend = _legend(state)
@@ -63,7 +65,7 @@ def draw(state: State) -> Scene:
 def _rows(
     shown: list[Entry], top: float, older: bool
 ) -> tuple[list[float], list[tuple[str, float, float]], float]:
-    """Where each line stands, where nothing happened for a while, and where all ends."""
+    """Return each entry's y, the idle gaps as (key, y, seconds), and the y below the last row."""
     y = top + (ROW if older else 0.0)
     rows, gaps = [], []
     for i, entry in enumerate(shown):
@@ -77,74 +79,75 @@ def _rows(
 
 
 def clock(t: float) -> str:
-    """Tape time: 01:23.4."""
+    """Return a tape time in seconds as minutes, seconds and tenths, e.g. "01:23.4"."""
     tenths = max(0, round(10 * t))
     return f"{tenths // 600:02}:{tenths // 10 % 60:02}.{tenths % 10}"
 
 
-def _when(entry: Entry, before: Entry | None) -> str:
-    """The time, or how soon after the line before."""
-    if before is None or entry.t - before.t >= SOON:
+def _when(entry: Entry, previous: Entry | None) -> str:
+    """Return an entry's time as "01:23.4", or as "+12 ms" if it is within a second of the previous one."""
+    if previous is None or entry.t - previous.t >= SOON:
         return clock(entry.t)
-    ms = max(0, round(1000 * (entry.t - before.t)))
+    ms = max(0, round(1000 * (entry.t - previous.t)))
     return f"+{ms} ms"
 
 
-def _gap(key: str, spot: Places, y: float, seconds: float) -> Mark:
-    """Time in which nothing happened, not drawn to scale."""
-    x, words = spot.axis, f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
+def _gap(key: str, cols: Places, y: float, seconds: float) -> Mark:
+    """Return a zigzag break in the time axis at `y`, labelled with the idle time."""
+    x, text = cols.axis, f"{seconds:.0f} s" if seconds < 120 else f"{seconds / 60:.0f} min"
     zig = "L".join(f"{x + (3 if i % 2 else -3):g} {y - 8 + 4 * i:g}" for i in range(5))
     pen = Pen(key)
     pen.path("ground", f"M{x:g} {y - 11:g}V{y + 11:g}", "edge ground", 9)
     pen.path("zigzag", f"M{zig}", "edge ink3 round none")
-    pen.label("words", spot.time, y + 4, words, "t11 ink3 end")
-    return pen.group(f"{words} in which nothing happened.", state={"seconds": round(seconds, 1)})
+    pen.label("words", cols.time, y + 4, text, "t11 ink3 end")
+    return pen.group(f"{text} in which nothing happened.", state={"seconds": round(seconds, 1)})
 
 
-def _line(entry: Entry, spot: Places, y: float, x: float, when: str, where: list[Mark]) -> Mark:
+def _line(entry: Entry, cols: Places, y: float, x: float, time_text: str, dots: list[Mark]) -> Mark:
+    """Return one entry's row: its time, lane dots, icon and text, with a tooltip."""
     pen = Pen(key_of(entry))
-    if entry.kind in ("fault", "check"):  # a person did it
-        pen.rect("band", x - 10, y - 11, spot.end - x + 10, 22, "panel2 fill", 5)
-    pen.label("time", spot.time, y + 4, when, "t11 mono ink3 end")
-    pen.path("tick", f"M{spot.axis - 2.5:g} {y:g}H{spot.axis + 2.5:g}", "edge ink3")
-    pen.add(*where, *sign(pen.key, entry, x, y))
-    pen.label("text", x + 16, y + 4.5, _fitted(entry, spot, x + 20, weight(entry)))
-    facts: dict[str, object] = {"kind": entry.kind}
+    if entry.kind in ("fault", "check"):  # a user action
+        pen.rect("band", x - 10, y - 11, cols.end - x + 10, 22, "panel2 fill", 5)
+    pen.label("time", cols.time, y + 4, time_text, "t11 mono ink3 end")
+    pen.path("tick", f"M{cols.axis - 2.5:g} {y:g}H{cols.axis + 2.5:g}", "edge ink3")
+    pen.add(*dots, *sign(pen.key, entry, x, y))
+    pen.label("text", x + 16, y + 4.5, _fitted(entry, cols, x + 20, weight(entry)))
+    details: dict[str, object] = {"kind": entry.kind}
     if entry.count > 1:
-        facts["how many"] = entry.count
+        details["how many"] = entry.count
     if entry.places:
-        facts["where"] = ", ".join(entry.places)
+        details["where"] = ", ".join(entry.places)
     if detail(entry):
-        facts["detail"] = detail(entry)
+        details["detail"] = detail(entry)
     guess = " Nobody said so: it follows from other events." if entry.guess else ""
-    return pen.group(f"{sentence_of(entry)}{guess}", state=facts)
+    return pen.group(f"{sentence_of(entry)}{guess}", state=details)
 
 
-def _fitted(entry: Entry, spot: Places, x: float, strong: int) -> list[Run]:
-    """The line in its room, then the detail as far as it fits."""
+def _fitted(entry: Entry, cols: Places, x: float, strong: int) -> list[Run]:
+    """Return an entry's text runs shortened to the space right of `x`, plus its detail if that fits."""
     ink = "" if strong else " ink2"
     runs: list[Run] = []
-    left = spot.end - x
+    remaining = cols.end - x
     guess: list[Run] = [("≈ ", "")] if entry.guess else []
     for text, classes in [*guess, *line_of(entry)]:
-        size = "t12" if "mono" in classes or spot is SLIM else "t13"
+        size = "t12" if "mono" in classes or cols is SLIM else "t13"
         style = f"{size} {classes}{ink if 'w6' not in classes else ''}".strip()
-        cut = fit(text, left, style)
-        if left < 14:
+        cut = fit(text, remaining, style)
+        if remaining < 14:
             return runs
-        # Spaces at the ends of a run are part of the line.
+        # Leading and trailing spaces of a run are significant.
         runs.append((cut, style))
-        left -= text_width(cut, style)
-    more = detail(entry)
+        remaining -= text_width(cut, style)
+    extra = detail(entry)
     if entry.verb == "refused":
-        more = "refused"
-    if more and left > 60:
-        runs.append((f"  {fit(more, left - 12, 't12')}", "t12 ink3"))
+        extra = "refused"
+    if extra and remaining > 60:
+        runs.append((f"  {fit(extra, remaining - 12, 't12')}", "t12 ink3"))
     return runs
 
 
 def _legend(state: State) -> list[Legend]:
-    """How many of each kind are told, in lines and before."""
+    """Return a legend entry for each kind of event that occurred, with its total count."""
     glyphs = {
         "server": Legend("fill ink", "circle", KINDS["server"]),
         "wire": Legend("edge ink2", "line", KINDS["wire"]),
@@ -156,7 +159,7 @@ def _legend(state: State) -> list[Legend]:
         "health": Legend("edge ink base-ground", "triangle", KINDS["health"]),
     }
     return [
-        Legend(item.classes, item.glyph, item.word, state.counts[kind])
-        for kind, item in glyphs.items()
+        Legend(entry.classes, entry.glyph, entry.word, state.counts[kind])
+        for kind, entry in glyphs.items()
         if state.counts.get(kind)
     ]

@@ -1,4 +1,4 @@
-"""What the events view knows: what happened, told in entries, and what it needs to tell the next one."""
+"""The state of the events view: its entries, and the context needed to describe the next event."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ import msgspec
 from natslab.views._contract import ViewState
 
 KEPT = 300  # entries
-ITEMS = 12  # names that an entry keeps; all are counted
-NEAR, TOGETHER = 4, 1.5  # so many entries back and so many seconds ago something alike is the same entry
-LATE = 12  # so many entries back something may belong that was told late
+ITEMS = 12  # names stored per entry; all are counted
+NEAR, TOGETHER = 4, 1.5  # similar events merge within this many entries and seconds
+LATE = 12  # a late event is inserted at most this many entries back
 CLIENTS, WIRES, GROUPS, LIVES = 2_000, 400, 500, 200
 
-#: What an entry is about, with the word for several.
+#: Each kind of entry -> its plural label.
 KINDS = {
     "server": "servers",
     "wire": "wires",
@@ -28,23 +28,23 @@ KINDS = {
 
 
 class Entry(msgspec.Struct, omit_defaults=True):
-    """Something that happened, or several of a kind at about the same time."""
+    """One line of the events view: an event, or several similar ones at about the same time."""
 
-    n: int  # event number of the first
-    t: float  # tape seconds of the first
-    last: float  # of the newest
+    n: int  # number of the first event
+    t: float  # tape time of the first event
+    last: float  # tape time of the newest event
     kind: str
-    verb: str  # which of the things that can happen to that kind
-    items: list[str] = []  # to whom, at most 12
-    count: int = 1  # to how many
-    places: list[str] = []  # the servers where
-    about: str = ""  # what they have in common, e.g. stream and consumer
-    note: str = ""  # a reason or a detail, in the words of whoever told it
-    guess: bool = False  # inferred, nobody said so
+    verb: str  # what happened, e.g. "down" or "created"
+    items: list[str] = []  # the affected names, at most 12
+    count: int = 1  # how many were affected
+    places: list[str] = []  # the servers where it happened
+    about: str = ""  # shared context, e.g. stream and consumer
+    note: str = ""  # a reason or detail, as its source reported it
+    guess: bool = False  # inferred, not observed
 
 
 class Life(msgspec.Struct, array_like=True):
-    """A server changed state at event `n`."""
+    """A change of server `name` to `state` at event number `n`."""
 
     n: int
     name: str
@@ -52,13 +52,13 @@ class Life(msgspec.Struct, array_like=True):
 
 
 class State(ViewState, kw_only=True):
-    """Everything that happened, or what concerns the words in `of`.
+    """The log of all events, or of those that match the kinds or names in `of`.
 
     For assertions in a notebook:
 
     `entries`     the newest 300, oldest first: `.kind .verb .items .count .places .note .t`
-    `total`       how many there were
-    `counts`      how many of each kind
+    `total`       the number of events
+    `counts`      the number of events per kind
     """
 
     entries: list[Entry] = []
@@ -67,23 +67,26 @@ class State(ViewState, kw_only=True):
     known: dict[str, str] = {}  # server -> its state
     clusters: dict[str, str] = {}  # server -> its cluster
     lives: list[Life] = []
-    wires: dict[str, tuple[str, bool]] = {}  # "a>b" -> state, whether it connects
+    wires: dict[str, tuple[str, bool]] = {}  # "a>b" -> (state, connected)
     clients: dict[str, tuple[str, str]] = {}  # label -> server, state
-    groups: dict[str, str] = {}  # RAFT group -> what it is for
-    leaders: dict[str, str] = {}  # what a group is for -> who leads
-    unsafe: dict[str, bool] = {}  # what a group is for -> whether it lost its quorum
+    groups: dict[str, str] = {}  # RAFT group id -> its title, e.g. "stream ORDERS"
+    leaders: dict[str, str] = {}  # group title -> its leader
+    unsafe: dict[str, bool] = {}  # group title -> whether it lost its quorum
     health: dict[str, dict[str, int]] = {}  # server -> its counters
 
     def of_kind(self, kind: str) -> list[Entry]:
-        """The entries of one kind, oldest first."""
+        """Return the entries of one kind, oldest first."""
         return [e for e in self.entries if e.kind == kind]
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: kinds (server, wires, ...), or names of servers, clients, streams, consumers."""
+    """Return an empty state filtered by `of`; () shows everything.
+
+    `of` holds kinds (server, wires, ...) or names of servers, clients, streams or consumers.
+    """
     return State(of=of)
 
 
 def wants(state: State, kind: str, names: tuple[str, ...]) -> bool:
-    """Whether something of that kind, which happened to these, is shown."""
+    """Return whether an event of this kind, concerning these names, passes the view's filter."""
     return not state.of or any(o in (kind, KINDS[kind]) or o in names for o in state.of)

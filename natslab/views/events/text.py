@@ -1,4 +1,4 @@
-"""What happened, in plain words: a line for each entry of the events view."""
+"""Format each entry of the events view as a line of text."""
 
 from __future__ import annotations
 
@@ -9,32 +9,32 @@ from natslab.drawing.text import short_name
 from natslab.views.events.state import Entry
 
 Run = tuple[str, str]
-NAME = "w6"  # the class of a name in a line
+NAME = "w6"  # the style class of names in a line
 LINKS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
 
 def line_of(entry: Entry) -> list[Run]:
-    """The line: words, and names that stand out."""
+    """Return an entry's line as (text, classes) runs, with names in bold."""
     return [(text, classes) for text, classes in _LINES[entry.kind](entry) if text]
 
 
 def text_of(entry: Entry) -> str:
-    """The same as plain text, with what else there is to say."""
-    words = "".join(text for text, _ in line_of(entry))
-    return f"{words}{f' ({detail(entry)})' if detail(entry) else ''}"
+    """Return an entry's line as plain text, followed by its detail in parentheses if it has one."""
+    line = "".join(text for text, _ in line_of(entry))
+    return f"{line}{f' ({detail(entry)})' if detail(entry) else ''}"
 
 
 def sentence_of(entry: Entry) -> str:
-    """The same as a sentence."""
+    """Return an entry's line as a sentence with a full stop, without its detail."""
     line = line_of(entry)
-    words = "".join(text for text, _ in line)
-    if line[0][1] != NAME:  # a name is written as it is
-        words = f"{words[:1].upper()}{words[1:]}"
-    return f"{words}."
+    sentence = "".join(text for text, _ in line)
+    if line[0][1] != NAME:  # a name keeps its case
+        sentence = f"{sentence[:1].upper()}{sentence[1:]}"
+    return f"{sentence}."
 
 
 def detail(entry: Entry) -> str:
-    """A reason, a version, an explanation: what stands beside the line."""
+    """Return the reason, version or explanation shown beside an entry's line; "" if there is none."""
     if entry.kind == "wire" and entry.verb == "delayed":
         return "each way"
     if entry.verb == "stood down":
@@ -61,98 +61,106 @@ _MEANS = {
 
 
 def _names(
-    entry: Entry, show: Callable[[str], str] = lambda name: short_name(name, 24), most: int = 4
+    entry: Entry, show: Callable[[str], str] = lambda name: short_name(name, 24), limit: int = 4
 ) -> Run:
-    shown = [show(item) for item in entry.items[:most]]
-    more = max(entry.count, len(entry.items)) - len(shown)
-    return listed([*shown, f"{amount(more)} more"] if more > 0 else shown), NAME
+    """Return a bold run that lists up to `limit` of an entry's items, formatted by `show`, plus "N more"."""
+    shown = [show(item) for item in entry.items[:limit]]
+    omitted = max(entry.count, len(entry.items)) - len(shown)
+    return listed([*shown, f"{amount(omitted)} more"] if omitted > 0 else shown), NAME
 
 
 def _are(entry: Entry) -> str:
+    """Return "is" if the entry is a single event about one item, otherwise "are"."""
     return "is" if len(entry.items) == 1 and entry.count == 1 else "are"
 
 
 def _were(entry: Entry) -> str:
+    """Return "was" if the entry is a single event about one item, otherwise "were"."""
     return "was" if len(entry.items) == 1 and entry.count == 1 else "were"
 
 
 def _server(entry: Entry) -> list[Run]:
-    one = len(entry.items) == 1
+    """Return the text runs for a server entry, e.g. "n1 was killed"."""
+    single = len(entry.items) == 1
     down = {"killed": f" {_were(entry)} killed", "stopped": f" {_were(entry)} stopped"}
-    words = {
+    phrases = {
         "up": f" {_are(entry)} up",
         "again": f" {_are(entry)} up again",
-        "goes on": " goes on" if one else " go on",
+        "goes on": " goes on" if single else " go on",
         "frozen": f" {_are(entry)} frozen",
         "down": down.get(entry.note, f" {_are(entry)} down"),
-        "lame duck": " sends its clients away" if one else " send their clients away",
+        "lame duck": " sends its clients away" if single else " send their clients away",
         "removed": f" {_were(entry)} taken out of the lab",
     }
-    return [_names(entry), (words.get(entry.verb, f" {_are(entry)} {entry.verb}"), "")]
+    return [_names(entry), (phrases.get(entry.verb, f" {_are(entry)} {entry.verb}"), "")]
 
 
 def _pair(key: str) -> str:
+    """Return the link key "a>b" as "a–b", with shortened names."""
     a, _, b = key.partition(">")
     return f"{short_name(a, 16)}–{short_name(b, 16)}"
 
 
 def _wire(entry: Entry) -> list[Run]:
-    one = len(entry.items) == 1
+    """Return the text runs for a link entry, e.g. "the wire n1–n2 was cut"."""
+    single = len(entry.items) == 1
     if entry.verb in ("connected", "lost"):
         kind = LINKS.get(entry.about, "link")
-        words = "connects" if entry.verb == "connected" else "has no connection any more"
-        if one:
-            return [(f"the {kind} ", ""), _names(entry, _pair), (f" {words}", "")]
-        words = "connect" if entry.verb == "connected" else "have no connection any more"
-        return [(f"{count_of(len(entry.items), kind)} {words}: ", ""), _names(entry, _pair, 6)]
-    words = {
+        phrase = "connects" if entry.verb == "connected" else "has no connection any more"
+        if single:
+            return [(f"the {kind} ", ""), _names(entry, _pair), (f" {phrase}", "")]
+        phrase = "connect" if entry.verb == "connected" else "have no connection any more"
+        return [(f"{count_of(len(entry.items), kind)} {phrase}: ", ""), _names(entry, _pair, 6)]
+    phrase = {
         "cut": f"{_were(entry)} cut",
         "held": f"{_are(entry)} held",
         "healed": f"{_are(entry)} whole again",
-        "delayed": f"{'takes' if one else 'take'} {entry.note} longer",
+        "delayed": f"{'takes' if single else 'take'} {entry.note} longer",
     }.get(entry.verb, entry.verb)
-    return [("the wire " if one else "the wires ", ""), _names(entry, _pair, 6), (f" {words}", "")]
+    return [("the wire " if single else "the wires ", ""), _names(entry, _pair, 6), (f" {phrase}", "")]
 
 
 def _client(entry: Entry) -> list[Run]:
-    where = listed([short_name(p, 20) for p in entry.places]) if entry.places else ""
+    """Return the text runs for a client entry, e.g. "shop connected to n1"."""
+    servers = listed([short_name(p, 20) for p in entry.places]) if entry.places else ""
     if len(entry.places) > 4:
-        where = count_of(len(entry.places), "server")
-    one = len(entry.items) == 1
+        servers = count_of(len(entry.places), "server")
+    single = len(entry.items) == 1
     if entry.verb == "dropped":
         count = count_of(entry.count, "message")
-        who = listed([short_name(item, 24) for item in entry.items[:4]])
-        its = "its handler is" if len(entry.items) == 1 else "their handlers are"
-        return [(who, NAME), (f" threw {count} away: {its} too slow", "")]
-    words = {
-        "connected": f" connected to {where}" if where else " connected",
-        "found": f" {_were(entry)} already at {where}",
-        "moved": f" {_are(entry)} connected again, now to {where}"
-        if where
+        clients = listed([short_name(item, 24) for item in entry.items[:4]])
+        handler = "its handler is" if len(entry.items) == 1 else "their handlers are"
+        return [(clients, NAME), (f" threw {count} away: {handler} too slow", "")]
+    phrases = {
+        "connected": f" connected to {servers}" if servers else " connected",
+        "found": f" {_were(entry)} already at {servers}",
+        "moved": f" {_are(entry)} connected again, now to {servers}"
+        if servers
         else f" {_are(entry)} connected again",
-        "lost": " lost its connection" if one else " lost their connections",
-        "closed": f" left {where}" if where else " left",
+        "lost": " lost its connection" if single else " lost their connections",
+        "closed": f" left {servers}" if servers else " left",
     }
-    if entry.verb == "lost" and where:
-        words["lost"] += f" to {where}"
-    # Of one client that came and went several times each counts.
-    again = f" {amount(entry.count)} times" if one and entry.count > 1 else ""
-    if one:
-        return [(short_name(entry.items[0], 24), NAME), (words[entry.verb] + again, "")]
-    return [(f"{amount(entry.count)} clients", NAME), (words[entry.verb] + ": ", ""), _names(entry)]
+    if entry.verb == "lost" and servers:
+        phrases["lost"] += f" to {servers}"
+    # A single client that did this repeatedly gets a repeat count.
+    repeats = f" {amount(entry.count)} times" if single and entry.count > 1 else ""
+    if single:
+        return [(short_name(entry.items[0], 24), NAME), (phrases[entry.verb] + repeats, "")]
+    return [(f"{amount(entry.count)} clients", NAME), (phrases[entry.verb] + ": ", ""), _names(entry)]
 
 
-def _whole(of: str, kind: str) -> str:
-    """A stream, or a consumer with its stream."""
-    stream, _, consumer = of.partition(" ")
+def _whole(item: str, kind: str) -> str:
+    """Return "STREAM", or "CONSUMER of STREAM" for a consumer, from the item "STREAM [CONSUMER]"."""
+    stream, _, consumer = item.partition(" ")
     if kind == "consumer" and consumer:
         return f"{short_name(consumer, 24)} of {short_name(stream, 24)}"
     return short_name(stream, 24)
 
 
 def _stored(entry: Entry) -> list[Run]:
-    kind, one = entry.kind, len(entry.items) == 1 and entry.count == 1
-    if entry.verb == "purged" and one:
+    """Return the text runs for a stream or consumer entry, e.g. "stream ORDERS was created"."""
+    kind, single = entry.kind, len(entry.items) == 1 and entry.count == 1
+    if entry.verb == "purged" and single:
         count = int(entry.note) if entry.note.isdecimal() else 0
         return [
             (f"{count_of(count, 'message')} of ", ""),
@@ -160,15 +168,15 @@ def _stored(entry: Entry) -> list[Run]:
             (" were purged" if count != 1 else " was purged", ""),
         ]
     if entry.verb == "message deleted":
-        what = "a message" if entry.count == 1 else count_of(entry.count, "message")
+        messages = "a message" if entry.count == 1 else count_of(entry.count, "message")
         stream = (short_name(entry.items[0], 24), NAME) if len(entry.items) == 1 else _names(entry)
-        return [(f"{what} of ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
-    words = {
+        return [(f"{messages} of ", ""), stream, (f" {'was' if entry.count == 1 else 'were'} deleted", "")]
+    phrase = {
         "created": f"{_were(entry)} created",
         "deleted": f"{_were(entry)} deleted",
         "changed": f"{_were(entry)} changed",
         "paused": f"{_were(entry)} paused",
-        "goes on": "goes on" if one else "go on",
+        "goes on": "goes on" if single else "go on",
         "backup begun": "is being backed up",
         "backup made": "was backed up",
         "restore begun": "is being restored",
@@ -179,96 +187,101 @@ def _stored(entry: Entry) -> list[Run]:
         "unpinned": "is pinned to no client any more",
         "purged": f"{_were(entry)} purged",
     }.get(entry.verb, entry.verb)
-    if one:
-        return [(f"{kind} ", ""), (_whole(entry.items[0], kind), NAME), (f" {words}", "")]
+    if single:
+        return [(f"{kind} ", ""), (_whole(entry.items[0], kind), NAME), (f" {phrase}", "")]
     if len(entry.items) == 1:
         return [
             (f"{kind} ", ""),
             (_whole(entry.items[0], kind), NAME),
-            (f" {words.replace('were', 'was')} {amount(entry.count)} times", ""),
+            (f" {phrase.replace('were', 'was')} {amount(entry.count)} times", ""),
         ]
-    names = _names(entry, lambda of: _whole(of, kind))
-    return [(f"{amount(entry.count)} {kind}s {words}: ", ""), names]
+    names = _names(entry, lambda item: _whole(item, kind))
+    return [(f"{amount(entry.count)} {kind}s {phrase}: ", ""), names]
 
 
-def group_of(what: str) -> str:
-    """What a RAFT group is for."""
-    kind, _, rest = what.partition(" ")
-    if what == "meta":
+def group_of(title: str) -> str:
+    """Return a RAFT group's title for a sentence, e.g. "the meta group" or "consumer billing of ORDERS"."""
+    kind, _, rest = title.partition(" ")
+    if title == "meta":
         return "the meta group"
     if kind == "stream" and rest:
         return f"stream {short_name(rest, 24)}"
     if kind == "consumer" and rest:
         return f"consumer {_whole(rest, 'consumer')}"
-    return f"group {short_name(what, 24)}"
+    return f"group {short_name(title, 24)}"
 
 
 def _leader(entry: Entry) -> list[Run]:
-    whats = listed([group_of(item) for item in entry.items[:3]])
-    more = len(entry.items) - 3
-    whats += f" and {amount(more)} more" if more > 0 else ""
+    """Return the text runs for a leader or quorum entry, e.g. "n2 leads stream ORDERS"."""
+    groups = listed([group_of(item) for item in entry.items[:3]])
+    omitted = len(entry.items) - 3
+    groups += f" and {amount(omitted)} more" if omitted > 0 else ""
     if entry.verb == "leads":
         if entry.places:
-            return [(short_name(entry.places[0], 20), NAME), (f" leads {whats}", "")]
-        return [("a server", NAME), (f" leads {whats}", "")]
+            return [(short_name(entry.places[0], 20), NAME), (f" leads {groups}", "")]
+        return [("a server", NAME), (f" leads {groups}", "")]
     if entry.verb == "stood down":
-        who = (short_name(entry.places[0], 20), NAME) if entry.places else ("an old leader", "")
-        return [who, (f" gave up leading {whats}", "")]
-    words = {
-        "nobody": (f"nobody leads {whats}", ""),
-        "quorum lost": (f"{whats} lost {'its' if len(entry.items) == 1 else 'their'} quorum", ""),
-        "quorum back": (f"{whats} {'has its' if len(entry.items) == 1 else 'have their'} quorum again", ""),
+        server = (short_name(entry.places[0], 20), NAME) if entry.places else ("an old leader", "")
+        return [server, (f" gave up leading {groups}", "")]
+    runs = {
+        "nobody": (f"nobody leads {groups}", ""),
+        "quorum lost": (f"{groups} lost {'its' if len(entry.items) == 1 else 'their'} quorum", ""),
+        "quorum back": (f"{groups} {'has its' if len(entry.items) == 1 else 'have their'} quorum again", ""),
     }
     if entry.verb == "asked to step down":
-        return [("the leader of ", ""), (whats, NAME), (" was asked to step down", "")]
-    return [words[entry.verb]]
+        return [("the leader of ", ""), (groups, NAME), (" was asked to step down", "")]
+    return [runs[entry.verb]]
 
 
 def _message(entry: Entry) -> list[Run]:
+    """Return the text runs for messages that were nakked, terminated, timed out or hit max_deliver."""
     stream, _, consumer = entry.about.partition(" ")
-    whole = (
+    messages = (
         (f"message {entry.items[0]}", NAME) if entry.count == 1 else (f"{amount(entry.count)} messages", NAME)
     )
-    of = f" of {short_name(stream, 24)}"
+    suffix = f" of {short_name(stream, 24)}"
     if entry.count > 1:
         shown = entry.items[:5]
-        of += f" ({', '.join(shown)}{', …' if entry.count > len(shown) else ''})"
-    who = (short_name(consumer, 24), NAME)
+        suffix += f" ({', '.join(shown)}{', …' if entry.count > len(shown) else ''})"
+    consumer_run = (short_name(consumer, 24), NAME)
     if entry.verb == "nak":
-        return [who, (" said nak to ", ""), whole, (of, "")]
+        return [consumer_run, (" said nak to ", ""), messages, (suffix, "")]
     if entry.verb == "term":
-        return [who, (" gave up ", ""), whole, (of, "")]
+        return [consumer_run, (" gave up ", ""), messages, (suffix, "")]
     if entry.verb == "expired":
-        return [who, (" did not answer in time for ", ""), whole, (of, "")]
+        return [consumer_run, (" did not answer in time for ", ""), messages, (suffix, "")]
     tries = f"{entry.note} times" if entry.note not in ("", "1") else "once"
     return [
-        whole,
-        (f"{of} went to ", ""),
-        who,
+        messages,
+        (f"{suffix} went to ", ""),
+        consumer_run,
         (f" {tries} and {'comes' if entry.count == 1 else 'come'} no more", ""),
     ]
 
 
 def _health(entry: Entry) -> list[Run]:
+    """Return the text runs for a server health entry, e.g. "n1 cut off a slow consumer"."""
     server = (short_name(entry.items[0], 24), NAME)
     slow = "a slow consumer" if entry.count == 1 else f"{amount(entry.count)} slow consumers"
-    words = {
+    phrases = {
         "slow consumer": f" cut off {slow}",
         "stalled": f" made a publisher wait {'once' if entry.count == 1 else f'{amount(entry.count)} times'}",
         "stale": f" closed {count_of(entry.count, 'connection')} that did not answer its pings",
         "out of storage": " has no storage left",
         "busy": " refuses API requests: there are too many at once",
     }
-    return [server, (words.get(entry.verb, f" {entry.verb}"), "")]
+    return [server, (phrases.get(entry.verb, f" {entry.verb}"), "")]
 
 
 def _fault(entry: Entry) -> list[Run]:
+    """Return a fault command as one monospace run, prefixed with "%"."""
     return [(f"%{entry.items[0]}", "mono")]
 
 
 def _check(entry: Entry) -> list[Run]:
-    words = {"check": "a check passed: ", "bet": "a bet: "}.get(entry.verb, "a check failed: ")
-    return [(words, ""), (short_name(entry.items[0], 80), NAME)]
+    """Return the text runs for a passed or failed check, or for a bet."""
+    prefix = {"check": "a check passed: ", "bet": "a bet: "}.get(entry.verb, "a check failed: ")
+    return [(prefix, ""), (short_name(entry.items[0], 80), NAME)]
 
 
 _LINES: dict[str, Callable[[Entry], list[Run]]] = {
@@ -284,7 +297,7 @@ _LINES: dict[str, Callable[[Entry], list[Run]]] = {
     "check": _check,
 }
 
-#: How much a person must know of it: 2 trouble, 1 worth a sentence, 0 the rest.
+#: Importance by kind and verb: 2 a problem, 1 worth a headline, 0 (omitted) routine.
 _WEIGHTS = {
     "server": {"down": 2, "frozen": 2, "again": 1, "goes on": 1, "up": 1, "lame duck": 1, "removed": 1},
     "wire": {"cut": 2, "held": 2, "delayed": 2, "healed": 1},
@@ -300,5 +313,5 @@ _WEIGHTS = {
 
 
 def weight(entry: Entry) -> int:
-    """How much a person must know of it: 2 trouble, 1 worth a sentence, 0 the rest."""
+    """Return an entry's importance: 2 for a problem, 1 if it is worth a headline, otherwise 0."""
     return _WEIGHTS[entry.kind].get(entry.verb, 0)

@@ -1,4 +1,4 @@
-"""The events view in a sentence, and as a table."""
+"""The text of the events view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -13,17 +13,17 @@ SELDOM = "What changed from one report to the next, at the time of the report. A
 
 
 def shown_of(state: State) -> list[Entry]:
-    """The newest entries: those that are drawn."""
+    """Return the newest entries, which are the ones drawn, oldest first."""
     return state.entries[-ROWS:]
 
 
 def older_of(state: State) -> int:
-    """How much happened before those."""
+    """Return the number of events that happened before the visible entries."""
     return state.total - sum(e.count for e in shown_of(state))
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The newest thing worth a sentence; how much of what happened in the note. No times."""
+    """Return the newest notable entry as the headline, and a note with event counts; no times."""
     shown = shown_of(state)
     if not shown:
         if unheard(state):
@@ -36,47 +36,48 @@ def describe(state: State) -> tuple[str, str]:
                 "",
             )
         return "Nothing happened yet.", "Servers, clients, streams, faults: whatever happens appears here."
-    worth = [e for e in shown if weight(e)] or shown
-    said = sentence_of(worth[-1])
-    if len(said) > SENTENCE:
-        said = f"{said[: SENTENCE - 2].rstrip()}…"
-    return said, SELDOM if state.foreign else _note(state)
+    notable = [e for e in shown if weight(e)] or shown
+    headline = sentence_of(notable[-1])
+    if len(headline) > SENTENCE:
+        headline = f"{headline[: SENTENCE - 2].rstrip()}…"
+    return headline, SELDOM if state.foreign else _note(state)
 
 
 def _note(state: State) -> str:
+    """Return a sentence with the total number of events and, if it fits, the counts per kind."""
     if state.total == 1:
         return "One thing happened so far."
     counts = sorted(state.counts.items(), key=lambda c: (-c[1], list(KINDS).index(c[0])))
     parts = [f"{KINDS[kind]} {amount(n)}" for kind, n in counts]
-    things = f"{count_of(state.total, 'thing')} happened"
-    note = f"{things}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
-    return note if len(note) <= NOTE else f"{things}."
+    total = f"{count_of(state.total, 'thing')} happened"
+    note = f"{total}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
+    return note if len(note) <= NOTE else f"{total}."
 
 
 def table(state: State) -> Table:
-    """A row per entry that is drawn, oldest first; before them how many there were, after them all."""
-    found = Table(columns=["kind", "where", "what"], rows=[], keys=[])
+    """Return a table of the visible entries, oldest first, between a count of older ones and the totals."""
+    result = Table(columns=["kind", "where", "what"], rows=[], keys=[])
     shown = shown_of(state)
     if not shown:
         if state.of:
-            found.rows.append(
+            result.rows.append(
                 ["", "", f"nothing about {plain(listed(list(state.of)))}. {unheard(state)}".strip()]
             )
-            found.keys.append("nothing/")
-        return found
+            result.keys.append("nothing/")
+        return result
     if older_of(state):
-        found.rows.append(["", "", f"{amount(older_of(state))} before"])
-        found.keys.append("more/")
+        result.rows.append(["", "", f"{amount(older_of(state))} before"])
+        result.keys.append("more/")
     for entry in shown:
         guess = "≈ " if entry.guess else ""
-        found.rows.append([entry.kind, plain(", ".join(entry.places)), plain(guess + text_of(entry))])
-        found.keys.append(key_of(entry))
+        result.rows.append([entry.kind, plain(", ".join(entry.places)), plain(guess + text_of(entry))])
+        result.keys.append(key_of(entry))
     counts = ", ".join(f"{KINDS[kind]} {amount(n)}" for kind, n in sorted(state.counts.items()))
-    found.rows.append(["all", "", f"{amount(state.total)}: {counts}"])
-    found.keys.append("total/")
-    return found
+    result.rows.append(["all", "", f"{amount(state.total)}: {counts}"])
+    result.keys.append("total/")
+    return result
 
 
 def key_of(entry: Entry) -> str:
-    """The key of an entry's mark."""
+    """Return the key of an entry's mark."""
     return f"ev/{entry.n}/{entry.kind}/{entry.verb}"
