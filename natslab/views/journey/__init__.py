@@ -1,9 +1,9 @@
-"""Message tracing: one message's way from server to server, and the place where it was lost.
+"""The journey view: a traced message's path from server to server, and where it was lost.
 
-For assertions in a notebook, `case_of(state)` has what the picture shows:
+For assertions in a notebook, `case_of(state)` returns what the picture shows:
 
     case.columns        the servers, each with `.server`
-    case.receivers      who got it
+    case.receivers      the clients and streams that received it
     case.loss           None, or `.server` and `.suspect`: mapping, account, interest or permission
 """
 

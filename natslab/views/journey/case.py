@@ -1,4 +1,4 @@
-"""What is found out about one message: the servers on its way, and on each what speaks for four suspects."""
+"""The diagnosis of one message: the servers on its path, and the evidence on four causes of loss."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Literal, NamedTuple
 
 Suspect = Literal["mapping", "account", "interest", "permission"]
 
-#: Each as a question, and what is looked at for it.
+#: Each possible cause of loss -> (its question, the evidence that is examined).
 SUSPECTS: dict[Suspect, tuple[str, str]] = {
     "mapping": ("a mapping?", "the subject it has"),
     "account": ("another account?", "the account it is in"),
@@ -17,7 +17,7 @@ SUSPECTS: dict[Suspect, tuple[str, str]] = {
 
 
 class Finding(NamedTuple):
-    """One suspect on one server."""
+    """The verdict on one possible cause of loss on one server; `words` is its label."""
 
     verdict: Literal["cleared", "guilty", "unknown"]
     words: str
@@ -25,40 +25,41 @@ class Finding(NamedTuple):
 
 
 class Listener(NamedTuple):
-    """A client or a stream that got the message, or that one may have expected to."""
+    """A client or stream that received the message or might have; `words` is its caption."""
 
     name: str
-    fate: Literal["lost", "passed", "delivered", "stored"]  # passed: it was not for this one
+    fate: Literal["lost", "passed", "delivered", "stored"]  # passed: the message was not meant for it
     words: str
 
 
 @dataclass
 class Column:
-    """One server."""
+    """One server on the message's path, with its findings and listeners."""
 
     server: str
-    status: Literal["told", "silent", "missed"] = "told"  # silent: no trace; missed: it was not sent there
-    parent: str = ""  # the server before it
+    # told: it sent a trace; silent: it sent none; missed: the message was not sent there
+    status: Literal["told", "silent", "missed"] = "told"
+    parent: str = ""  # the previous server on the path
     via: str = ""
-    after: float = 0.0  # seconds since the first server had it
+    after: float = 0.0  # seconds after the first server received it
     findings: dict[Suspect, Finding] = field(default_factory=dict)
     listeners: list[Listener] = field(default_factory=list)
 
 
 class Loss(NamedTuple):
-    """Where a message or a copy of it ended, and why."""
+    """The server where a message or one of its copies was lost, with the cause, evidence and advice."""
 
     server: str
     suspect: Suspect
-    why: str  # ends the sentence
+    why: str  # the end of the headline
     evidence: str
     advice: str
-    quoted: bool = False  # the evidence is the server's own words
+    quoted: bool = False  # the evidence is the server's error text
 
 
 @dataclass
 class Case:
-    """One message."""
+    """The diagnosis of one message: its path, receivers and losses."""
 
     id: str
     publisher: str
@@ -66,29 +67,29 @@ class Case:
     dry: bool
     columns: list[Column] = field(default_factory=list)  # each after its parent
     losses: list[Loss] = field(default_factory=list)
-    copies: int = 0  # that arrived
+    copies: int = 0  # copies delivered or stored
     traced: bool = True
-    told: str = ""  # what the publisher learnt
-    gap: str = ""  # why the way is not known to its end
+    told: str = ""  # what the publisher saw, e.g. "got no error"
+    gap: str = ""  # why the path is not known to its end
 
     @property
     def loss(self) -> Loss | None:
-        """The first of its losses."""
+        """The first loss, or None if nothing was lost."""
         return self.losses[0] if self.losses else None
 
     @property
     def receivers(self) -> list[str]:
-        """The clients and streams that got it, sorted."""
-        every = (one for column in self.columns for one in column.listeners)
-        return sorted({one.name for one in every if one.fate in ("delivered", "stored")})
+        """The sorted names of the clients and streams that received the message."""
+        listeners = (listener for column in self.columns for listener in column.listeners)
+        return sorted({listener.name for listener in listeners if listener.fate in ("delivered", "stored")})
 
     def column(self, server: str) -> Column | None:
-        """The column of that server."""
+        """Return the column of `server`, or None if it is not on the path."""
         return next((column for column in self.columns if column.server == server), None)
 
-    def blame(self, loss: Loss, words: str, evidence: str = "") -> None:
-        """Note a loss, and in its column what speaks for it."""
+    def blame(self, loss: Loss, text: str, evidence: str = "") -> None:
+        """Append a loss and, if it is the first of its cause on that server, set a "guilty" finding there."""
         column = self.column(loss.server)
-        if column is not None and all(loss[:2] != other[:2] for other in self.losses):
-            column.findings[loss.suspect] = Finding("guilty", words, evidence)
+        if column is not None and all(loss[:2] != earlier[:2] for earlier in self.losses):
+            column.findings[loss.suspect] = Finding("guilty", text, evidence)
         self.losses.append(loss)

@@ -1,4 +1,4 @@
-"""The journey picture: above the way, below the evidence, in the same columns."""
+"""Draw the journey picture: the message's path above, and the evidence below in the same columns."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from natslab.views.journey.words import finding_of, words_of
 TITLE = "Journey"
 SOURCES = "seen by the servers' message trace"
 
-DOT = 24  # from one recent message to the next
+DOT = 24  # px between the dots of recent messages
 
 
 def draw(state: State) -> Scene:
-    """The picture of the selected message, or of the newest."""
+    """Return the scene for the selected message, or else the newest: its path, findings and loss."""
     case = case_of(state)
     sources = SOURCES if case is None or case.traced else "told by the lab's clients"
     scene = blank(state, "journey", TITLE, sources, *words_of(state, case))
@@ -42,6 +42,7 @@ def draw(state: State) -> Scene:
 
 
 def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
+    """Draw the grid of findings, a row per cause and a column per server, and return the y below it."""
     wide = plan.width == WIDTH
     pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
     if wide:
@@ -55,46 +56,48 @@ def _suspects(pen: Pen, case: Case, plan: Plan, y: float) -> float:
             pen.label(f"suspect/{suspect}/source", 24, y + 13, source, "t11 ink3")
         else:
             y += 22
-        before, free = None, 0.0
+        previous, text_end = None, 0.0
         for column in plan.columns:
-            found = finding_of(case, column, suspect)
+            finding = finding_of(case, column, suspect)
             cell = Pen(f"finding/{column.server}/{suspect}")
-            _sign(cell, found)
-            if found == before and found.verdict == "cleared":  # said once, and a thread from there
-                cell.path("thread", f"M{px(min(-12, free - plan.pitch))} 0.5H-12", "edge line")
-                free = 12
+            _sign(cell, finding)
+            # same as before: draw a line instead of the text
+            if finding == previous and finding.verdict == "cleared":
+                cell.path("thread", f"M{px(min(-12, text_end - plan.pitch))} 0.5H-12", "edge line")
+                text_end = 12
             else:
-                before, free = found, _words(cell, found, plan.pitch - 38) + 8
-            title = plain(f"{column.server}, {question} {found.words} {found.evidence}".strip())
-            pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": found.verdict}))
+                previous, text_end = finding, _words(cell, finding, plan.pitch - 38) + 8
+            title = plain(f"{column.server}, {question} {finding.words} {finding.evidence}".strip())
+            pen.add(cell.group(f"{title}.", x=plan.x[column.server], y=y, state={"verdict": finding.verdict}))
         y += 42
     return y - 14
 
 
-def _sign(pen: Pen, found: Finding) -> None:
-    if found.verdict == "guilty":
+def _sign(pen: Pen, finding: Finding) -> None:
+    """Draw a finding's symbol at the origin: a cross if guilty, a tick if cleared, a dash if unknown."""
+    if finding.verdict == "guilty":
         pen.circle("ring", 0, 0, 12.5, "edge ink base-ground", 2)
         pen.add(*glyphs.message(f"{pen.key}/sign", "terminated", 0, 0, 7))
-    elif found.verdict == "cleared":
+    elif finding.verdict == "cleared":
         pen.path("tick", "M-4.5 0L-1.5 3.5L4.5 -3.5", "edge ink2 round none", 1.75)
     else:
         pen.path("dash", "M-4 0H4", "edge ink3 round", 1.5)
 
 
-def _words(pen: Pen, found: Finding, room: float) -> float:
-    """Gives back where they end."""
-    look = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[found.verdict]
-    pen.label("words", 20, -2 if found.evidence else 4, found.words, look, room=room)
-    if found.evidence:
-        pen.label("evidence", 20, 13, found.evidence, "t11 mono ink2", room=room)
-    return 20 + min(room, text_width(found.words, look))
+def _words(pen: Pen, finding: Finding, max_width: float) -> float:
+    """Draw a finding's text and evidence beside its symbol, and return the x at which the text ends."""
+    classes = {"guilty": "t12 w6", "cleared": "t12", "unknown": "t12 ink3"}[finding.verdict]
+    pen.label("words", 20, -2 if finding.evidence else 4, finding.words, classes, room=max_width)
+    if finding.evidence:
+        pen.label("evidence", 20, 13, finding.evidence, "t11 mono ink2", room=max_width)
+    return 20 + min(max_width, text_width(finding.words, classes))
 
 
 def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
-    """The evidence against the culprit, and what to do."""
-    room, server = plan.right - 24 - 36, short_name(loss.server)
-    evidence = wrapped([(plain(loss.evidence), "t12 mono" if loss.quoted else "t13")], room, 3)
-    lines = [line for line in (*evidence, *wrapped([(loss.advice, "t12 ink2")], room, 2)) if line]
+    """Draw a card with a loss's evidence and advice, pointing at its server, and return the y below it."""
+    max_width, server = plan.right - 24 - 36, short_name(loss.server)
+    evidence = wrapped([(plain(loss.evidence), "t12 mono" if loss.quoted else "t13")], max_width, 3)
+    lines = [line for line in (*evidence, *wrapped([(loss.advice, "t12 ink2")], max_width, 2)) if line]
     card, height = Pen("loss"), 42 + 21 * len(lines)
     card.rect("box", 24, 0, plan.right - 24, height, "edge line base-raised", 10)
     card.path("tip", placed("M-8 0.8L0 -8L8 0.8", plan.x[loss.server], 0), "edge line base-raised")
@@ -107,14 +110,15 @@ def _card(pen: Pen, loss: Loss, plan: Plan, top: float) -> float:
 
 
 def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
-    """The newest traced messages: a click shows one."""
+    """Draw a clickable dot per recent traced message and return the y below; `y` if there are no others."""
     if all(message.id == case.id for message in state.messages):
         return y
     y, left = y + 18, 214 if plan.width == WIDTH else 150
     pen.label("recent", 24, y + 4, "recent messages", "t11 ink3")
     for i, message in enumerate(state.messages[-((plan.right - left) // DOT) :]):
         dot = Pen(f"msg/{message.id}")
-        ring = message.id == case.id and state.selection != dot.key  # the stage rings what is selected
+        # the renderer itself rings the selected mark
+        ring = message.id == case.id and state.selection != dot.key
         dot.circle("area", 0, 0, 9.5, "edge ink base-ground" if ring else "fill ground", 1.5)
         if message.deliveries or message.captured:
             fate = "reached somebody"
@@ -131,7 +135,8 @@ def _recent(pen: Pen, state: State, case: Case, plan: Plan, y: float) -> float:
 
 
 def _legend(case: Case) -> list[Legend]:
-    fates = [one.fate for column in case.columns for one in column.listeners]
+    """Return legend entries that count the delivered, stored, lost and unreached copies, if nonzero."""
+    fates = [listener.fate for column in case.columns for listener in column.listeners]
     would, stored = "would be " if case.dry else "", fates.count("stored")
     entries = [
         Legend("flight fill", "circle", f"{would}delivered", case.copies - stored),

@@ -1,4 +1,4 @@
-"""What the journey view knows: all that routing does, and what explains a loss that no trace names."""
+"""The state of the journey view: the routing view's state, plus evidence for losses that traces omit."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from natslab.tape.event import Conn, Event, Link, Pub, Snap, Store, Sub
 from natslab.tape.permissions import Violation
 from natslab.views import routing
 
-KEPT = 200  # changes of wires, and subscriptions that ended
+KEPT = 200  # link changes, ended subscriptions and violations that are kept
 
 
 class Left(msgspec.Struct):
-    """A subscription that ended."""
+    """A subscription that ended at event `n`; `how` is "had unsubscribed" or "was disconnected"."""
 
     n: int
     client: str
@@ -21,7 +21,7 @@ class Left(msgspec.Struct):
 
 
 class Untraced(msgspec.Struct):
-    """A message without a trace, and what its publisher was told."""
+    """A publish without a trace, and the permission error or stream ack that its publisher received."""
 
     pub: Pub
     refusal: str = ""
@@ -29,22 +29,22 @@ class Untraced(msgspec.Struct):
 
 
 class State(routing.State, kw_only=True):
-    """What the journey view knows; `of` narrows it to subjects, as in routing."""
+    """The state of the journey view; `of` filters by subject, as in the routing view."""
 
     wires: list[Link] = []
     left: list[Left] = []
-    refusals: dict[str, str] = {}  # key of a subscription -> the words with which it was refused
+    refusals: dict[str, str] = {}  # subscription key -> the error with which it was refused
     violations: list[Violation] = []
     untraced: Untraced | None = None  # the newest
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """The state before anything happened."""
+    """Return an empty state filtered to the subjects in `of`; () shows all messages."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into the state."""
+    """Update `state` in place with one tape event."""
     if isinstance(event, Pub):
         if not event.traced and state.wants(event.subject):
             state.untraced = Untraced(event)
@@ -65,24 +65,26 @@ def fold(state: State, event: Event) -> None:
 
 
 def _conn(state: State, event: Conn) -> None:
+    """Record a disconnected client's subscriptions as ended, and any permission violation it reports."""
     if event.state != "open":
         for sub in state.subs.values():
             if sub.client == event.client and sub.open:
                 _leave(state, event, sub.subject, "was disconnected")
     elif event.client not in state.places:
-        # Another program of the same name: what the one before listened to says nothing of it.
-        state.left = [one for one in state.left if one.client != event.client]
-    said, last = event.why.lower(), state.untraced  # nats-py hands on the server's words in lower case
-    if "permissions violation" not in said:
+        # A new client with the same name: the old one's subscriptions say nothing about it.
+        state.left = [ended for ended in state.left if ended.client != event.client]
+    error, last = event.why.lower(), state.untraced  # nats-py lowercases the server's error
+    if "permissions violation" not in error:
         return
-    if last and last.pub.client == event.client and f'publish to "{last.pub.subject.lower()}"' in said:
+    if last and last.pub.client == event.client and f'publish to "{last.pub.subject.lower()}"' in error:
         last.refusal = event.why
-    state.refusals = {key: words for key, words in state.refusals.items() if key in state.subs}
+    state.refusals = {key: refusal for key, refusal in state.refusals.items() if key in state.subs}
     for sub in state.subs.values():
-        if sub.client == event.client and f'subscription to "{sub.subject.lower()}"' in said:
+        if sub.client == event.client and f'subscription to "{sub.subject.lower()}"' in error:
             state.refusals[sub.key] = event.why
 
 
 def _leave(state: State, event: Conn | Sub, subject: str, how: str) -> None:
+    """Append an ended subscription to `state.left`, unless the view hides its subject."""
     if not state.hides(subject):
         state.left = [*state.left[-KEPT:], Left(event.n, event.client, subject, how)]

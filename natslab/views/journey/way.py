@@ -1,4 +1,4 @@
-"""The upper half of the journey picture: the publisher, the servers, and who listens on each."""
+"""Draw the upper half of the journey picture: the publisher, the servers and their listeners."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from natslab.drawing.text import fit, plain, text_width
 from natslab.views.journey.case import Case, Column, Listener
 from natslab.views.journey.state import State
 
-R = 20  # of a server
-LANE = 22  # from one way that passes over servers to the next
-ROW, LISTENERS = 36, 4  # from listener to listener; how many are drawn of one server
+R = 20  # radius of a server
+LANE = 22  # px between links that pass over other servers
+ROW, LISTENERS = 36, 4  # listener pitch; listeners drawn per server
 
 
 @dataclass
 class Plan:
-    """The servers that have room, and their places."""
+    """The layout of a journey picture: the servers that fit, and the x of each."""
 
     width: int
     right: int
@@ -31,16 +31,16 @@ class Plan:
 
 
 def plan_of(case: Case, width: int) -> Plan:
-    """Of too many servers the first is kept, and those on the way to the loss."""
-    left, most = (214, 4) if width == WIDTH else (52, 3)
+    """Return the layout; if not all servers fit, keep the first and those on the path to a loss."""
+    left, limit = (214, 4) if width == WIDTH else (52, 3)
     wanted = [case.columns[0].server]
-    odd = [c.server for c in case.columns if c.status != "told"]
-    for server in (*(loss.server for loss in case.losses), *odd, *(c.server for c in case.columns)):
+    unreported = [c.server for c in case.columns if c.status != "told"]
+    for server in (*(loss.server for loss in case.losses), *unreported, *(c.server for c in case.columns)):
         column = case.column(server)
         while column is not None and column.server not in wanted:
             wanted.append(column.server)
             column = case.column(column.parent)
-    columns = [c for c in case.columns if c.server in wanted[:most]]
+    columns = [c for c in case.columns if c.server in wanted[:limit]]
     pitch = (width - left) // len(columns)
     return Plan(
         width, width - 24, columns, {c.server: left + pitch * i for i, c in enumerate(columns)}, pitch
@@ -48,7 +48,7 @@ def plan_of(case: Case, width: int) -> Plan:
 
 
 def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> float:
-    """Draw it; gives back where it ends."""
+    """Draw the publisher, servers, links and listeners from `top` down, and return the y below them."""
     wide, first = plan.width == WIDTH, plan.x[plan.columns[0].server]
     joined = [c for c in plan.columns if c.parent and c.parent in plan.x]
     over = [c for c in joined if plan.x[c.server] - plan.x[c.parent] > plan.pitch]
@@ -61,41 +61,56 @@ def draw_way(pen: Pen, state: State, case: Case, plan: Plan, top: float) -> floa
             pen.rect(f"hull/{xs[0]}", xs[0] - 42, top, span, height, "edge hair base-floor", 12)
             pen.label(f"hull/{xs[0]}/name", xs[0] + 12, top + 16, f"cluster {cluster}", "t11 ink3", room=140)
 
-    who = Pen(f"pub/{case.publisher}")
-    start, text, room = ((150.0, y), 24.0, 118) if wide else ((first, top - 26), first + 16, 380)
-    who.path("way", points_path([start, (first, y)]), "way edge flight", 3)
-    who.add(glyphs.port(f"{who.key}/port", *start))
-    who.label("name", text, start[1] - 3, case.publisher, "t14 w6", room=room)
-    who.label("subject", text, start[1] + 13, case.subject, "t11 mono ink2", room=room)
-    pen.add(who.group(plain(f"{case.publisher} published to {case.subject}.")))
+    publisher = Pen(f"pub/{case.publisher}")
+    start, text_x, max_width = ((150.0, y), 24.0, 118) if wide else ((first, top - 26), first + 16, 380)
+    publisher.path("way", points_path([start, (first, y)]), "way edge flight", 3)
+    publisher.add(glyphs.port(f"{publisher.key}/port", *start))
+    publisher.label("name", text_x, start[1] - 3, case.publisher, "t14 w6", room=max_width)
+    publisher.label("subject", text_x, start[1] + 13, case.subject, "t11 mono ink2", room=max_width)
+    pen.add(publisher.group(plain(f"{case.publisher} published to {case.subject}.")))
 
     for column in sorted(joined, key=lambda c: c.status == "told"):
         _link(pen, column, plan, y, y - 14 - LANE * (over.index(column) + 1) if column in over else y)
-    low = max(_listeners(pen, case, column, plan, y) for column in plan.columns)
+    bottom = max(_listeners(pen, case, column, plan, y) for column in plan.columns)
     for column in plan.columns:
         _server(pen, column, plan.x[column.server], y)
     if rest := [c for c in case.columns if c.server not in plan.x]:
-        pen.label("more", 24, low + 4, f"and {count_of(len(rest), 'more server')}, in the table", "t11 ink3")
+        pen.label(
+            "more", 24, bottom + 4, f"and {count_of(len(rest), 'more server')}, in the table", "t11 ink3"
+        )
         for i, column in enumerate(rest):
             x = 244 + i * min(14, 200 / len(rest))
-            pen.circle(f"srv/{column.server}", x, low, 4, "edge ink2 base-ground", title=plain(column.server))
-        low += 18
-    return low
+            pen.circle(
+                f"srv/{column.server}", x, bottom, 4, "edge ink2 base-ground", title=plain(column.server)
+            )
+        bottom += 18
+    return bottom
 
 
 def _server(pen: Pen, column: Column, x: float, y: float) -> None:
-    one, told = Pen(f"srv/{column.server}"), column.status == "told"
-    look = f"{'t13' if len(column.server) < 4 else 't11'} w6 middle"
-    half = max(R, min(36, text_width(column.server, look) / 2 + 5))
-    edge = "edge ink base-ground" if told else "edge ink3 base-ground dash"
-    one.rect("disc", -half, -R, 2 * half, 2 * R, edge, R, width=2 if told else 1.25)
-    one.label("name", 0, 4.5, fit(column.server, 2 * half - 4, look, 3), look if told else f"{look} ink3")
-    said = {"told": "had the message", "silent": "has sent no trace", "missed": "was not sent the message"}
-    pen.add(one.group(f"{plain(column.server)} {said[column.status]}.", x=x, y=y))
+    """Draw a server's named disc at (x, y), dashed if it sent no trace or never got the message."""
+    disc, reported = Pen(f"srv/{column.server}"), column.status == "told"
+    classes = f"{'t13' if len(column.server) < 4 else 't11'} w6 middle"
+    half = max(R, min(36, text_width(column.server, classes) / 2 + 5))
+    edge = "edge ink base-ground" if reported else "edge ink3 base-ground dash"
+    disc.rect("disc", -half, -R, 2 * half, 2 * R, edge, R, width=2 if reported else 1.25)
+    disc.label(
+        "name",
+        0,
+        4.5,
+        fit(column.server, 2 * half - 4, classes, 3),
+        classes if reported else f"{classes} ink3",
+    )
+    tooltips = {
+        "told": "had the message",
+        "silent": "has sent no trace",
+        "missed": "was not sent the message",
+    }
+    pen.add(disc.group(f"{plain(column.server)} {tooltips[column.status]}.", x=x, y=y))
 
 
 def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
-    """The way to a server from the one before, at the height `lane`."""
+    """Draw the link from a column's parent to its server at height `lane`, with its latency or a loss."""
     link, a, b = Pen(f"way/{column.server}"), plan.x[column.parent], plan.x[column.server]
     d = points_path([(a, y), (b, y)] if lane == y else [(a, y), (a, lane), (b, lane), (b, y)])
     middle = b - plan.pitch / 2
@@ -107,39 +122,42 @@ def _link(pen: Pen, column: Column, plan: Plan, y: float, lane: float) -> None:
         took = f"+{waited(round(column.after * 1e9))}" if column.status == "told" else ""
         if lane == y:
             link.label("via", middle, y + 17, column.via, "t11 ink3 middle")
-        words = took if lane == y else f"{column.via} {took}"
-        link.label("took", middle, lane - 7, words, "t11 ink2 num middle")
+        text = took if lane == y else f"{column.via} {took}"
+        link.label("took", middle, lane - 7, text, "t11 ink2 num middle")
     pen.add(link.group(plain(f"The {column.via or 'way'} from {column.parent} to {column.server}.")))
 
 
 def _listeners(pen: Pen, case: Case, column: Column, plan: Plan, top: float) -> float:
-    """Those of one server, who lost it first; gives back where they end."""
+    """Draw one server's listeners below it, losses first, and return the y below them."""
     rows = list(column.listeners)
-    drawn = any(c.status == "missed" or any(one.fate == "lost" for one in c.listeners) for c in case.columns)
+    drawn = any(
+        c.status == "missed" or any(entry.fate == "lost" for entry in c.listeners) for c in case.columns
+    )
     if case.loss is not None and case.loss.server == column.server and not drawn:
         rows.append(Listener("", "lost", "it ends here"))
-    rows.sort(key=lambda one: (one.fate != "lost", one.fate == "passed", natural(one.name)))
-    more = rows[LISTENERS - 1 :] if rows[LISTENERS:] else []
-    x, room = plan.x[column.server], plan.pitch - 62
-    low = top + 58 + ROW * (len(rows) - len(more))
-    for i, one in reversed(list(enumerate(rows[: len(rows) - len(more)]))):  # thick ways on top
+    rows.sort(key=lambda entry: (entry.fate != "lost", entry.fate == "passed", natural(entry.name)))
+    hidden = rows[LISTENERS - 1 :] if rows[LISTENERS:] else []
+    x, max_width = plan.x[column.server], plan.pitch - 62
+    bottom = top + 58 + ROW * (len(rows) - len(hidden))
+    # thick lines are drawn last
+    for i, entry in reversed(list(enumerate(rows[: len(rows) - len(hidden)]))):
         row, y = Pen(f"listener/{column.server}/{i}"), top + 58 + ROW * i
-        got, passed = one.fate in ("delivered", "stored"), one.fate == "passed"
-        d = points_path([(x, top + R), (x, y), (x + (20 if one.fate == "lost" else 40), y)], 8)
+        got, passed = entry.fate in ("delivered", "stored"), entry.fate == "passed"
+        d = points_path([(x, top + R), (x, y), (x + (20 if entry.fate == "lost" else 40), y)], 8)
         row.path("way", d, "way edge line" if passed else "way edge flight", 1 if passed else 3)
-        if one.fate == "lost":
+        if entry.fate == "lost":
             row.add(*glyphs.message(f"{row.key}/lost", "terminated", x + 21, y, 8))
-        elif one.fate == "stored":
+        elif entry.fate == "stored":
             row.rect("stored", x + 14, y - 7, 14, 14, "fill stored halo", 3)
         elif got:
             row.circle("copy", x + 21, y, 7, "fill flight halo")
-        if one.name:
+        if entry.name:
             row.add(glyphs.port(f"{row.key}/port", x + 40, y, got))
-            row.label("name", x + 52, y - 1, one.name, "t13 ink2" if passed else "t13 w6", room=room)
-            row.label("words", x + 52, y + 13, one.words, "t11 ink2", room=room)
+            row.label("name", x + 52, y - 1, entry.name, "t13 ink2" if passed else "t13 w6", room=max_width)
+            row.label("words", x + 52, y + 13, entry.words, "t11 ink2", room=max_width)
         else:
-            row.label("words", x + 38, y + 4, one.words, "t12 w6", room=room + 14)
-        pen.add(row.group(plain(f"{one.name or column.server}: {one.words}.")))
-    if more:
-        pen.label(f"listener/{column.server}/more", x + 52, low - 2, f"{len(more)} more", "t11 ink3")
-    return low + (12 if more else -8)
+            row.label("words", x + 38, y + 4, entry.words, "t12 w6", room=max_width + 14)
+        pen.add(row.group(plain(f"{entry.name or column.server}: {entry.words}.")))
+    if hidden:
+        pen.label(f"listener/{column.server}/more", x + 52, bottom - 2, f"{len(hidden)} more", "t11 ink3")
+    return bottom + (12 if hidden else -8)

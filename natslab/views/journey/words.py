@@ -1,4 +1,4 @@
-"""The journey view in words: the sentence, the note under it, and the table."""
+"""The text of the journey view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from natslab.views.journey.state import State
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Whether the message arrived, or where it was lost."""
+    """Return a headline that says whom the current message reached or where it was lost, and a note."""
     return words_of(state, case_of(state))
 
 
 def words_of(state: State, case: Case | None) -> tuple[str, str]:
-    """The sentence and the note."""
+    """Return the headline and note for a diagnosis, or a hint on how to trace if `case` is None."""
     if case is None:
         if state.foreign:
             note = "A dry run: %nats trace SUBJECT. Real messages: %natslab attach … --traces SUBJECT"
@@ -28,13 +28,13 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
         return unheard(state) or "No message was traced yet.", f"Publish one, or send a dry run: {line}"
     subject, loss = short_name(case.subject, 32), case.loss
     names = [short_name(name) for name in case.receivers]
-    who = listed([*names[:2], "others"] if names[3:] else names)
-    reached = f"{'would reach' if case.dry else 'reached'} {who}"
+    receivers = listed([*names[:2], "others"] if names[3:] else names)
+    reached = f"{'would reach' if case.dry else 'reached'} {receivers}"
     notes = ["A dry run: a new message, delivered to nobody."] if case.dry else []
     if loss is not None:
-        what = f"A copy of {subject}" if names else subject
+        lost_text = f"A copy of {subject}" if names else subject
         where = f" on {short_name(loss.server)}" if case.traced else ""
-        sentence = f"{what} {'would be lost now' if case.dry else 'was lost'}{where}: {loss.why}."
+        sentence = f"{lost_text} {'would be lost now' if case.dry else 'was lost'}{where}: {loss.why}."
         notes += [f"It {reached}."] if names else []
     elif case.gap:
         sentence = f"Where {subject} ended is not known: {case.gap}."
@@ -51,7 +51,7 @@ def words_of(state: State, case: Case | None) -> tuple[str, str]:
 
 
 def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
-    """What is known of a suspect on a server, or why nothing is."""
+    """Return the finding for a cause of loss on a server, or an "unknown" one that says why there is none."""
     if column.status == "missed":
         return Finding("unknown", "never had it")
     if column.status == "silent" or not case.traced:
@@ -60,23 +60,28 @@ def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
 
 
 def table(state: State) -> Table:
-    """A row for the message, and of each server one for each suspect and each listener."""
-    out = Table(["server", "what", "verdict", "evidence"], [], [])
+    """Return a table with a row for the publish, for each server's findings and listeners, and per loss."""
+    result = Table(["server", "what", "verdict", "evidence"], [], [])
     case = case_of(state)
     if case is None:
-        return out
+        return result
 
-    def row(*cells: str) -> None:
-        out.rows.append(list(cells))
-        out.keys.append(f"srv/{cells[0]}")
+    def add_row(*cells: str) -> None:
+        result.rows.append(list(cells))
+        result.keys.append(f"srv/{cells[0]}")
 
-    row(case.columns[0].server, case.publisher, "dry run" if case.dry else "published", case.subject)
+    add_row(case.columns[0].server, case.publisher, "dry run" if case.dry else "published", case.subject)
     for column in case.columns:
         for suspect, (question, _) in SUSPECTS.items():
-            verdict, words, evidence = finding_of(case, column, suspect)
-            row(column.server, question, verdict, f"{words} {evidence}".strip())
-        for one in sorted(column.listeners):
-            row(column.server, one.name, "not reached" if one.fate == "passed" else one.fate, one.words)
+            verdict, text, evidence = finding_of(case, column, suspect)
+            add_row(column.server, question, verdict, f"{text} {evidence}".strip())
+        for listener in sorted(column.listeners):
+            add_row(
+                column.server,
+                listener.name,
+                "not reached" if listener.fate == "passed" else listener.fate,
+                listener.words,
+            )
     for loss in case.losses:
-        row(loss.server, "why", "lost", loss.evidence)
-    return out
+        add_row(loss.server, "why", "lost", loss.evidence)
+    return result
