@@ -1,4 +1,4 @@
-"""Accounts: which messages cross the borders between them, and which stop there.
+"""The accounts view: which messages cross between accounts, and which stay in their own.
 
 For lessons:
 

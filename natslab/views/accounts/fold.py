@@ -1,4 +1,4 @@
-"""How each event changes what the accounts view knows."""
+"""Fold tape events into the state of the accounts view."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from natslab.tape.subject import matches
 from natslab.views._contract import fold_common
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, Trace
 
-STOPS, TRACES = 200, 1_000  # that are remembered
-_REPLIES = ("_INBOX", "_R_.")  # a reply finds its way back by itself
+STOPS, TRACES = 200, 1_000
+_REPLIES = ("_INBOX", "_R_.")  # the server routes replies back without an import
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "accounts":
         _report(state, event.data)
@@ -36,41 +36,47 @@ def fold(state: State, event: Event) -> None:
 
 
 def _report(state: State, accounts: dict[str, Any]) -> None:
-    state.exports = {name: list(map(tuple, said["exports"])) for name, said in accounts.items()}
+    """Replace the exports and imports from an accounts report, keeping the counts of unchanged imports."""
+    state.exports = {name: list(map(tuple, config["exports"])) for name, config in accounts.items()}
     imports = [
         Import(kind, exporter, subject, local, name)
-        for name, said in accounts.items()
-        for kind, exporter, subject, local in said["imports"]
+        for name, config in accounts.items()
+        for kind, exporter, subject, local in config["imports"]
     ]
-    state.imports = {one.key: state.imports.get(one.key, one) for one in imports}
+    state.imports = {imp.key: state.imports.get(imp.key, imp) for imp in imports}
 
 
 def _hop(state: State, trace: Trace, hop: Hop) -> None:
+    """Add a hop to a message's trace, and count the message once on each import that it crossed."""
     if hop.step == "in" and not trace.accounts:
         trace.accounts.append(hop.account)
     elif hop.step == "map":
         trace.subject = hop.to or trace.subject
     elif hop.step in ("export", "import"):
-        for key, one in state.imports.items():
-            # A stream's crossing is told once for each subscriber.
-            if key not in trace.imports and _took(one, trace, hop):
+        for key, imp in state.imports.items():
+            # A stream export's hop is reported once per subscriber; count it once.
+            if key not in trace.imports and _took(imp, trace, hop):
                 trace.imports.append(key)
-                one.count, one.last, state.newest = one.count + 1, hop.t, key
+                imp.count, imp.last, state.newest = imp.count + 1, hop.t, key
         trace.accounts.append(hop.account)
 
 
-def _took(one: Import, trace: Trace, hop: Hop) -> bool:
-    """A trace calls a stream's crossing "export", and a request's "import"; both name where it goes."""
+def _took(imp: Import, trace: Trace, hop: Hop) -> bool:
+    """Return whether an "export" or "import" hop went through the import `imp`.
+
+    Traces call a stream's crossing "export" and a request's "import"; both name the destination account.
+    """
     if hop.step == "export":
-        kind, source, target, local = "stream", one.exporter, one.importer, hop.to
+        kind, source, target, local = "stream", imp.exporter, imp.importer, hop.to
     else:
-        kind, source, target, local = "service", one.importer, one.exporter, hop.subject
+        kind, source, target, local = "service", imp.importer, imp.exporter, hop.subject
     return (
-        (one.kind, target) == (kind, hop.account) and source in trace.accounts and matches(one.local, local)
+        (imp.kind, target) == (kind, hop.account) and source in trace.accounts and matches(imp.local, local)
     )
 
 
 def _stop(state: State, account: str, subject: str) -> None:
+    """Count a message that stayed in its account in `state.stops`, and make that row the newest."""
     stop = Stop(account, subject, why(state, account, subject))
     stop = state.stops[stop.key] = state.stops.pop(stop.key, stop)
     stop.count += 1
@@ -79,21 +85,22 @@ def _stop(state: State, account: str, subject: str) -> None:
 
 
 def why(state: State, account: str, subject: str) -> str:
-    """What keeps a message in its account, by the exports and imports as they are."""
-    streams = [one for one in state.imports.values() if one.kind == "stream"]
-    if any(one.exporter == account and matches(one.subject, subject) for one in streams):
+    """Return why a message on `subject` does not leave `account`, given the current exports and imports."""
+    streams = [imp for imp in state.imports.values() if imp.kind == "stream"]
+    if any(imp.exporter == account and matches(imp.subject, subject) for imp in streams):
         return "no importer subscribes"
     exported = {kind for kind, pattern in state.exports.get(account, []) if matches(pattern, subject)}
     if exported:
         return UNIMPORTED if "stream" in exported else "a service export sends nothing"
-    if any(one.importer == account and matches(one.local, subject) for one in streams):
+    if any(imp.importer == account and matches(imp.local, subject) for imp in streams):
         return "a stream flows one way"
     offered = (
         pattern for exports in state.exports.values() for kind, pattern in exports if kind == "service"
     )
-    return "service not imported" if any(matches(one, subject) for one in offered) else "not exported"
+    return "service not imported" if any(matches(service, subject) for service in offered) else "not exported"
 
 
-def _trim(kept: dict[str, Any], most: int) -> None:
-    if len(kept) > most:
-        del kept[next(iter(kept))]
+def _trim(cache: dict[str, Any], limit: int) -> None:
+    """Delete the oldest item of `cache` if it has more than `limit` items."""
+    if len(cache) > limit:
+        del cache[next(iter(cache))]

@@ -1,4 +1,4 @@
-"""The accounts view as a picture: a wall between two accounts, with a gap for each import."""
+"""Draw the accounts picture: a wall between each two accounts, with a gap for each import."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from natslab.views.accounts.state import Import, State, Stop, shown
 TITLE = "Accounts"
 SOURCES = "seen by the server's message trace"
 
-TOP, GAP = 136, 15  # baseline of the first names; half of a gap in the wall
+TOP, GAP = 136, 15  # baseline of the first names; half the height of a gap in the wall
 SIGN = "edge ink base-ground"
 
 
 class Side(NamedTuple):
-    """One side of the wall. `away` is -1 for the left and 1 for the right."""
+    """The x positions on one side of the wall; `away` is -1 for the left and 1 for the right."""
 
     away: int
     port: float
@@ -30,7 +30,7 @@ class Side(NamedTuple):
 
 
 class Plan(NamedTuple):
-    """Where things are: words stand beside the ways, in a narrow place `lift` above them."""
+    """The layout of the accounts picture; labels go beside the lines, or `lift` px above if narrow."""
 
     left: Side
     right: Side
@@ -45,24 +45,24 @@ _NARROW = Plan(Side(-1, 29, 24, ""), Side(1, 451, 456, " end"), 240, 200, 30, 84
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: a section per pair of accounts, with their imports and the stopped messages."""
     scene = blank(state, "accounts", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
-    plan, seen = _WIDE if state.width == WIDTH else _NARROW, shown(state)
+    plan, visible = _WIDE if state.width == WIDTH else _NARROW, shown(state)
     y: float = TOP
-    for pair, rows in seen.borders.items():
+    for pair, rows in visible.borders.items():
         y = _border(scene, state, plan, pair, rows, y) + 36
     for key, note in words.footnotes(state).items():
         scene.marks.append(label(key, 24, y - 8, note, "t12 ink3"))
         y += 22
-    scene.height, scene.legend = max(scene.height, y - 18), _legend(seen.rows)
+    scene.height, scene.legend = max(scene.height, y - 18), _legend(visible.rows)
     return scene
 
 
 def _border(
     scene: Scene, state: State, plan: Plan, pair: tuple[str, str], rows: list[Import | Stop], top: float
 ) -> float:
-    """Returns where it ends."""
+    """Add the wall and rows between two accounts to `scene`, and return the y below them."""
     sides = dict(zip(pair, (plan.left, plan.right), strict=True))
     frame = Pen(f"border/{' '.join(pair)}")
     if top > TOP:
@@ -82,8 +82,8 @@ def _border(
             _end(pen, plan, sides[row.importer], row.local, f"{row.kind} import")
             _crossing(pen, plan, row, source, target)
             if row.count and state.now - row.last < RECENTLY:
-                key, way, x = f"{row.key}/{row.count}", f"M{source.port} {y}H{target.port}", target.port
-                scene.flights.append(Flight(key=key, d=way, x=x, y=y, t0=row.last, t1=row.last, r=6))
+                key, d, x = f"{row.key}/{row.count}", f"M{source.port} {y}H{target.port}", target.port
+                scene.flights.append(Flight(key=key, d=d, x=x, y=y, t0=row.last, t1=row.last, r=6))
         else:
             _end(pen, plan, sides[row.account], row.subject, words.reason(state, row))
             _stop(pen, plan, row, sides[row.account])
@@ -93,42 +93,54 @@ def _border(
     return y + 28
 
 
-def _end(pen: Pen, plan: Plan, side: Side, subject: str, what: str) -> None:
+def _end(pen: Pen, plan: Plan, side: Side, subject: str, caption: str) -> None:
+    """Draw a row's subject, its caption and its port on one side of the wall."""
     pen.label(
         f"subject{side.away}", side.text, -1 - plan.lift, subject, f"t13 mono{side.anchor}", room=plan.room
     )
-    pen.label(f"what{side.away}", side.text, 16 - plan.lift, what, f"t11 ink2{side.anchor}", room=plan.room)
+    pen.label(
+        f"what{side.away}", side.text, 16 - plan.lift, caption, f"t11 ink2{side.anchor}", room=plan.room
+    )
     pen.add(port(f"{pen.key}/port{side.away}", side.port, 0))
 
 
-def _crossing(pen: Pen, plan: Plan, one: Import, source: Side, target: Side) -> None:
-    _way(pen, source, target.port - 5 * target.away, one.count)
-    to = target.away
-    shape = f"M{-7 * to} -9L{9 * to} 0L{-7 * to} 9Z" if one.kind == "stream" else "M0 -10L10 0L0 10L-10 0Z"
+def _crossing(pen: Pen, plan: Plan, imp: Import, source: Side, target: Side) -> None:
+    """Draw an import's line through the wall, with its icon and the number of messages that crossed."""
+    _way(pen, source, target.port - 5 * target.away, imp.count)
+    direction = target.away
+    shape = (
+        f"M{-7 * direction} -9L{9 * direction} 0L{-7 * direction} 9Z"
+        if imp.kind == "stream"
+        else "M0 -10L10 0L0 10L-10 0Z"
+    )
     pen.path("sign", placed(shape, plan.wall, 0), SIGN, 1.5)
-    if one.kind == "service":
-        _caption(pen, plan, source, "requests →" if to > 0 else "← requests", "t11 ink2")
-    _caption(pen, plan, target, f"{amount(one.count)} crossed", "t12 w6 num")
+    if imp.kind == "service":
+        _caption(pen, plan, source, "requests →" if direction > 0 else "← requests", "t11 ink2")
+    _caption(pen, plan, target, f"{amount(imp.count)} crossed", "t12 w6 num")
 
 
 def _stop(pen: Pen, plan: Plan, stop: Stop, side: Side) -> None:
+    """Draw a line that ends at the wall, with a cross and a count if any messages stayed."""
     _way(pen, side, plan.wall + 23 * side.away, stop.count)
     if stop.count:
         pen.path("cross", cross(plan.wall + 13 * side.away, 0, 4.5), "edge dead round", 2)
         _caption(pen, plan, side, f"{amount(stop.count)} stayed", "t12 ink2 num")
 
 
-def _way(pen: Pen, source: Side, to: float, count: int) -> None:
+def _way(pen: Pen, source: Side, end_x: float, count: int) -> None:
+    """Draw a horizontal line from a side's port to `end_x`, highlighted if `count` is nonzero."""
     classes, width = ("edge flight", 2.5) if count else ("edge ink3", 1)
-    pen.path("way", f"M{source.port - 5 * source.away} 0H{to}", classes, width)
+    pen.path("way", f"M{source.port - 5 * source.away} 0H{end_x}", classes, width)
 
 
 def _caption(pen: Pen, plan: Plan, side: Side, text: str, classes: str) -> None:
+    """Draw `text` next to the wall on the given side."""
     x, y = plan.wall + 26 * side.away, 18 if plan.lift else -9
     pen.label(f"caption{side.away}", x, y, text, classes + " end" * (side.away < 0))
 
 
 def _legend(rows: list[Import | Stop]) -> list[Legend]:
+    """Return legend entries that count stream imports, service imports and stopped messages, if nonzero."""
     kinds = [row.kind for row in rows if isinstance(row, Import)]
     entries = [
         Legend(SIGN, "triangle", "stream import", kinds.count("stream")),

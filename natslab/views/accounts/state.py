@@ -1,4 +1,4 @@
-"""What the accounts view knows: exports, imports, and what became of traced messages."""
+"""The state of the accounts view: exports, imports, and the outcome of traced messages."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import msgspec
 from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
-ROWS = 12  # that a picture has room for
+ROWS = 12  # rows that fit in the picture
 UNIMPORTED = "exported, nobody imports it"
 
 
 class Import(msgspec.Struct):
-    """A gap in a border. `subject` is the exporter's name for it, `local` the importer's."""
+    """An import and its message count; `subject` is the exporter's subject, `local` the importer's."""
 
     kind: str  # stream or service
     exporter: str
@@ -22,16 +22,16 @@ class Import(msgspec.Struct):
     local: str
     importer: str
     count: int = 0
-    last: float = 0.0  # tape seconds
+    last: float = 0.0  # tape time of the last crossing
 
     @property
     def key(self) -> str:
-        """That of its mark."""
+        """The key of the import's mark."""
         return f"import/{self.importer} {self.local} {self.kind} {self.exporter} {self.subject}"
 
 
 class Stop(msgspec.Struct):
-    """Messages on one subject that stayed in their account, for one reason."""
+    """The messages on one subject that stayed in their account for the reason `why`."""
 
     account: str
     subject: str
@@ -40,12 +40,12 @@ class Stop(msgspec.Struct):
 
     @property
     def key(self) -> str:
-        """That of its mark."""
+        """The key of this row's mark."""
         return f"stop/{self.account} {self.subject} {self.why}"
 
 
 class Trace(msgspec.Struct):
-    """A message under way: the accounts that it has been in, and the keys of the imports that it took."""
+    """A message being traced: the accounts it has been in, and the keys of the imports it crossed."""
 
     subject: str
     accounts: list[str]
@@ -53,9 +53,9 @@ class Trace(msgspec.Struct):
 
 
 class State(ViewState, kw_only=True):
-    """All accounts, or the borders of those that `of` names."""
+    """The exports, imports and message counts of all accounts; `of` selects the accounts shown."""
 
-    exports: dict[str, list[tuple[str, str]]] = {}  # every account -> kind and subject of each
+    exports: dict[str, list[tuple[str, str]]] = {}  # account -> (kind, subject) of each export
     imports: dict[str, Import] = {}
     stops: dict[str, Stop] = {}  # the newest last
     traces: dict[str, Trace] = {}
@@ -63,42 +63,42 @@ class State(ViewState, kw_only=True):
     untraced: int = 0
 
     def crossed(self, importer: str, local: str) -> int:
-        """How many traced messages took that import."""
+        """Return how many traced messages crossed the import with this importer and local subject."""
         return sum(
-            one.count for one in self.imports.values() if (one.importer, one.local) == (importer, local)
+            imp.count for imp in self.imports.values() if (imp.importer, imp.local) == (importer, local)
         )
 
     def stayed(self, account: str, subject: str) -> int:
-        """How many traced messages on that subject never left the account."""
+        """Return how many traced messages on `subject` never left `account`."""
         return sum(
-            one.count for one in self.stops.values() if (one.account, one.subject) == (account, subject)
+            stop.count for stop in self.stops.values() if (stop.account, stop.subject) == (account, subject)
         )
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """`of`: accounts; without any, all."""
+    """Return an empty state that shows the accounts in `of`; () shows all accounts."""
     return State(of=of)
 
 
 class Shown(NamedTuple):
-    """The rows of each border, by the accounts to its left and right ("": all others); how many more."""
+    """The rows to draw, by (left, right) account pair with "" for all others; `more` counts the omitted."""
 
     borders: dict[tuple[str, str], list[Import | Stop]]
     more: int
 
     @property
     def rows(self) -> list[Import | Stop]:
-        """Of all borders."""
+        """The rows of all account pairs as one list."""
         return [row for rows in self.borders.values() for row in rows]
 
 
 def shown(state: State) -> Shown:
-    """What has room: the newest message's row, then imports, then the newest stops."""
+    """Return the rows that fit, preferring the newest message's row, then imports, then recent stops."""
     wanted = set(state.of or state.exports)
     rows: list[Import | Stop] = [
-        one for one in state.imports.values() if wanted & {one.exporter, one.importer}
+        imp for imp in state.imports.values() if wanted & {imp.exporter, imp.importer}
     ]
-    rows += [one for one in (*reversed(state.stops.values()), *_idle(state)) if one.account in wanted]
+    rows += [stop for stop in (*reversed(state.stops.values()), *_idle(state)) if stop.account in wanted]
     kept = sorted(rows, key=lambda row: row.key != state.newest)[:ROWS]
     borders: dict[tuple[str, str], list[Import | Stop]] = {}
     for row in sorted(kept, key=lambda row: row.key):  # imports first
@@ -106,18 +106,18 @@ def shown(state: State) -> Shown:
             pair = row.exporter, row.importer
             pair = pair[::-1] if pair[::-1] in borders else pair
         else:
-            pair = next((one for one in borders if row.account in one), (row.account, ""))
+            pair = next((names for names in borders if row.account in names), (row.account, ""))
         borders.setdefault(pair, []).append(row)
     return Shown(borders, len(rows) - len(kept))
 
 
 def _idle(state: State) -> list[Stop]:
-    """Exports that nobody imports, and to which nothing was published."""
-    used = [(one.exporter, one.subject) for one in state.imports.values()]
-    used += [(one.account, one.subject) for one in state.stops.values() if one.why == UNIMPORTED]
+    """Return a Stop with a count of 0 for each export that is neither imported nor published to."""
+    used = [(imp.exporter, imp.subject) for imp in state.imports.values()]
+    used += [(stop.account, stop.subject) for stop in state.stops.values() if stop.why == UNIMPORTED]
     return [
         Stop(account, subject, UNIMPORTED)
         for account, exports in state.exports.items()
         for subject in dict.fromkeys(subject for _, subject in exports)
-        if not any(name == account and overlaps(subject, other) for name, other in used)
+        if not any(name == account and overlaps(subject, used_subject) for name, used_subject in used)
     ]

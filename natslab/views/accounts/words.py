@@ -1,4 +1,4 @@
-"""The accounts view in words: its sentence and its table."""
+"""The text of the accounts view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from natslab.views.accounts.state import Import, State, Stop, shown
 
 
 def describe(state: State) -> tuple[str, str]:
-    """What became of the newest message."""
-    if not state.exports and (said := unheard(state)):
-        return said, ""
+    """Return a headline on whether the newest message crossed or stayed, and an explanatory note."""
+    if not state.exports and (offline := unheard(state)):
+        return offline, ""
     if state.foreign:
         return "Only a lab shows what crosses its accounts.", "Follow one message here: %nats trace SUBJECT"
     if not state.exports:
@@ -35,51 +35,51 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def fate(state: State, row: Import | Stop) -> str:
-    """One row as a sentence."""
+    """Return a sentence on how many messages crossed an import, or why a subject stayed in its account."""
     subject = short_name(row.subject, 32)
     if isinstance(row, Stop):
         stayed = "stayed" if row.count else "stays"
         return f"{subject} {stayed} in {short_name(row.account)}: {reason(state, row)}."
     source, target = map(short_name, ends(row))
-    what = count_of(row.count, "message" if row.kind == "stream" else "request")
-    return f"{what} on {subject} crossed from {source} to {target}."
+    count = count_of(row.count, "message" if row.kind == "stream" else "request")
+    return f"{count} on {subject} crossed from {source} to {target}."
 
 
 def reason(state: State, stop: Stop) -> str:
-    """Why it stayed; exports and imports may have changed since."""
+    """Return why messages stayed, with " (earlier)" if the exports or imports have changed since."""
     holds = not stop.count or why(state, stop.account, stop.subject) == stop.why
     return stop.why if holds else f"{stop.why} (earlier)"
 
 
-def ends(one: Import) -> tuple[str, str]:
-    """From which account to which its messages go."""
-    return (one.exporter, one.importer) if one.kind == "stream" else (one.importer, one.exporter)
+def ends(imp: Import) -> tuple[str, str]:
+    """Return the (source, destination) accounts of an import's messages or requests."""
+    return (imp.exporter, imp.importer) if imp.kind == "stream" else (imp.importer, imp.exporter)
 
 
 def footnotes(state: State) -> dict[str, str]:
-    """What the rows leave out, by key."""
+    """Return notes about omitted rows and untraced messages, by mark key; {} if there are none."""
     notes = {}
-    if more := shown(state).more:
-        notes["more"] = f"{amount(more)} more: %natslab view accounts NAME"
+    if omitted := shown(state).more:
+        notes["more"] = f"{amount(omitted)} more: %natslab view accounts NAME"
     if state.untraced:
         notes["untraced"] = f"not counted: {count_of(state.untraced, 'message')} without a trace"
     return notes
 
 
 def table(state: State) -> Table:
-    """A row for each import, and for each subject that stayed."""
-    out = Table(["from", "subject", "border", "to", "as", "crossed", "stayed"], [], [])
+    """Return a table with a row per import, per subject that stayed, and per footnote."""
+    result = Table(["from", "subject", "border", "to", "as", "crossed", "stayed"], [], [])
     for row in shown(state).rows:
         if isinstance(row, Stop):
             cells = [row.account, row.subject, reason(state, row), "", "", "0", amount(row.count)]
         else:
             source, target = ends(row)
-            sent, came = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)
-            cells = [source, sent, row.kind, target, came, amount(row.count), ""]
-        out.rows.append(list(map(plain, cells)))
-        out.keys.append(row.key)
+            sent, received = (row.subject, row.local) if row.kind == "stream" else (row.local, row.subject)
+            cells = [source, sent, row.kind, target, received, amount(row.count), ""]
+        result.rows.append(list(map(plain, cells)))
+        result.keys.append(row.key)
     for key, note in footnotes(state).items():
-        out.rows.append(["", "", note, "", "", "", ""])
-        out.keys.append(key)
-        out.apart.append(key)
-    return out
+        result.rows.append(["", "", note, "", "", "", ""])
+        result.keys.append(key)
+        result.apart.append(key)
+    return result
