@@ -1,9 +1,9 @@
-"""The alert board: which fault raised which alert, after how long, and whether it cleared.
+"""The alerts view: which fault triggered which alert, how long that took, and whether it cleared.
 
 For lessons:
 
-    state.firing, state.fired     the names of the rules that fire now, and that have fired
-    state.rows["storage"]         its newest `reading`, its `peak`, its `episodes`
+    state.firing, state.fired     the names of the rules that are firing, and that have fired
+    state.rows["storage"]         a rule's newest `reading`, its `peak` and its `episodes`
 """
 
 from natslab.views.alerts.picture import SOURCES, TITLE, draw

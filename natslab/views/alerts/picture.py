@@ -1,4 +1,4 @@
-"""The alert board as a picture: a row for each rule over one time axis, and faults as bands through all."""
+"""Draw the alerts picture: a row per rule on a shared time axis, with faults as vertical bands."""
 
 from __future__ import annotations
 
@@ -14,10 +14,12 @@ TITLE = "Alerts"
 SOURCES = "seen in the servers' reports"
 
 HEAD, ROW, GAP = 136, 30, 10
-LIMIT = 15  # pixels from a row's floor to its threshold
+LIMIT = 15  # px from a row's baseline up to its threshold line
 
 
 class _Axis:
+    """The time axis from the first to the last evaluation, drawn between the x values `left` and `right`."""
+
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
         self.left, self.right = (212, 730) if self.wide else (168, 350)
@@ -25,38 +27,39 @@ class _Axis:
         self.first, self.last = state.first, state.last
 
     def x(self, t: float | None) -> float:
-        """Where that time is; None is now."""
-        part = 1 if t is None else (t - self.first) / max(1e-3, self.last - self.first)
-        return round(self.left + (self.right - self.left) * min(1, max(0, part)), 1)
+        """Return the x of tape time `t`, clamped to the axis; None means now, the right end."""
+        fraction = 1 if t is None else (t - self.first) / max(1e-3, self.last - self.first)
+        return round(self.left + (self.right - self.left) * min(1, max(0, fraction)), 1)
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: the rules' values and alerts over time, the faults, and kill/restart buttons."""
     scene = blank(state, "alerts", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     if not state.rows:
         scene.controls = [Action("natslab metrics", "Start the rules", reads=True)]
         return scene
     axis = _Axis(state)
-    floors = [HEAD + 42 + ROW * i + GAP * (i // 4) for i in range(len(state.rows))]
-    bottom = floors[-1] + 14
+    baselines = [HEAD + 42 + ROW * i + GAP * (i // 4) for i in range(len(state.rows))]
+    bottom = baselines[-1] + 14
     scene.marks += [*_faults(state, axis, bottom), *_frame(state, axis, bottom)]
-    scene.marks += [_row(row, axis, y) for row, y in zip(state.rows.values(), floors, strict=True)]
-    alerts = [one for row in state.rows.values() for one in row.alerts]
+    scene.marks += [_row(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]
+    alerts = [episode for row in state.rows.values() for episode in row.alerts]
     scene.height = bottom + 30
     scene.legend = [
         Legend("retry fill", "square", "pending", title="The condition holds, but not yet for long enough."),
         Legend("dead fill", "cross", "fired", len(alerts)),
-        Legend("done fill", "tick", "cleared", sum(one.ended is not None for one in alerts)),
+        Legend("done fill", "tick", "cleared", sum(episode.ended is not None for episode in alerts)),
         Legend("edge ink3 dots", "line", "threshold"),
     ]
-    for name, is_ in list(state.servers.items())[-3:]:
-        verb = "restart" if is_ == "down" else "kill"
+    for name, status in list(state.servers.items())[-3:]:
+        verb = "restart" if status == "down" else "kill"
         scene.controls.append(Action(command(f"natslab {verb}", name), f"{verb.title()} {name}"))
     return scene
 
 
 def _frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
+    """Return the column headings, the "now" line and the label of the axis's time span."""
     pen = Pen("board")
     pen.label("rule", 24, HEAD, "rule", "t11 ink3")
     pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t11 ink3 end")
@@ -70,59 +73,62 @@ def _frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
 
 
 def _faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
+    """Return a labelled band for each fault; hovering over it highlights the rules that it triggered."""
     marks: list[Mark] = []
     starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 24]
     for i, fault in enumerate(state.faults):
         pen, x = Pen(f"fault/{i}"), starts[i]
         pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
         pen.path("line", f"M{x} {HEAD + 10}V{bottom}", "edge ink2", 1.5)
-        if (room := min(starts[i + 1 :]) - x - 8) >= 30:
-            pen.label("words", x, HEAD, fault.words, "t11 w6", room=room)
-        moved = [
+        if (max_width := min(starts[i + 1 :]) - x - 8) >= 30:
+            pen.label("words", x, HEAD, fault.words, "t11 w6", room=max_width)
+        triggered = [
             name for name, row in state.rows.items() if any(e.cause == fault.began for e in row.episodes)
         ]
-        marks.append(pen.group(fault.words, light=[f"rule/{name}" for name in moved]))
+        marks.append(pen.group(fault.words, light=[f"rule/{name}" for name in triggered]))
     return marks
 
 
 def _row(row: Row, axis: _Axis, y: float) -> Mark:
+    """Return one rule's row: its name, threshold, value curve, pending and firing periods, and timings."""
     rule = row.reading
-    pen, above = Pen(f"rule/{rule.name}"), words.measure(rule, rule.threshold)
+    pen, threshold = Pen(f"rule/{rule.name}"), words.measure(rule, rule.threshold)
     pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", room=140)
     if axis.wide:
-        pen.label("above", axis.left - 12, -4, above, "t11 ink3 num end", room=50)
+        pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", room=50)
     pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", "edge line dots")
     curve = "L".join(
         f"{axis.x(t)} {-LIMIT * min(1.2, v / (rule.threshold or 0.5)):.1f}" for t, v in row.points
     )
     pen.path("value", f"M{curve}H{axis.right}", "edge ink3")
-    for i, one in enumerate(row.episodes):
-        began, fired, ended = map(axis.x, (one.began, one.fired, one.ended))
+    for i, episode in enumerate(row.episodes):
+        began, fired, ended = map(axis.x, (episode.began, episode.fired, episode.ended))
         pen.rect(f"{i}/pending", began, -3, max(2, min(fired, ended) - began), 6, "retry fill")
-        if one.fired is not None:
+        if episode.fired is not None:
             pen.rect(f"{i}/firing", fired, -3, ended - fired, 6, "dead fill")
             pen.add(*legend_sign("cross", f"{pen.key}/{i}/fired", fired, 0, "dead fill"))
-            if one.ended is not None:
+            if episode.ended is not None:
                 pen.add(
                     *legend_sign("tick", f"{pen.key}/{i}/cleared", max(ended, fired + 14), 0, "done fill")
                 )
     _figures(pen, row, axis)
-    now = f"{rule.name} is {words.verdict(row)} {words.whom(row)}".strip()
-    return pen.group(f"{now}. It fires after {lasting(rule.hold)} above {above}.", y=y)
+    status = f"{rule.name} is {words.verdict(row)} {words.whom(row)}".strip()
+    return pen.group(f"{status}. It fires after {lasting(rule.hold)} above {threshold}.", y=y)
 
 
 def _figures(pen: Pen, row: Row, axis: _Axis) -> None:
+    """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
     if not row.episodes:
-        most = f"at most {words.measure(row.reading, row.peak)}"
-        pen.label("peak", axis.edge, -4, most, "t12 ink3 num end", room=axis.edge - axis.right - 10)
+        peak = f"at most {words.measure(row.reading, row.peak)}"
+        pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", room=axis.edge - axis.right - 10)
         return
-    one = (row.alerts or row.episodes)[-1]
-    end = one.ended or axis.last
-    if one.fired is None:
-        held = f"{lasting(end - one.began)} of {lasting(row.reading.hold)}"
+    episode = (row.alerts or row.episodes)[-1]
+    end = episode.ended or axis.last
+    if episode.fired is None:
+        held = f"{lasting(end - episode.began)} of {lasting(row.reading.hold)}"
         pen.label("held", axis.edge, -4, held, "t12 num end")
         return
-    after = lasting(one.fired - (one.cause or one.began))
+    after = lasting(episode.fired - (episode.cause or episode.began))
     pen.label("after", axis.edge - (60 if axis.wide else 0), -4, after, "t13 w6 num end")
     if axis.wide:
-        pen.label("for", axis.edge, -4, lasting(end - one.fired), "t13 num end")
+        pen.label("for", axis.edge, -4, lasting(end - episode.fired), "t13 num end")

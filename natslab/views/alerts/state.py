@@ -1,4 +1,4 @@
-"""What the alert board knows: each rule's values and episodes, and the faults."""
+"""The state of the alerts view: each rule's values and episodes, and the faults."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ from natslab.tape.event import Event, Link, Mark, Server, Snap
 from natslab.tape.overview import Overview
 from natslab.views._contract import ViewState, fold_common
 
-POINTS, EPISODES, FAULTS = 160, 12, 12  # that are kept
+POINTS, EPISODES, FAULTS = 160, 12, 12
 
 
 class Episode(msgspec.Struct):
-    """A time in which the condition of a rule held."""
+    """A period in which a rule's value was above its threshold; all fields are tape times."""
 
     began: float
-    cause: float | None = None  # when the fault began that was the newest then
+    cause: float | None = None  # start time of the newest active fault when it began
     fired: float | None = None
     ended: float | None = None
 
 
 class Row(msgspec.Struct):
-    """One rule."""
+    """One alerting rule: its latest reading, peak value, (time, value) points and episodes."""
 
     reading: Reading
     peak: float = 0
@@ -33,17 +33,20 @@ class Row(msgspec.Struct):
 
     @property
     def lasting(self) -> Episode | None:
-        """The episode that has not ended."""
-        return next((one for one in self.episodes[-1:] if one.ended is None), None)
+        """The episode that is still in progress, or None."""
+        return next((episode for episode in self.episodes[-1:] if episode.ended is None), None)
 
     @property
     def alerts(self) -> list[Episode]:
-        """The episodes that lasted long enough."""
-        return [one for one in self.episodes if one.fired is not None]
+        """The episodes that lasted long enough to fire."""
+        return [episode for episode in self.episodes if episode.fired is not None]
 
 
 class Fault(msgspec.Struct):
-    """Of a server or a wire; or, `of` nothing, what a person marked: that ends with its alert or the next."""
+    """A fault of the server or link `of`, labelled `words`.
+
+    If `of` is "", a user marked the fault; it ends when its alert clears or the next one is marked.
+    """
 
     of: str
     words: str
@@ -52,41 +55,41 @@ class Fault(msgspec.Struct):
 
 
 class State(ViewState, kw_only=True):
-    """`first` and `last` are the times of evaluations."""
+    """The alerting rules and faults; `first` and `last` are the first and last evaluation's tape times."""
 
     rows: dict[str, Row] = {}
     faults: list[Fault] = []
     thresholds: dict[str, float] = {}
-    troubles: list[str] = []  # the names in the doctor's findings about an attached NATS
+    troubles: list[str] = []  # names in the doctor's findings about an external system
     speed: float = 1
     first: float = 0
     last: float = 0
 
     @property
     def firing(self) -> list[str]:
-        """The rules that fire now."""
+        """The names of the rules that are firing now."""
         return [name for name, row in self.rows.items() if row.reading.firing]
 
     @property
     def fired(self) -> list[str]:
-        """Those that have ever."""
+        """The names of the rules that have fired, including those still firing."""
         return [name for name, row in self.rows.items() if row.alerts]
 
 
 def start(of: tuple[str, ...]) -> State:
-    """An empty board; `of` names the rules to show, and `storage=50` judges by another threshold."""
-    found = (re.fullmatch(r"(.+)=(\d{1,15}(?:\.\d+)?)", word) for word in of)
-    return State(of=of, thresholds={one[1]: float(one[2]) for one in found if one})
+    """Return an empty state; `of` names the rules to show, and e.g. "storage=50" overrides a threshold."""
+    overrides = (re.fullmatch(r"(.+)=(\d{1,15}(?:\.\d+)?)", word) for word in of)
+    return State(of=of, thresholds={match[1]: float(match[2]) for match in overrides if match})
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == ALERTS:
         evaluation = msgspec.convert(event.data, Evaluation)
         state.first = state.first if state.rows else event.t
         state.last, state.speed = event.t, evaluation.speed
-        for reading in [one for one in evaluation.readings if one.name in state.of] or evaluation.readings:
+        for reading in [r for r in evaluation.readings if r.name in state.of] or evaluation.readings:
             row = state.rows.setdefault(reading.name, Row(reading))
             row.reading, row.peak = reading, max(row.peak, reading.value)
             if reading.name in state.thresholds:
@@ -98,41 +101,50 @@ def fold(state: State, event: Event) -> None:
     elif not state.rows:
         return
     elif isinstance(event, Server) and event.state != "starting":
-        well = event.state in ("up", "removed")
-        _fault(state, event.name, "" if well else f"{event.name} {event.state}", event.t)
+        healthy = event.state in ("up", "removed")
+        _fault(state, event.name, "" if healthy else f"{event.name} {event.state}", event.t)
     elif isinstance(event, Link):
         wire = f"{event.a}-{event.b}"
         _fault(state, wire, "" if event.state in ("open", "removed") else f"{wire} {event.state}", event.t)
-    # What a line did to servers and wires, their own events have told.
+    # Commands that act on servers and links are covered by the Server and Link events.
     elif isinstance(event, Mark) and event.what == "fault" and not re.match(r"%|nats|server ", event.text):
         _fault(state, "", event.text, event.t)
 
 
-def _fault(state: State, of: str, words: str, t: float) -> None:
+def _fault(state: State, target: str, label: str, t: float) -> None:
+    """End the open fault of `target` and start a new one named `label`, unless that is "".
+
+    If the open fault already has this label, nothing changes.
+    """
     for fault in state.faults:
-        if fault.of == of and fault.ended is None:
-            if fault.words == words:
+        if fault.of == target and fault.ended is None:
+            if fault.words == label:
                 return
             fault.ended = t
-    if words:
-        state.faults = [*state.faults, Fault(of, words, t)][-FAULTS:]
+    if label:
+        state.faults = [*state.faults, Fault(target, label, t)][-FAULTS:]
 
 
 def _judge(row: Row, threshold: float, t: float) -> None:
-    """The tape has only the highest value of a rule, and not whose it was."""
+    """Re-evaluate a row's reading against a custom threshold, setting its `threshold` and `firing`.
+
+    The tape has only a rule's highest value, not whose it was, so `firing` becomes [""] or [].
+    """
     reading, since = row.reading, row.lasting.began if row.lasting else t
     reading.threshold = threshold
     reading.firing = [""] if reading.value > threshold and t - since >= reading.hold else []
 
 
 def _point(row: Row, t: float) -> None:
+    """Append the current reading to a row's curve, merging flat stretches and capping the point count."""
     points, value = row.points, row.reading.value
     if len(points) > 1 and points[-2][1] == points[-1][1] == value:
         points.pop()
     points.append((t, value))
-    if len(points) > POINTS:  # drop the one whose loss changes the area under the curve least
+    if len(points) > POINTS:  # drop the point that changes the area under the curve least
 
         def area(i: int) -> tuple[float, float]:
+            """Return the significance of point `i`: twice its triangle's area, then the time it spans."""
             (t0, v0), (t1, v1), (t2, v2) = points[i - 1 : i + 2]
             return abs((t1 - t0) * (v2 - v0) - (t2 - t0) * (v1 - v0)), t2 - t0
 
@@ -140,17 +152,22 @@ def _point(row: Row, t: float) -> None:
 
 
 def _episode(state: State, row: Row, t: float) -> None:
-    now = row.lasting
+    """Start, fire or end a row's episode from its reading; a cleared alert ends its user-marked fault."""
+    current = row.lasting
     if row.reading.value > row.reading.threshold:
-        if now is None:
-            now = Episode(t, max((f.began for f in state.faults if f.ended is None), default=None))
+        if current is None:
+            current = Episode(t, max((f.began for f in state.faults if f.ended is None), default=None))
             if len(row.episodes) >= EPISODES:
-                row.episodes.remove(min(row.episodes, key=lambda one: one.fired is not None))
-            row.episodes.append(now)
-        if row.reading.firing and now.fired is None:
-            now.fired = t
-    elif now is not None:
-        now.ended = t
+                row.episodes.remove(min(row.episodes, key=lambda episode: episode.fired is not None))
+            row.episodes.append(current)
+        if row.reading.firing and current.fired is None:
+            current.fired = t
+    elif current is not None:
+        current.ended = t
         for fault in state.faults:
-            if now.fired is not None and (fault.of, fault.began, fault.ended) == ("", now.cause, None):
+            if current.fired is not None and (fault.of, fault.began, fault.ended) == (
+                "",
+                current.cause,
+                None,
+            ):
                 fault.ended = t

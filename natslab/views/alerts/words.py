@@ -1,4 +1,4 @@
-"""The alert board in words. They leave out times and what is pending, which differ from run to run."""
+"""The text of the alerts view. It omits times and pending alerts, which differ from run to run."""
 
 from __future__ import annotations
 
@@ -10,22 +10,22 @@ from natslab.views.alerts.state import Row, State
 
 
 def measure(reading: Reading, value: float) -> str:
-    """A value of that rule with its unit."""
+    """Return `value` with the unit of a rule's reading, or as a whole number if it has no unit."""
     return f"{round(value, 1):g} {reading.unit}" if reading.unit else amount(round(value))
 
 
 def verdict(row: Row) -> str:
-    """One word."""
+    """Return a rule's status: "firing", "cleared" or "quiet" if it never fired."""
     return "firing" if row.reading.firing else "cleared" if row.alerts else "quiet"
 
 
 def whom(row: Row) -> str:
-    """For whom it fires."""
+    """Return the comma-separated names for which a rule is firing; "" if there are none."""
     return ", ".join(row.reading.firing)
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence and its note."""
+    """Return a headline on which alerts are firing, and a note on those that have cleared."""
     if not state.rows:
         return unheard(state) or "No rules are evaluated.", "Start them: %natslab metrics"
     cleared = [name for name in state.fired if name not in state.firing]
@@ -39,7 +39,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def table(state: State) -> Table:
-    """A row for each rule."""
+    """Return a table with a row per rule: name, threshold, status and what it fires for."""
     rows = [
         [name, measure(row.reading, row.reading.threshold), verdict(row), whom(row)]
         for name, row in state.rows.items()
