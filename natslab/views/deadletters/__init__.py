@@ -1,12 +1,12 @@
-"""Dead letters: which messages a consumer gave up or a worker terminated, why, and where they are now.
+"""The dead letters view: messages that hit max_deliver or were terminated, why, and where they are now.
 
-NATS has no dead-letter queue of its own. So a copy and a redrive are inferred, from an equal payload.
+NATS has no built-in dead-letter queue, so copies and redrives are inferred from equal payloads.
 
 For lessons:
 
-    state.total                  2           given up or terminated so far
+    state.total                  2           dead letters so far
     state.letters                the newest: Letter(stream="ORDERS", consumer="kitchen", seq=3, ...)
-    state.trails()[0].status     "parked"    and .letter, .original, .copy, .redrive
+    state.trails()[0].status     "parked"    also .letter, .original, .copy, .redrive
 """
 
 from natslab.views.deadletters.fold import fold

@@ -1,4 +1,4 @@
-"""Events of streams and consumers become dead letters, and the messages that may be their copies."""
+"""Fold stream and consumer events into dead letters and the messages that may be their copies."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.deadletters.state import UNSURE, Letter, Message, State, key_of
 
-LETTERS, MESSAGES, ATTEMPTS = 200, 2_000, 20  # the newest that are kept
+LETTERS, MESSAGES, ATTEMPTS = 200, 2_000, 20  # the newest are kept
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store) and event.seq and event.count == 1:
         _stored(state, event)
@@ -35,21 +35,23 @@ def fold(state: State, event: Event) -> None:
 
 
 def _forget(state: State) -> None:
-    """Let go of the older half of the messages, but for those on a trail."""
+    """Drop the older half of `state.messages`, except those on a dead letter's trail."""
     needed = set()
     for trail in state.trails():
         needed |= {id(trail.original), id(trail.copy), id(trail.redrive)}
         if not trail.followed:
-            trail.original.digest = ""  # without its twins it would seem to be unique
+            trail.original.digest = ""  # once its duplicates are evicted it would look unique
     numbered = enumerate(state.messages.items())
     state.messages = {key: m for i, (key, m) in numbered if i > MESSAGES or id(m) in needed}
 
 
 def _message(state: State, stream: str, seq: int) -> Message:
+    """Return the tracked message with this stream and sequence, creating it if needed."""
     return state.messages.setdefault(key_of(stream, seq), Message(stream, seq))
 
 
 def _stored(state: State, event: Store) -> None:
+    """Record a stored message, or a duplicate publish, with its time, subject, text and payload digest."""
     if event.duplicate:
         message = state.messages[f"duplicate/{event.n}"] = Message(event.stream, event.seq, duplicate=True)
     else:
@@ -57,16 +59,18 @@ def _stored(state: State, event: Store) -> None:
     message.t, message.subject = min(message.t or event.t, event.t), event.subject or message.subject
     if event.payload:
         message.text = text_of(event.payload, event.size)
-        if all(name != "Nats-Stream-Source" for name, _ in event.headers):  # a source copies the living, too
+        # a source copies all messages, not only dead ones
+        if all(name != "Nats-Stream-Source" for name, _ in event.headers):
             message.digest = f"{event.size}:{zlib.crc32(event.payload):x}"
 
 
 def _answered(state: State, event: Ack) -> None:
+    """Record how a delivery attempt ended, and add a dead letter on a term or on reaching max_deliver."""
     if not state.shows(event.stream, event.consumer):
         return
     message = _message(state, event.stream, event.seq)
     if message.acked(event.consumer):
-        return  # what is said after an ack changes nothing
+        return  # responses after an ack change nothing
     if event.verb != "exhausted":
         answers = message.answers.setdefault(event.consumer, {})
         if answers.get(event.attempt) != "term":
@@ -82,26 +86,28 @@ def _answered(state: State, event: Ack) -> None:
 
 
 def _dropped(state: State, event: Drop) -> None:
+    """Mark the messages that a Drop event removed as gone, or as UNSURE if it names no sequence."""
     last = event.last or event.seq
     if event.seq and last - event.seq < MESSAGES:
         keys = (key_of(event.stream, seq) for seq in range(event.seq, last + 1))
         touched = [state.messages[key] for key in keys if key in state.messages]
     else:
         touched = [m for m in state.messages.values() if m.stream == event.stream]
-    # Acks take nothing away that was given up.
+    # Acks never remove a message that reached max_deliver.
     spared = state.letters.values() if not event.seq and event.why == "acked" else ()
-    stay = {one.seq for one in spared if one.stream == event.stream and not one.terminated}
+    retained = {letter.seq for letter in spared if letter.stream == event.stream and not letter.terminated}
     for message in touched:
         if event.seq <= message.seq <= last and message.gone in ("", UNSURE):
             message.gone = event.why or "removed"
-        elif not event.seq and not message.gone and message.seq not in stay:
+        elif not event.seq and not message.gone and message.seq not in retained:
             message.gone = UNSURE
 
 
 def _reported(state: State, event: Snap) -> None:
+    """Track whether a stream is a mirror; if it was deleted, forget its messages and dead letters."""
     name = event.data["name"]
     state.mirrors = [mirror for mirror in state.mirrors if mirror != name]
-    if event.data.get("gone"):  # a new stream of this name counts from 1 again
+    if event.data.get("gone"):  # a recreated stream restarts at sequence 1
         state.messages = {key: m for key, m in state.messages.items() if m.stream != name}
         state.letters = {key: letter for key, letter in state.letters.items() if letter.stream != name}
         state.earlier.pop(name, None)

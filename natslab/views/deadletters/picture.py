@@ -1,4 +1,4 @@
-"""The dead letters picture: a row for each, from its attempts over its stream and a copy to its redrive."""
+"""Draw a row per dead letter: its delivery attempts, the original, its copy and its redrive."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.views.deadletters.words import STATUS, cause, describe, outcome, pr
 
 TITLE = "Dead letters"
 SOURCES = "seen in acks, advisories and streams"
-SIGNS = 6  # the last so many attempts are drawn
+SIGNS = 6  # attempts drawn, the newest ones
 DEAD, DONE = "dead edge base-ground", "done edge base-ground"
 LEGEND = {
     "nak": Legend("retry fill", "triangle", "nak"),
@@ -33,7 +33,7 @@ LEGEND = {
 
 
 def draw(state: State) -> Scene:
-    """One section for each consumer."""
+    """Return the scene: a section per consumer, with a row for each of its dead letters."""
     scene = blank(state, "deadletters", TITLE, SOURCES, *describe(state))
     scene.width, y = state.width, 122
     rows = shown(state.trails())
@@ -46,8 +46,10 @@ def draw(state: State) -> Scene:
             scene.marks.append(_row(trail, state.width, y))
             y += 54 if state.width == WIDTH else 94
         y += 12
-    more = f"{amount(state.total - len(rows))} more not shown. " * (state.total > len(rows))
-    scene.marks.append(label("letters", LEFT, y + 4, f"{more}≈ inferred from an equal payload", "t11 ink3"))
+    omitted = f"{amount(state.total - len(rows))} more not shown. " * (state.total > len(rows))
+    scene.marks.append(
+        label("letters", LEFT, y + 4, f"{omitted}≈ inferred from an equal payload", "t11 ink3")
+    )
     scene.height = y + 18
     used = {sign for trail in rows for sign in _attempts(trail)}
     used |= {_frame(t, m) for t in rows for m in (t.original, t.copy, t.redrive) if m}
@@ -56,11 +58,12 @@ def draw(state: State) -> Scene:
 
 
 def _places(width: int) -> tuple[int, int, int]:
-    """Where the original, the copy and the redrive stand."""
+    """Return the x of the original, copy and redrive columns for a picture of this width."""
     return (410, 578, 756) if width == WIDTH else (LEFT, 180, 346)
 
 
 def _head(stream: str, consumer: str, width: int, y: float) -> Group:
+    """Return a section's heading: the stream and consumer names, and the column captions."""
     pen = Pen(f"consumer/{stream}/{consumer}")
     runs = [(fit(stream, 200, "t14 w6"), "t14 w6"), (f"\u2002{fit(consumer, 200, 't13')}", "t13 ink2")]
     pen.label("name", LEFT, 14, runs)
@@ -73,7 +76,7 @@ def _head(stream: str, consumer: str, width: int, y: float) -> Group:
 
 
 def _attempts(trail: Trail) -> list[str]:
-    """How the last attempts ended, and then the end of all."""
+    """Return icon names for the last attempts, then "terminated" or "exhausted", then "acked" if it was."""
     letter = trail.letter
     answers = trail.original.answers.get(letter.consumer, {})
     numbers = range(1, letter.attempts + (not letter.terminated))[-SIGNS:]
@@ -83,6 +86,7 @@ def _attempts(trail: Trail) -> list[str]:
 
 
 def _frame(trail: Trail, message: Message) -> str:
+    """Return the style of a message's box: DONE, GONE, DEAD where the letter now rests, or KEPT."""
     if message is trail.redrive and message.acked(trail.letter.consumer):
         return DONE
     if message.gone or message.duplicate:
@@ -91,6 +95,7 @@ def _frame(trail: Trail, message: Message) -> str:
 
 
 def _row(trail: Trail, width: int, top: float) -> Group:
+    """Return one dead letter's row: its subject, attempts, cause, and original, copy and redrive."""
     pen, original = Pen(trail.key), trail.original
     pen.path("rule", f"M{LEFT} 0.5H{width - LEFT}", "edge hair")
     text = f"“{fit(original.text, 150, 't12')}”" if original.text else ""
@@ -105,22 +110,22 @@ def _row(trail: Trail, width: int, top: float) -> Group:
 
 
 def _stations(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) -> None:
-    """The original, its copy and its redrive, with an arrow from each to the next."""
+    """Draw the original, its copy and its redrive joined by arrows, or say why they cannot be matched."""
     copy, parked, end = trail.copy, trail.status == "parked", 0.0
     stations = [
         ("original", trail.original, presence(trail.original)),
         ("copy", copy, (copy.stream, "parked" if parked else presence(copy)[0]) if copy else ("", "")),
         ("redrive", trail.redrive, outcome(trail)),
     ]
-    for x, (name, message, words) in zip(places, stations, strict=True):
+    for x, (name, message, lines) in zip(places, stations, strict=True):
         if message is None:
             continue
         if end:
             pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", "edge ink3", 1.25, arrow=True)
         frame = _frame(trail, message)
         slot(pen, name, x, y, message.seq, frame)
-        caption(pen, f"{name}/is", x + SLOT + 8, y, words, 92, "t13 ink2" if frame == GONE else "t13 w6")
-        end = x + SLOT + 14 + min(92, max(text_width(words[0], "t13 w6"), text_width(words[1], "t12")))
+        caption(pen, f"{name}/is", x + SLOT + 8, y, lines, 92, "t13 ink2" if frame == GONE else "t13 w6")
+        end = x + SLOT + 14 + min(92, max(text_width(lines[0], "t13 w6"), text_width(lines[1], "t12")))
     if not trail.followed:
-        why = "others have this payload" if trail.original.digest else "no payload to know it by"
-        pen.label("unfollowed", places[1], y + 4, f"not followed: {why}", "t12 ink3")
+        reason = "others have this payload" if trail.original.digest else "no payload to know it by"
+        pen.label("unfollowed", places[1], y + 4, f"not followed: {reason}", "t12 ink3")

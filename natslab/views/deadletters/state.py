@@ -1,4 +1,4 @@
-"""What is known of dead letters, and the trail that each has left in the streams."""
+"""The state of the dead letters view, and each dead letter's trail through the streams."""
 
 from __future__ import annotations
 
@@ -8,32 +8,32 @@ import msgspec
 
 from natslab.views._contract import ViewState
 
-ROWS = 8  # that are shown
-UNSURE = "?"  # messages left its stream, and it is not known which
+ROWS = 8  # dead letters shown
+UNSURE = "?"  # messages were removed from its stream, but it is not known which
 
 Status: TypeAlias = Literal["stored", "parked", "redriven", "done", "dead again", "gone", "not known"]
 
 
 class Message(msgspec.Struct, array_like=True):
-    """A message of a stream, or a publish that the stream took for a duplicate."""
+    """A message in a stream, or a publish that the stream rejected as a duplicate."""
 
     stream: str
     seq: int
     t: float = 0.0
     subject: str = ""
     text: str = ""
-    digest: str = ""  # of its size and the beginning of its payload; "": nothing to know it by
+    digest: str = ""  # size and checksum of the payload's start; "" if it cannot be matched
     duplicate: bool = False
     gone: str = ""  # why it left the stream, or UNSURE
     answers: dict[str, dict[int, str]] = {}  # consumer -> attempt -> ack, nak, term or expired
 
     def acked(self, consumer: str) -> bool:
-        """Whether that consumer got an ack for it."""
+        """Return whether any delivery of the message by `consumer` was acked."""
         return "ack" in self.answers.get(consumer, {}).values()
 
 
 class Letter(msgspec.Struct):
-    """A message that its consumer hands out no more, although it was not acked."""
+    """A message that its consumer no longer delivers, because of a term or max_deliver."""
 
     stream: str
     consumer: str
@@ -41,60 +41,65 @@ class Letter(msgspec.Struct):
     t: float
     attempts: int
     terminated: bool
-    reason: str = ""  # the worker's words
+    reason: str = ""  # the reason sent with the term
 
 
 class Trail(NamedTuple):
-    """What became of a dead letter."""
+    """A dead letter with its status, its original message, and its inferred copy and redrive."""
 
     key: str
     letter: Letter
     status: Status
     original: Message
     copy: Message | None  # in another stream
-    redrive: Message | None  # in its own stream again
-    followed: bool  # whether its payload tells it from the others
+    redrive: Message | None  # republished to its own stream
+    followed: bool  # whether its payload is unique enough to match copies
 
 
 def key_of(stream: str, seq: int, consumer: str = "") -> str:
-    """What a message is called in all views."""
+    """Return the mark key that all views use for a message: "msg/<stream>/<seq>[@<consumer>]"."""
     return f"msg/{stream}/{seq}@{consumer}" if consumer else f"msg/{stream}/{seq}"
 
 
 class State(ViewState, kw_only=True):
-    """The dead letters; `of` names a stream, and after it consumers."""
+    """The dead letters of all streams; `of` is a stream name optionally followed by consumer names."""
 
     letters: dict[str, Letter] = {}  # the newest
     messages: dict[str, Message] = {}  # the newest of all streams, and those on a trail
-    earlier: dict[str, int] = {}  # stream -> dead letters that are only counted
+    earlier: dict[str, int] = {}  # stream -> count of dead letters evicted from `letters`
     mirrors: list[str] = []
-    fast: list[str] = []  # streams with a consumer whose answers were not all seen
+    fast: list[str] = []  # streams with a consumer too fast for all its acks to be seen
 
     def shows(self, stream: str, consumer: str) -> bool:
-        """Whether the view is of that consumer."""
+        """Return whether this stream and consumer pass the view's filter."""
         return self.of[:1] in ((), (stream,)) and consumer in (self.of[1:] or [consumer])
 
     @property
     def total(self) -> int:
-        """How many dead letters were seen."""
+        """The number of dead letters seen, including those no longer tracked."""
         return len(self.letters) + sum(self.earlier.values())
 
     def trails(self) -> list[Trail]:
-        """Of each letter, oldest first. Sources tell of one moment in any order, so this goes by times."""
-        alike: dict[str, list[Message]] = {}
+        """Return the trail of each tracked dead letter, oldest first.
+
+        Messages are matched by timestamp, because sources report simultaneous events in any order.
+        """
+        by_digest: dict[str, list[Message]] = {}
         for message in self.messages.values() if self.letters else ():
             if message.digest and message.stream not in self.mirrors:
-                alike.setdefault(message.digest, []).append(message)
-        return [self._trail(key, letter, alike) for key, letter in self.letters.items()]
+                by_digest.setdefault(message.digest, []).append(message)
+        return [self._trail(key, letter, by_digest) for key, letter in self.letters.items()]
 
     def _death(self, message: Message, consumer: str) -> float:
+        """Return the tape time when `message` became a dead letter of `consumer`; infinity if it did not."""
         letter = self.letters.get(key_of(message.stream, message.seq, consumer))
         return letter.t if letter else float("inf")
 
-    def _trail(self, key: str, letter: Letter, alike: dict[str, list[Message]]) -> Trail:
+    def _trail(self, key: str, letter: Letter, by_digest: dict[str, list[Message]]) -> Trail:
+        """Return a dead letter's trail; its copy and redrive are later messages with the same payload."""
         original = self.messages[key_of(letter.stream, letter.seq)]
-        same = alike.get(original.digest, [])
-        # An earlier round of the same letter is no twin.
+        same = by_digest.get(original.digest, [])
+        # An equal payload is ambiguous unless it is an earlier round of the same dead letter.
         followed = bool(same) and not any(
             m.stream == letter.stream
             and m is not original
@@ -110,21 +115,22 @@ class State(ViewState, kw_only=True):
         )
         home = letter.stream, original.subject
         redrive = next((m for m in later if (m.stream, m.subject) == home and m.t > letter.t), None)
-        back = redrive if redrive and not redrive.duplicate else None
+        resent = redrive if redrive and not redrive.duplicate else None
         copies = (m for m in later if m.stream != letter.stream and not m.duplicate)
-        copy = next((m for m in copies if not back or m.t < back.t), None)
+        copy = next((m for m in copies if not resent or m.t < resent.t), None)
         return Trail(
-            key, letter, self._status(letter, original, copy, back), original, copy, redrive, followed
+            key, letter, self._status(letter, original, copy, resent), original, copy, redrive, followed
         )
 
     def _status(
-        self, letter: Letter, original: Message, copy: Message | None, back: Message | None
+        self, letter: Letter, original: Message, copy: Message | None, resent: Message | None
     ) -> Status:
-        if original.acked(letter.consumer) or (back and back.acked(letter.consumer)):
+        """Return a dead letter's status, e.g. "parked" or "done", from its original, copy and redrive."""
+        if original.acked(letter.consumer) or (resent and resent.acked(letter.consumer)):
             return "done"
-        if back and key_of(back.stream, back.seq, letter.consumer) in self.letters:
+        if resent and key_of(resent.stream, resent.seq, letter.consumer) in self.letters:
             return "dead again"
-        if back and back.gone in ("", UNSURE, "acked"):
+        if resent and resent.gone in ("", UNSURE, "acked"):
             return "redriven"
         if copy and not copy.gone:
             return "parked"
@@ -134,11 +140,11 @@ class State(ViewState, kw_only=True):
 
 
 def shown(trails: list[Trail]) -> list[Trail]:
-    """The newest, and of them rather those that still need somebody; by consumer."""
+    """Return the newest trails that fit, preferring unresolved ones, sorted by stream, consumer and seq."""
     chosen = sorted(trails, key=lambda trail: trail.status not in ("done", "dead again"))[-ROWS:]
     return sorted(chosen, key=lambda trail: (trail.letter.stream, trail.letter.consumer, trail.letter.seq))
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing is known yet."""
+    """Return an empty state; `of` is a stream name optionally followed by consumers, or () for all."""
     return State(of=of)

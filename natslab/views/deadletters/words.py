@@ -1,4 +1,4 @@
-"""The dead letters view in words: its sentence and its table."""
+"""The text of the dead letters view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, silent, unheard
 from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, shown
 
-#: What a status is called, and what it means; the most pressing first.
+#: Status -> (label, explanation), most urgent first.
 STATUS: dict[Status, tuple[str, str]] = {
     "gone": ("gone", "What is gone has left its stream, and no copy of it is known."),
     "stored": (
@@ -26,11 +26,11 @@ FAST = "A consumer was too fast for each answer to be seen: there may be more."
 
 
 def describe(state: State) -> tuple[str, str]:
-    """How many there are, and where."""
+    """Return a headline that counts the dead letters by status, and a note on the most urgent status."""
     trails = state.trails()
     if not trails:
-        if said := unheard(state):
-            return said, ""
+        if offline := unheard(state):
+            return offline, ""
         return (
             "No message was seen to be given up or terminated.",
             FAST
@@ -39,12 +39,12 @@ def describe(state: State) -> tuple[str, str]:
         )
     sentence = f"{summary(state, trails)}."
     if state.total == 1:
-        letter, now = trails[0].letter, trails[0].status
-        end = "terminated" if letter.terminated else "given up"
-        where = "" if now == "not known" else f": it is {STATUS[now][0]}"
+        letter, current = trails[0].letter, trails[0].status
+        ending = "terminated" if letter.terminated else "given up"
+        where = "" if current == "not known" else f": it is {STATUS[current][0]}"
         after = count_of(letter.attempts, "attempt")
-        sentence = f"Message {letter.seq} of {short_name(letter.stream)} was {end} after {after}{where}."
-    note = next(said[1] for status, said in STATUS.items() if any(t.status == status for t in trails))
+        sentence = f"Message {letter.seq} of {short_name(letter.stream)} was {ending} after {after}{where}."
+    note = next(texts[1] for status, texts in STATUS.items() if any(t.status == status for t in trails))
     if any(trail.redrive and trail.redrive.duplicate for trail in shown(trails)):
         note = "A redrive was not stored: the stream knew its Nats-Msg-Id. It needs an id of its own."
     note = FAST if state.fast else note
@@ -52,33 +52,33 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def summary(state: State, trails: list[Trail]) -> str:
-    """The dead letters, counted by status."""
+    """Return the dead letters counted by status, e.g. "3 dead letters: 1 still stored, 2 parked"."""
     counts = Counter(trail.status for trail in trails)
-    parts = ", ".join(f"{counts[status]} {said[0]}" for status, said in STATUS.items() if counts[status])
+    parts = ", ".join(f"{counts[status]} {texts[0]}" for status, texts in STATUS.items() if counts[status])
     newest = f"; of the newest {len(trails)}" if state.earlier else ""
     return f"{count_of(state.total, 'dead letter')}{newest}: {parts}"
 
 
 def cause(trail: Trail) -> str:
-    """Why it is a dead letter."""
+    """Return why a message became a dead letter, e.g. "term: bad JSON" or "given up: 3 naks"."""
     letter = trail.letter
     if letter.terminated:
         return f"term: {letter.reason}" if letter.reason else "terminated"
     verbs = list(trail.original.answers.get(letter.consumer, {}).values())
-    what = "nak" if verbs.count("nak") == letter.attempts else "attempt"
-    what = "timeout" if verbs.count("expired") == letter.attempts else what
-    return f"given up: {count_of(letter.attempts, what)}"
+    noun = "nak" if verbs.count("nak") == letter.attempts else "attempt"
+    noun = "timeout" if verbs.count("expired") == letter.attempts else noun
+    return f"given up: {count_of(letter.attempts, noun)}"
 
 
 def presence(message: Message) -> tuple[str, str]:
-    """Whether its stream still has a message, and why not."""
+    """Return a message's status ("stored", "gone" or "not known") and its removal reason or ""."""
     if message.gone == UNSURE:
         return "not known", ""
     return ("gone", message.gone) if message.gone else ("stored", "")
 
 
 def outcome(trail: Trail) -> tuple[str, str]:
-    """What became of a redrive."""
+    """Return the status of a trail's redrive (e.g. "acked") and a detail; ("", "") if there is none."""
     if trail.redrive is None:
         return "", ""
     if trail.redrive.duplicate:
@@ -89,20 +89,20 @@ def outcome(trail: Trail) -> tuple[str, str]:
 
 
 def table(state: State) -> Table:
-    """A row for each row of the picture, and one that counts all."""
+    """Return a table with a row per dead letter in the picture, and a totals row."""
     columns = ["stream", "consumer", "message", "subject", "attempts", "why", "now", "≈ copy", "≈ redrive"]
-    out = Table(columns, [], [], ["letters"])
+    result = Table(columns, [], [], ["letters"])
     trails = state.trails()
     for trail in shown(trails):
         letter, copy, redrive = trail.letter, trail.copy, trail.redrive
-        none = "" if trail.followed else "not followed"
+        placeholder = "" if trail.followed else "not followed"
         row = [letter.stream, letter.consumer, str(letter.seq), trail.original.subject]
         row += [amount(letter.attempts), cause(trail), STATUS[trail.status][0]]
-        row.append(f"{copy.stream} {copy.seq}: {presence(copy)[0]}" if copy else none)
-        row.append(f"{redrive.seq}: {outcome(trail)[0]}" if redrive else none)
-        out.rows.append(row)
-        out.keys.append(trail.key)
+        row.append(f"{copy.stream} {copy.seq}: {presence(copy)[0]}" if copy else placeholder)
+        row.append(f"{redrive.seq}: {outcome(trail)[0]}" if redrive else placeholder)
+        result.rows.append(row)
+        result.keys.append(trail.key)
     if trails:
-        out.rows.append(["all", "", "", "", "", "", summary(state, trails), "", ""])
-        out.keys.append("letters")
-    return out
+        result.rows.append(["all", "", "", "", "", "", summary(state, trails), "", ""])
+        result.keys.append("letters")
+    return result
