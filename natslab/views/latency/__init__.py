@@ -1,15 +1,15 @@
-"""Latency: the runs of `%nats bench` and `%nats latency` side by side, with percentiles and throughput.
+"""The latency view: percentiles and throughput of `%nats bench` and `%nats latency` runs, side by side.
 
 For lessons:
 
     state.runs                 by number, oldest first
-    state.last                 the newest, or None; of each:
-        .words                 e.g. ["js pub async", "orders", "--batch 100"]
-        .count, .rate          messages, and messages a second
-        .percentiles           p50, p90, p99 and max in nanoseconds; empty where nothing is answered
+    state.last                 the newest, or None; each run has:
+        .words                 its label, e.g. ["js pub async", "orders", "--batch 100"]
+        .count, .rate          messages, and messages per second
+        .percentiles           p50, p90, p99 and max in nanoseconds; empty if there are no replies
         .loop                  "open loop", "closed loop" or "one way"
 
-Words that narrow the view are numbers of runs, or words of their labels, such as a subject.
+The view can be filtered by run number or by a word of the label, such as a subject.
 """
 
 from natslab.views.latency.picture import SOURCES, TITLE, draw

@@ -1,4 +1,4 @@
-"""The latency view as a picture: a histogram of each run over one logarithmic axis, and its throughput."""
+"""Draw the latency picture: each run's histogram on a shared logarithmic axis, and its throughput."""
 
 from __future__ import annotations
 
@@ -22,25 +22,26 @@ _P50, _P99 = "ink fill", "retry fill"
 
 
 class _Axis(NamedTuple):
-    """Powers of ten of nanoseconds, from the left margin to `right`."""
+    """A logarithmic latency axis over `powers` of ten in nanoseconds, from the left margin to `right`."""
 
     powers: range
     right: float
 
     def x(self, power: float) -> float:
+        """Return the x of a latency of 10**power nanoseconds."""
         return 24 + (self.right - 24) * (power - self.powers[0]) / (len(self.powers) - 1)
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: a row per run with its throughput bar and, if it was timed, its histogram."""
     scene = blank(state, "latency", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     if not state.runs:
         return scene
-    bins = [at for run in state.runs.values() for at, _ in run.histogram]
+    bins = [bucket for run in state.runs.values() for bucket, _ in run.histogram]
     powers = range(min(bins) // BINS, max(bins) // BINS + 2) if bins else range(0)
     axis = _Axis(powers, state.width - (220 if state.width == WIDTH else 130))
-    left, right = axis.right + 24 if bins else 24, state.width - 24  # of the throughput
+    left, right = axis.right + 24 if bins else 24, state.width - 24  # ends of the throughput bars
     pen = Pen("axis")
     for power in powers[:: 2 if len(powers) * 70 > axis.right else 1]:
         side = "" if power == powers[0] else " end" if power == powers[-1] else " middle"
@@ -73,13 +74,14 @@ def draw(state: State) -> Scene:
 
 
 def _distribution(pen: Pen, run: Benchmark, axis: _Axis) -> None:
+    """Draw a run's latency histogram with its p50 and p99 markers and its percentile labels."""
     grid = "".join(f"M{axis.x(power):.1f} {BASE - BARS}V{BASE}" for power in axis.powers)
     pen.path("grid", f"{grid}M24 {BASE}H{axis.right}", "edge hair")
-    most = max(count for _, count in run.histogram)
+    peak = max(count for _, count in run.histogram)
     bars = "".join(
-        f"M{axis.x(at / BINS):.1f} {BASE}V{BASE - max(2, BARS * count / most):.1f}"
-        f"H{axis.x((at + 1) / BINS) - 1:.1f}V{BASE}Z"
-        for at, count in run.histogram
+        f"M{axis.x(bucket / BINS):.1f} {BASE}V{BASE - max(2, BARS * count / peak):.1f}"
+        f"H{axis.x((bucket + 1) / BINS) - 1:.1f}V{BASE}Z"
+        for bucket, count in run.histogram
     )
     pen.path("histogram", bars, "flight fill")
     x = {name: axis.x(math.log10(max(1, ns))) for name, ns in run.percentiles.items()}

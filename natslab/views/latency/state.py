@@ -1,4 +1,4 @@
-"""What the latency view knows: the newest runs."""
+"""The state of the latency view: the newest benchmark runs."""
 
 from __future__ import annotations
 
@@ -12,24 +12,24 @@ SHOWN = 8
 
 
 class State(ViewState, kw_only=True):
-    """The runs by number; `total` counts those that are not shown too."""
+    """The shown benchmark runs by number; `total` also counts evicted and filtered ones."""
 
     runs: dict[int, Benchmark] = {}
     total: int = 0
 
     @property
     def last(self) -> Benchmark | None:
-        """The newest."""
+        """The newest shown run, or None."""
         return next(reversed(self.runs.values()), None)
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing was measured yet."""
+    """Return an empty state filtered to the run numbers or label words in `of`; () shows all runs."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take in one event."""
+    """Update `state` in place with one tape event, keeping the newest runs that pass the filter."""
     fold_common(state, event)
     if not isinstance(event, Snap) or event.what != "bench":
         return

@@ -1,4 +1,4 @@
-"""The latency view in words."""
+"""The text of the latency view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ PERCENTILES = ("p50", "p90", "p99", "max")
 
 
 def rate(run: Benchmark) -> str:
-    """Messages a second, with three digits."""
+    """Return a run's messages per second to three significant digits (two below 10); "-" if it is 0."""
     rounded = float(f"{run.rate:.3g}")
     return amount(round(rounded)) if rounded >= 10 else f"{rounded:.2g}" if rounded else "-"
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence, about the extremes, and what may mislead in them."""
+    """Return a headline on the runs' p99 latency, or else the best throughput, and a caveat as the note."""
     runs = state.runs
     if not runs and state.total:
         return "No run has that number or word.", "All of them: %natslab view latency"
@@ -33,8 +33,8 @@ def describe(state: State) -> tuple[str, str]:
         return f"p99 goes from {waited(low)} in run {best} to {waited(high)} in run {worst}.", note
     if tails:
         tail, number = tails[0]
-        half = waited(runs[number].percentiles["p50"])
-        return f"In run {number} p50 is {half}, and p99 is {waited(tail)}.", note
+        median = waited(runs[number].percentiles["p50"])
+        return f"In run {number} p50 is {median}, and p99 is {waited(tail)}.", note
     number = max(runs, key=lambda number: runs[number].rate)
     if not runs[number].rate:
         return "Too few messages to tell how fast they were.", "Give more --msgs."
@@ -42,7 +42,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def table(state: State) -> Table:
-    """A row for each run."""
+    """Return a table with a row per run: label, message count, rate, percentiles and loop type."""
     rows = [
         [
             str(number),
