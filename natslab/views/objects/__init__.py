@@ -1,6 +1,6 @@
-"""Object store: which chunks each object has, which it lacks, and which belong to none.
+"""The object store view: each object's chunks, its missing chunks, and orphaned chunks.
 
-A store is a stream: an object is its chunks on one subject, and after them a meta record (ADR-20).
+A store is a stream: an object is its chunks on one subject, followed by a meta record (ADR-20).
 
 For lessons:
 

@@ -1,4 +1,4 @@
-"""Events of the streams OBJ_* become objects and chunks."""
+"""Fold the events of OBJ_* streams into objects and chunks."""
 
 from __future__ import annotations
 
@@ -12,22 +12,26 @@ from natslab.tape.event import Drop, Event, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.objects.state import Bucket, Chunk, Meta, State, Upload
 
-KNOWN, OBJECTS = 10_000, 1_000  # messages and objects of a store that are known singly
+KNOWN, OBJECTS = 10_000, 1_000  # tracked individually per store
 
 _Count = Annotated[int, msgspec.Meta(ge=0, le=1 << 62)]
 
 
 class _Link(msgspec.Struct):
+    """The target of an object link in a meta record."""
+
     bucket: str = ""
     name: str = ""
 
 
 class _Options(msgspec.Struct):
+    """The options of a meta record that the view reads."""
+
     link: _Link | None = None
 
 
 class _Record(msgspec.Struct):
-    """A meta record as clients write it."""
+    """An object's meta record as clients write it."""
 
     nuid: str = ""
     size: _Count = 0
@@ -37,7 +41,7 @@ class _Record(msgspec.Struct):
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store):
         if (
@@ -57,6 +61,7 @@ def fold(state: State, event: Event) -> None:
 
 
 def _bucket(state: State, stream: str) -> Bucket | None:
+    """Return the bucket stored in `stream`, creating it if needed; None if not OBJ_* or filtered out."""
     name = stream.removeprefix("OBJ_")
     if name == stream or (state.of and name not in state.of and stream not in state.of):
         return None
@@ -64,6 +69,7 @@ def _bucket(state: State, stream: str) -> Bucket | None:
 
 
 def _reported(state: State, event: Snap) -> None:
+    """Update a bucket's counts and limits from its stream's report, or remove it if it was deleted."""
     bucket = _bucket(state, event.data["name"])
     if bucket is None:
         return
@@ -77,7 +83,10 @@ def _reported(state: State, event: Snap) -> None:
 
 
 def _stored(bucket: Bucket, event: Store) -> None:
-    """A message may be told twice: by its publisher, and by the stream's file."""
+    """Record a stored chunk or meta record in its bucket.
+
+    A message may be reported twice, by its publisher and from the stream's file; it is recorded once.
+    """
     match event.subject.split(".", 3):
         case ["$O", _, "C", nuid] if len(bucket.stored) < KNOWN:
             chunks = bucket.uploads.setdefault(nuid, Upload()).chunks
@@ -91,22 +100,27 @@ def _stored(bucket: Bucket, event: Store) -> None:
 
 
 def _meta(event: Store) -> Meta:
-    """Of a record that the tape has only the beginning of, the fields that are whole."""
-    text, cut = event.payload, len(event.payload) < event.size
+    """Return the meta record in a message; if its payload is truncated, only the complete fields.
+
+    An unreadable record gives a Meta with only its sequence number.
+    """
+    text, truncated = event.payload, len(event.payload) < event.size
     while text:
         try:
             record = msgspec.json.decode(text + b"}" if text != event.payload else text, type=_Record)
         except (ValueError, RecursionError):
-            text = text.rpartition(b",")[0] if cut else b""
+            text = text.rpartition(b",")[0] if truncated else b""
             continue
         link = record.options.link if record.options else None
-        chunks = (record.chunks or None) if cut else record.chunks  # empty or deleted: that is said last
-        to = f"{link.bucket}/{link.name}" if link else ""
-        return Meta(event.seq, record.nuid, record.size, chunks, record.deleted, to)
+        # a truncated 0 is unreliable: "deleted" comes last
+        chunks = (record.chunks or None) if truncated else record.chunks
+        target = f"{link.bucket}/{link.name}" if link else ""
+        return Meta(event.seq, record.nuid, record.size, chunks, record.deleted, target)
     return Meta(event.seq)
 
 
 def _described(bucket: Bucket, name: str, meta: Meta) -> None:
+    """Make `meta` the record of object `name` unless it is outdated, remembering the version it replaces."""
     old = bucket.objects.get(name)
     if old and (old.seq > meta.seq or (old.seq == meta.seq and meta.chunks is None)):
         return
@@ -120,21 +134,22 @@ def _described(bucket: Bucket, name: str, meta: Meta) -> None:
         _forget(bucket, {old.nuid, (older or old).nuid})
 
 
-def _dropped(bucket: Bucket, seqs: list[int], why: str) -> None:
+def _dropped(bucket: Bucket, seqs: list[int], reason: str) -> None:
+    """Mark the chunks in `seqs` as gone for `reason`, and remove objects whose meta record is in `seqs`."""
     nuids = set()
     for seq in seqs:
-        of = bucket.stored.pop(seq, "")
-        if of in bucket.uploads and seq in bucket.uploads[of].chunks:
-            bucket.uploads[of].chunks[seq].gone = why
-            nuids.add(of)
-        elif of in bucket.objects and bucket.objects[of].seq == seq:
-            meta = bucket.objects.pop(of)
+        owner = bucket.stored.pop(seq, "")
+        if owner in bucket.uploads and seq in bucket.uploads[owner].chunks:
+            bucket.uploads[owner].chunks[seq].gone = reason
+            nuids.add(owner)
+        elif owner in bucket.objects and bucket.objects[owner].seq == seq:
+            meta = bucket.objects.pop(owner)
             nuids |= {meta.nuid, (meta.before or meta).nuid}
     _forget(bucket, nuids)
 
 
 def _forget(bucket: Bucket, nuids: set[str]) -> None:
-    """Let go of those uploads of which nothing is stored, and which no row shows."""
+    """Delete those of the uploads `nuids` that have no stored chunk and that no object refers to."""
     for nuid in nuids & bucket.uploads.keys():
         upload = bucket.uploads[nuid]
         meta = bucket.objects.get(upload.name)

@@ -1,4 +1,4 @@
-"""The objects picture: a row for each object, with its chunks, its meta record, and what that makes it."""
+"""Draw the objects picture: a row per object with its chunks, its meta record and its status."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ from natslab.views.objects.words import contents, describe, usage, verdict, weig
 
 TITLE = "Objects"
 SOURCES = "seen in the store's stream"
-SLOTS, STEP = 10, 35  # chunks that are drawn singly, and the room of each
-CELLS = 35  # of a bar; where they cannot be one for each chunk, equal ones are joined
-CHUNKS, META, VERDICT = 210, 376, 680  # where they begin; the meta record, from the chunks on
+SLOTS, STEP = 10, 35  # chunks drawn individually, and their pitch
+CELLS = 35  # cells in a bar; with more chunks than this, equal neighbours are merged
+CHUNKS, META, VERDICT = 210, 376, 680  # x of each column; META is relative to the chunks
 MISSING, ORPHAN, UNSEEN = "dead edge base-ground dash", "retry edge base-ground", "ink3 edge none dots"
 WORDS = {KEPT: "chunk", GONE: "gone", MISSING: "missing", ORPHAN: "orphaned", UNSEEN: "not seen"}
 BARS = {KEPT: "stored edge base-panel2", MISSING: "dead fill"}
@@ -31,7 +31,7 @@ SIGNS = {
 
 
 def draw(state: State) -> Scene:
-    """One section for each store."""
+    """Return the scene: a section per object store, with rows for its objects and orphaned chunks."""
     scene = blank(state, "objects", TITLE, SOURCES, *describe(state))
     scene.width, y = state.width, 122
     counts: Counter[str] = Counter()
@@ -43,10 +43,10 @@ def draw(state: State) -> Scene:
             y += 50 if state.width == WIDTH else 86
             for frame, count in _runs(row):
                 counts[frame] += count
-        if section.shown and (more := len(section.rows) - len(section.shown)):
-            words = f"and {count_of(more, 'more row')}: {command('%js object ls', section.bucket.name)}"
+        if section.shown and (omitted := len(section.rows) - len(section.shown)):
+            text = f"and {count_of(omitted, 'more row')}: {command('%js object ls', section.bucket.name)}"
             key = f"store/{section.bucket.name}/more"
-            scene.marks.append(label(key, LEFT, y + 14, words, "t12 ink3", room=state.width - 2 * LEFT))
+            scene.marks.append(label(key, LEFT, y + 14, text, "t12 ink3", room=state.width - 2 * LEFT))
             y += 22
         y += 14
     scene.height = max(scene.height, y)
@@ -57,20 +57,20 @@ def draw(state: State) -> Scene:
 
 
 def _head(section: Section, width: int, y: float) -> Group:
-    """Name and contents of a store, a gauge if it has a limit, and the heads of the columns."""
+    """Return a store's heading: name, contents, a usage gauge if it has a limit, and column captions."""
     bucket, right = section.bucket, width - LEFT
     pen = Pen(f"store/{bucket.name}")
     caption(pen, "name", LEFT, 16, (bucket.name, contents(section)), right - 230, "t14 w6")
     pen.label("bytes", right, 13, usage(section), "t12 ink2 num end")
     if bucket.max_bytes:
-        long = WIDTH - LEFT - VERDICT
-        used = long * min(1, bucket.bytes / bucket.max_bytes)
-        lost = min(
-            used, long * sum(r.bytes for r in section.rows if r.status == "orphaned") / bucket.max_bytes
+        length = WIDTH - LEFT - VERDICT
+        used = length * min(1, bucket.bytes / bucket.max_bytes)
+        orphaned = min(
+            used, length * sum(r.bytes for r in section.rows if r.status == "orphaned") / bucket.max_bytes
         )
-        pen.rect("room", right - long, 21, long, 6, "line fill", 2)
-        pen.rect("used", right - long, 21, used - lost, 6, "ink fill", 2)
-        pen.rect("orphaned", right - long + used - lost, 21, lost, 6, "retry fill", 2)
+        pen.rect("room", right - length, 21, length, 6, "line fill", 2)
+        pen.rect("used", right - length, 21, used - orphaned, 6, "ink fill", 2)
+        pen.rect("orphaned", right - length + used - orphaned, 21, orphaned, 6, "retry fill", 2)
     if section.shown:
         x = CHUNKS if width == WIDTH else LEFT
         pen.label("chunks", x, 52, "chunks, by their number in the stream", "t11 ink3")
@@ -79,8 +79,9 @@ def _head(section: Section, width: int, y: float) -> Group:
 
 
 def _row(store: str, row: Row, width: int, top: float) -> Group:
+    """Return one row's mark: name, chunks, meta record and status, with a purge action for orphans."""
     pen = Pen(row.key)
-    x, y, says = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
+    x, y, status_x = (CHUNKS, 25, VERDICT) if width == WIDTH else (LEFT, 62, 260)
     past = row.status in ("replaced", "deleted")
     pen.path("rule", f"M{x if row.status == 'replaced' else LEFT} 0.5H{width - LEFT}", "edge hair")
     name = "the version before" if row.status == "replaced" else row.name if row.meta else "no object"
@@ -110,10 +111,12 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
         )
     if row.status in SIGNS:
         glyph, classes = SIGNS[row.status]
-        pen.add(*legend_sign(glyph, f"{row.key}/sign", says + 6, 18, classes))
-    caption(pen, "verdict", says + 20, 25, (row.status, verdict(row)), 192, "t13 ink2" if past else "t13 w6")
+        pen.add(*legend_sign(glyph, f"{row.key}/sign", status_x + 6, 18, classes))
+    caption(
+        pen, "verdict", status_x + 20, 25, (row.status, verdict(row)), 192, "t13 ink2" if past else "t13 w6"
+    )
     actions = []
-    if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would take the chunks of others
+    if row.status == "orphaned" and row.nuid.isalnum():  # a wildcard would purge other objects' chunks
         flags = command("--subject", f"$O.{store}.C.{row.nuid}", flags="-f")
         actions.append(Action(command("nats stream purge", f"OBJ_{store}", flags=flags), "Purge the orphans"))
     title = f"{short_name(name, 80)}: {row.status}, {verdict(row)}."
@@ -121,23 +124,26 @@ def _row(store: str, row: Row, width: int, top: float) -> Group:
 
 
 def _frame(row: Row, chunk: Chunk) -> str:
+    """Return the style of a chunk's box: KEPT, ORPHAN, GONE, or MISSING if its object is damaged."""
     if chunk.gone:
         return MISSING if row.status == "damaged" else GONE
     return ORPHAN if row.status == "orphaned" else KEPT
 
 
 def _runs(row: Row) -> list[tuple[str, int]]:
-    """Neighbours that look alike, with their number; last those that only the meta record tells of."""
+    """Return a row's chunks as (style, count) runs, ending with those known only from the meta record."""
     runs = [(frame, len(list(same))) for frame, same in groupby(_frame(row, c) for c in row.chunks)]
-    wanted = (row.meta.chunks or 0) if row.meta else 0
-    if wanted > len(row.chunks):
-        frame = GONE if row.status == "replaced" else MISSING if row.kept + row.missing == wanted else UNSEEN
-        runs.append((frame, wanted - len(row.chunks)))
+    expected = (row.meta.chunks or 0) if row.meta else 0
+    if expected > len(row.chunks):
+        frame = (
+            GONE if row.status == "replaced" else MISSING if row.kept + row.missing == expected else UNSEEN
+        )
+        runs.append((frame, expected - len(row.chunks)))
     return runs
 
 
 def _chunks(pen: Pen, row: Row, x: float, y: float) -> float:
-    """A frame for each chunk, filled by its size; of many a bar. Gives back where they end."""
+    """Draw a row's chunks as boxes filled by size, or as a bar if there are many; return their right x."""
     runs = _runs(row)
     total = sum(count for _, count in runs)
     if total <= SLOTS:
@@ -151,7 +157,7 @@ def _chunks(pen: Pen, row: Row, x: float, y: float) -> float:
     cells, done = [""] * min(total, CELLS), 0
     for frame, count in runs:
         for i in range(done * len(cells) // total, (done + count - 1) * len(cells) // total + 1):
-            if cells[i] != MISSING:  # one among thousands has to show
+            if cells[i] != MISSING:  # even one missing chunk among thousands must be visible
                 cells[i] = frame
         done += count
     step = SLOTS * STEP / len(cells)

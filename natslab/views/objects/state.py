@@ -1,4 +1,4 @@
-"""What is known of object stores, and what follows from it for each object."""
+"""The state of the objects view: object stores, and each object's status derived from its chunks."""
 
 from __future__ import annotations
 
@@ -9,24 +9,24 @@ import msgspec
 from natslab._util.text import natural
 from natslab.views._contract import ViewState
 
-ROWS, BUCKETS = 10, 3  # that are shown
+ROWS, BUCKETS = 10, 3  # rows per bucket, and buckets that show rows
 
 Status: TypeAlias = Literal["whole", "damaged", "orphaned", "replaced", "deleted", "link", "not known"]
 
 
 class Chunk(msgspec.Struct, array_like=True):
-    """One message with a piece of an object."""
+    """One stream message that holds a piece of an object."""
 
     seq: int
     size: int
-    gone: str = ""  # why it left the stream
+    gone: str = ""  # why it was removed from the stream; "" while stored
 
 
 class Upload(msgspec.Struct):
-    """The chunks of one put: they share a subject, which ends with their nuid."""
+    """The chunks of one put, by sequence; they share a subject that ends with their nuid."""
 
     chunks: dict[int, Chunk] = {}
-    name: str = ""  # of the object, once a meta record has said it
+    name: str = ""  # the object's name, once a meta record refers to the chunks
 
 
 class Meta(msgspec.Struct, omit_defaults=True):
@@ -35,14 +35,14 @@ class Meta(msgspec.Struct, omit_defaults=True):
     seq: int
     nuid: str = ""
     size: int = 0
-    chunks: int | None = None  # None: the record could not be read that far
+    chunks: int | None = None  # None if the record was truncated before this field
     deleted: bool = False
     link: str = ""
     before: Meta | None = None  # the version that it replaced
 
 
 class Row(NamedTuple):
-    """A version of an object, or chunks that belong to none."""
+    """One version of an object, or a set of chunks that belong to no object."""
 
     key: str
     name: str
@@ -51,19 +51,19 @@ class Row(NamedTuple):
     meta: Meta | None
     chunks: list[Chunk]
     kept: int  # chunks that are stored
-    bytes: int  # of these
-    missing: int  # of a damaged object
+    bytes: int  # size of the stored chunks
+    missing: int  # missing chunks of a damaged object
 
 
 class Bucket(msgspec.Struct):
-    """One object store."""
+    """One object store, with its objects and chunks."""
 
     name: str
     objects: dict[str, Meta] = {}
     uploads: dict[str, Upload] = {}  # by nuid
-    stored: dict[int, str] = {}  # sequence -> the nuid of a chunk, the name of a meta record
+    stored: dict[int, str] = {}  # sequence -> a chunk's nuid or a meta record's object name
     place: str = ""
-    # By the server's last report:
+    # From the server's last report:
     messages: int = 0
     last: int = 0
     bytes: int = 0
@@ -72,14 +72,14 @@ class Bucket(msgspec.Struct):
 
     @property
     def unseen(self) -> int:
-        """How many more messages the server counts than are known one by one; below 0: fewer."""
+        """The server's message count minus the messages tracked individually; may be negative."""
         return self.messages - sum(seq <= self.last for seq in self.stored)
 
     def rows(self) -> list[Row]:
-        """Objects by name, each followed by the version that it replaced; then chunks without an object."""
+        """Return the objects by name, each followed by its replaced version, then the ownerless chunks."""
         unseen = self.unseen
-        # A meta record that nobody could read may own any of the chunks.
-        doubt = unseen != 0 or any(not (meta.nuid or meta.link) for meta in self.objects.values())
+        # An unreadable meta record may own any of the chunks.
+        uncertain = unseen != 0 or any(not (meta.nuid or meta.link) for meta in self.objects.values())
         taken = {meta.nuid for meta in self.objects.values() if not meta.deleted}
         rows = []
         for name in sorted(self.objects, key=natural):
@@ -94,19 +94,23 @@ class Bucket(msgspec.Struct):
             if nuid not in taken:
                 row = self._row(f"chunks/{self.name}/{nuid}", upload.name, nuid, None)
                 if row.kept:
-                    rows.append(row if doubt else row._replace(status="orphaned"))
+                    rows.append(row if uncertain else row._replace(status="orphaned"))
         return rows
 
     def _row(self, key: str, name: str, nuid: str, meta: Meta | None) -> Row:
+        """Return a Row for the chunks of upload `nuid`, with the status still "not known"."""
         chunks = [chunk for _, chunk in sorted(self.uploads.get(nuid, Upload()).chunks.items())]
         if meta and meta.deleted:
-            chunks = [chunk for chunk in chunks if chunk.gone]  # what is left has a row of its own
+            chunks = [chunk for chunk in chunks if chunk.gone]  # the remaining chunks get their own row
         sizes = [chunk.size for chunk in chunks if not chunk.gone]
         return Row(key, name, "not known", nuid, meta, chunks, len(sizes), sum(sizes), 0)
 
 
 def _judged(row: Row, meta: Meta, unseen: int, *, reported: bool) -> Row:
-    """A chunk is missing when it was seen to go, or when the server's count leaves no room for it."""
+    """Return `row` with its status (deleted, link, damaged, whole) set, or unchanged if undecidable.
+
+    A chunk is missing if it was seen to be removed, or if the server's message count rules it out.
+    """
     if meta.deleted or meta.link:
         return row._replace(status="deleted" if meta.deleted else "link")
     if meta.chunks is None:
@@ -118,7 +122,7 @@ def _judged(row: Row, meta: Meta, unseen: int, *, reported: bool) -> Row:
 
 
 class Section(NamedTuple):
-    """A bucket with all its rows, and those for which there is room."""
+    """A bucket with all its rows, and the `shown` rows that fit in the picture."""
 
     bucket: Bucket
     rows: list[Row]
@@ -126,29 +130,29 @@ class Section(NamedTuple):
 
 
 def urgency(row: Row) -> tuple[bool, bool, int]:
-    """To sort by: trouble first, then the newest."""
+    """Return a sort key that puts damaged rows first, then orphaned ones, then the newest."""
     return row.status != "damaged", row.status != "orphaned", -(row.meta or row.chunks[-1]).seq
 
 
 class State(ViewState, kw_only=True):
-    """The object stores; `of` names some."""
+    """The object stores; `of` selects some by name."""
 
     buckets: dict[str, Bucket] = {}
-    last: str = ""  # the one that was written to last
+    last: str = ""  # the bucket that was written to last
 
     def sections(self) -> list[Section]:
-        """Those with trouble first, then the one that was written to last; only a few show rows."""
-        found = [(bucket, bucket.rows()) for _, bucket in sorted(self.buckets.items())]
-        found.sort(
+        """Return a Section per bucket, problems first, then the last written; only a few show rows."""
+        ranked = [(bucket, bucket.rows()) for _, bucket in sorted(self.buckets.items())]
+        ranked.sort(
             key=lambda f: (min([(True, True), *(urgency(r)[:2] for r in f[1])]), f[0].name != self.last)
         )
         sections = []
-        for i, (bucket, rows) in enumerate(found):
+        for i, (bucket, rows) in enumerate(ranked):
             chosen = {row.key for row in sorted(rows, key=urgency)[: ROWS if i < BUCKETS else 0]}
             sections.append(Section(bucket, rows, [row for row in rows if row.key in chosen]))
         return sections
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing is known yet."""
+    """Return an empty state limited to the stores named in `of`; () shows all."""
     return State(of=of)

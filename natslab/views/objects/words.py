@@ -1,4 +1,4 @@
-"""The objects view in words: its sentence and its table."""
+"""The text of the objects view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from natslab.views.objects.state import Row, Section, State, urgency
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The worst that there is to say, or else the newest."""
+    """Return the headline and note for the worst problem in any store, or else for the newest object."""
     if not state.buckets:
-        if said := unheard(state):
-            return said, ""
+        if offline := unheard(state):
+            return offline, ""
         line = command("%js object add", short_name(state.of[0], 40) if state.of else "FILES")
         return f"There is no {'such ' if state.of else ''}object store.", f"Make one: {line}"
     section = state.sections()[0]
@@ -24,6 +24,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def _news(section: Section) -> tuple[str, str]:
+    """Return the headline and note for a store's most urgent row, or say that the store is empty."""
     store = short_name(section.bucket.name)
     if not section.rows and not section.bucket.messages:
         return f"{store} is empty.", f"Put a file: {command('%js object put', section.bucket.name, 'FILE')}"
@@ -41,10 +42,10 @@ def _news(section: Section) -> tuple[str, str]:
                 "It is still listed, for the server compares nothing. A get fails; a new put mends it.",
             )
         case "orphaned":
-            why = f"They are left of {name}" if row.name else "It is still going on, or was given up"
+            origin = f"They are left of {name}" if row.name else "It is still going on, or was given up"
             return (
                 f"A put to {store} has {chunks}, {size(row.bytes)}, and no meta record.",
-                f"{why}. No list shows such chunks, but they take room.",
+                f"{origin}. No list shows such chunks, but they take room.",
             )
         case "deleted":
             return f"{name} was deleted.", "Its chunks are purged. A meta record stays, and says so."
@@ -62,35 +63,35 @@ def _news(section: Section) -> tuple[str, str]:
 
 
 def verdict(row: Row) -> str:
-    """What there is to add to a row's status."""
+    """Return the detail shown with a row's status, e.g. "1 of 3 chunks missing"."""
     if row.meta is None:
         return (
             f"{count_of(row.kept, 'chunk')}, {'in no list' if row.status == 'orphaned' else 'owner not seen'}"
         )
-    wanted = count_of(row.meta.chunks or 0, "chunk")
+    expected = count_of(row.meta.chunks or 0, "chunk")
     match row.status:
         case "damaged":
-            return f"{amount(row.missing)} of {wanted} missing"
+            return f"{amount(row.missing)} of {expected} missing"
         case "whole":
-            return f"{amount(row.kept)} of {wanted}"
+            return f"{amount(row.kept)} of {expected}"
         case "link":
             return f"to {short_name(row.meta.link, 40)}"
         case "replaced":
-            return f"{wanted} gone"
+            return f"{expected} gone"
         case "deleted":
             return "the record says so"
-    return "record not read whole" if row.meta.chunks is None else f"{amount(row.kept)} of {wanted} seen"
+    return "record not read whole" if row.meta.chunks is None else f"{amount(row.kept)} of {expected} seen"
 
 
 def weight(row: Row) -> str:
-    """The size that the meta record names; without one, that of the chunks."""
+    """Return a row's size as text: its chunks' if whole or ownerless, else its meta record's, or ""."""
     if row.meta is None or row.status == "whole":
         return size(row.bytes)
     return size(row.meta.size) if row.meta.size else ""
 
 
 def contents(section: Section) -> str:
-    """What a store holds."""
+    """Return a store's object and message counts, e.g. "2 objects, 9 messages, sealed"."""
     bucket = section.bucket
     objects = count_of(sum(not meta.deleted for meta in bucket.objects.values()), "object")
     seen, sealed = " seen" if bucket.unseen > 0 else "", ", sealed" if bucket.sealed else ""
@@ -98,20 +99,20 @@ def contents(section: Section) -> str:
 
 
 def usage(section: Section) -> str:
-    """How much room it takes, by the server's count."""
+    """Return a store's size as the server reports it, followed by "of <limit>" if it has one."""
     bucket = section.bucket
     return size(bucket.bytes) + (f" of {size(bucket.max_bytes)}" if bucket.max_bytes else "")
 
 
 def table(state: State) -> Table:
-    """A row for each store, and for each row of the picture."""
-    out = Table(["store", "object", "size", "state", "chunks", "meta record", "nuid"], [], [])
+    """Return a table with a row per store and per object row in the picture."""
+    result = Table(["store", "object", "size", "state", "chunks", "meta record", "nuid"], [], [])
     for section in state.sections():
         store = section.bucket.name
-        out.rows.append([store, "", usage(section), contents(section), "", "", ""])
-        out.keys.append(f"store/{store}")
+        result.rows.append([store, "", usage(section), contents(section), "", "", ""])
+        result.keys.append(f"store/{store}")
         for row in section.shown:
             seq = str(row.meta.seq) if row.meta else "-"
-            out.rows.append([store, row.name, weight(row), row.status, verdict(row), seq, row.nuid])
-            out.keys.append(row.key)
-    return out
+            result.rows.append([store, row.name, weight(row), row.status, verdict(row), seq, row.nuid])
+            result.keys.append(row.key)
+    return result
