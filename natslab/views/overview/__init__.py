@@ -1,14 +1,14 @@
-"""Overview: what needs attention in a whole NATS, one row for each cause, and the rest counted.
+"""The overview: the doctor's findings for a whole NATS system, one row per cause, with totals.
 
 For lessons:
 
-    state.findings                 the most urgent first; of each:
+    state.findings                 most urgent first; each has:
         .rule                      e.g. "never acks", "full", "server down", "near miss"
         .name, .kind, .level       "billing", "consumer on ORDERS", "trouble" or "note"
-        .sentence, .line           what follows from it, and the line that looks closer
-    state.overview                 all of `natslab.tape.overview.Overview`
+        .sentence, .line           its consequence, and a command to investigate it
+    state.overview                 the whole `natslab.tape.overview.Overview`
 
-Words that narrow the view choose the findings whose name, server, account or rule is one of them.
+The view can be filtered by a finding's name, server, account or rule.
 """
 
 from natslab.views.overview.picture import SOURCES, TITLE, draw

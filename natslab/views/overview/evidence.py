@@ -1,4 +1,4 @@
-"""The evidence beside a finding, to scale: bars, moments on a time axis, or two names letter by letter."""
+"""Draw the evidence beside a finding: bars to scale, events on a time axis, or a diff of two names."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ _LOOKS = {state: f"fill {state}" for state in STATES} | {
     "free": "fill line",
     "missing": "edge ink3 none dash",
 }
-_LEAST, _GAP = 3, 2  # pixels of a part that is not nothing, and between two
+_LEAST, _GAP = 3, 2  # px: minimum width of a nonzero bar segment, and the gap between two
 
 
 def draw(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
-    """Into a box of 68 pixels' height whose top left is (x, y)."""
+    """Draw a finding's key figure and its chart into a box 68 px high with its top left at (x, y)."""
     figure = fit(evidence.figure, width * 0.7, "t12 w6")
-    words = fit(f" {evidence.words}", width - text_width(figure, "t12 w6"), "t12")
-    pen.label("figure", x, y + 12, [(figure, "t12 w6"), (words, "t12 ink2")])
+    caption = fit(f" {evidence.words}", width - text_width(figure, "t12 w6"), "t12")
+    pen.label("figure", x, y + 12, [(figure, "t12 w6"), (caption, "t12 ink2")])
     if evidence.bars:
         _bars(pen, evidence.bars[:2], x, y + 22, width)
     elif evidence.span:
@@ -32,34 +32,36 @@ def draw(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None
     elif evidence.names:
         _names(pen, evidence.names, x, y + 35, width)
     if evidence.more:
-        low = 66 if len(evidence.bars) > 1 else 56
-        pen.label("more", x + width, y + low, evidence.more, "t12 ink2 end", room=width)
+        offset = 66 if len(evidence.bars) > 1 else 56
+        pen.label("more", x + width, y + offset, evidence.more, "t12 ink2 end", room=width)
 
 
 def _bars(pen: Pen, bars: list[Bar], x: float, y: float, width: float) -> None:
+    """Draw labelled stacked bars on a shared scale, one below the other from (x, y)."""
     indent = min(96, max(text_width(bar.label, "t11") + 8 if bar.label else 0 for bar in bars))
-    whole = max(sum(amount for amount, _ in bar.parts) for bar in bars) or 1
+    largest = max(sum(amount for amount, _ in bar.parts) for bar in bars) or 1
     for i, bar in enumerate(bars):
         top, left = y + 16 * i, x + indent
         if bar.label:
             pen.label(f"bar{i}", x, top + 9.5, bar.label, "t11 ink2", room=indent - 6)
-        parts = [(amount, what) for amount, what in bar.parts if amount > 0]
-        room = width - indent + _GAP - len(parts) * (_LEAST + _GAP)
-        for amount, what in parts:
-            wide = _LEAST + room * amount / whole
+        parts = [(amount, kind) for amount, kind in bar.parts if amount > 0]
+        available = width - indent + _GAP - len(parts) * (_LEAST + _GAP)
+        for amount, kind in parts:
+            part_width = _LEAST + available * amount / largest
             pen.rect(
-                f"bar{i}/{what}",
+                f"bar{i}/{kind}",
                 left,
                 top,
-                wide,
+                part_width,
                 14 if len(bars) == 1 else 11,
-                _LOOKS.get(what, "fill ink3"),
+                _LOOKS.get(kind, "fill ink3"),
                 2,
             )
-            left += wide + _GAP
+            left += part_width + _GAP
 
 
 def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> None:
+    """Draw the evidence's events on a time axis that ends now: crosses, or ticks if there are many."""
     pen.path("axis", f"M{x:g} {y:g}H{x + width:g}", "edge line")
     places = {round((width - 12) * (1 - min(1, max(0, ago) / evidence.span)) / 3) for ago in evidence.moments}
     for place in sorted(places):
@@ -72,11 +74,12 @@ def _moments(pen: Pen, evidence: Evidence, x: float, y: float, width: float) -> 
 
 
 def _names(pen: Pen, names: list[str], x: float, y: float, width: float) -> None:
-    cut = [fit(name, width - 84, "t12 mono w6") for name in names[:2]]
-    for i, (word, name) in enumerate(zip(("published", "awaited"), cut, strict=False)):
-        edits = difflib.SequenceMatcher(None, name, cut[i - 1]).get_opcodes()
+    """Draw the published and the awaited name on two lines, underlining the characters that differ."""
+    shortened = [fit(name, width - 84, "t12 mono w6") for name in names[:2]]
+    for i, (caption, name) in enumerate(zip(("published", "awaited"), shortened, strict=False)):
+        edits = difflib.SequenceMatcher(None, name, shortened[i - 1]).get_opcodes()
         runs = [
             (name[a:b], "t12 mono ink2" if op == "equal" else "t12 mono w6 under") for op, a, b, *_ in edits
         ]
-        pen.label(f"{word}/word", x, y + 19 * i, word, "t11 ink3")
-        pen.label(word, x + 70, y + 19 * i, [run for run in runs if run[0]])
+        pen.label(f"{caption}/word", x, y + 19 * i, caption, "t11 ink3")
+        pen.label(caption, x + 70, y + 19 * i, [run for run in runs if run[0]])

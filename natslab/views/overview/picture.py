@@ -1,4 +1,4 @@
-"""The picture of the overview: the map, the findings, the rest, and what watching sees and costs."""
+"""Draw the overview picture: the server map, findings, totals, and monitoring coverage and cost."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SOURCES = "seen in the servers' reports"
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: the server map, the top findings, the totals and the coverage cards."""
     scene = blank(state, "overview", TITLE, SOURCES, *describe(state))
     scene.width = state.width
     if (overview := state.overview) is None:
@@ -28,11 +28,11 @@ def draw(state: State) -> Scene:
     shown, rest = state.findings[:ROWS], state.findings[ROWS:]
     numbers = {f.server: n for n, f in reversed(list(enumerate(shown, 1))) if f.level == "trouble"}
     y = servers.draw(scene, overview.servers, numbers, 112) + 12
-    for n, found in enumerate(shown, 1):
-        y = _finding(scene, n, found, y)
+    for n, finding in enumerate(shown, 1):
+        y = _finding(scene, n, finding, y)
     if rest:
-        words = f"and {amount(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
-        scene.marks.append(label("more", 56, y + 23, words, "t13 ink2", room=scene.width - 80))
+        text = f"and {amount(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
+        scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", room=scene.width - 80))
         y += 30
     if overview.counts:
         y = _rest(scene, overview, y)
@@ -40,41 +40,47 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _finding(scene: Scene, n: int, found: Finding, top: float) -> float:
+def _finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
+    """Add finding number `n` to `scene` with its evidence and command button; return the y below it."""
     wide, right = scene.width == WIDTH, scene.width - 24
-    room = 488 if wide else right - 56
+    max_width = 488 if wide else right - 56
     pen = Pen(f"finding/{n}")
-    servers.number(pen, n, 34, top + 20, 10, strong=found.level == "trouble")
-    name = fit(found.name, room * 0.6, "t14 w6")
-    kind = fit(found.kind, room - text_width(name, "t14 w6") - 12, "t12")
+    servers.number(pen, n, 34, top + 20, 10, strong=finding.level == "trouble")
+    name = fit(finding.name, max_width * 0.6, "t14 w6")
+    kind = fit(finding.kind, max_width - text_width(name, "t14 w6") - 12, "t12")
     pen.label("name", 56, top + 25, [(name, "t14 w6"), (f"\u2002{kind}", "t12 ink3")])
     y = top + 26
-    for i, runs in enumerate(wrapped([(plain(found.sentence), "t13 ink2")], room, 2)):
+    for i, runs in enumerate(wrapped([(plain(finding.sentence), "t13 ink2")], max_width, 2)):
         y += 18
         pen.label(f"sentence{i}", 56, y, runs)
-    for i, runs in enumerate(wrapped([(plain(found.advice), "t12 ink3")], room, 3) if found.advice else ()):
+    for i, runs in enumerate(
+        wrapped([(plain(finding.advice), "t12 ink3")], max_width, 3) if finding.advice else ()
+    ):
         y += 17
         pen.label(f"advice{i}", 56, y, runs)
-    chip = _chip(n, found.line, y + 9, room)
+    chip = _chip(n, finding.line, y + 9, max_width)
     y += 44
     if wide:
-        evidence.draw(pen, found.evidence, 560, top + 10, right - 560)
+        evidence.draw(pen, finding.evidence, 560, top + 10, right - 560)
     else:
-        evidence.draw(pen, found.evidence, 56, y, room)
+        evidence.draw(pen, finding.evidence, 56, y, max_width)
         y += 76
     pen.path("rule", f"M56 {y:g}H{right}", "edge hair")
-    title = plain(f"{found.name}, {found.kind}. {found.sentence} {found.evidence.text()}.")
-    scene.marks.append(pen.group(title, state={"rule": found.rule, "level": found.level}))
+    title = plain(f"{finding.name}, {finding.kind}. {finding.sentence} {finding.evidence.text()}.")
+    scene.marks.append(pen.group(title, state={"rule": finding.rule, "level": finding.level}))
     scene.marks.append(chip)
     return y
 
 
-def _chip(n: int, line: str, y: float, room: float) -> Group:
-    """The line that looks closer. It is in the key, so that a click cannot run one that took its place."""
-    pen, shown = Pen(f"line/{n}/{zlib.crc32(plain(line).encode()):x}"), fit(line, room - 20, "t12 mono")
+def _chip(n: int, line: str, y: float, max_width: float) -> Group:
+    """Return a button for the command `line` that investigates finding `n`.
+
+    Its key includes the command's checksum, so that a click cannot run another that has replaced it.
+    """
+    pen, shown = Pen(f"line/{n}/{zlib.crc32(plain(line).encode()):x}"), fit(line, max_width - 20, "t12 mono")
     pen.rect("ground", 56, y, text_width(shown, "t12 mono") + 20, 24, "fill panel", 6)
     pen.label("text", 66, y + 16, shown, "t12 mono")
-    if line.startswith("%natslab sample"):  # clients can notice it, so it takes a second click
+    if line.startswith("%natslab sample"):  # sampling is visible to clients, so it needs a second click
         title = "A sample listens to real traffic. Meanwhile a request that nobody hears ends in a timeout."
         return pen.group(title, actions=[Action(line.lstrip("%"), "Take a sample", reads=True)])
     action = Action(line.lstrip("%"), "Look closer", reads=True)
@@ -82,33 +88,35 @@ def _chip(n: int, line: str, y: float, room: float) -> Group:
 
 
 def _rest(scene: Scene, overview: Overview, top: float) -> float:
+    """Add the counts of servers, streams and so on that were examined to `scene`; return the y below."""
     pen, y = Pen("rest"), top + 32
     if overview.complete:
         pen.circle("disc", 34, y - 5, 9, "fill ink")
         pen.path("tick", placed("M-4 0L-1 3L4 -3", 34, y - 5), "edge ground none round", 1.75)
-    words = (
+    text = (
         "Seen so far"
         if not overview.complete
         else "Nothing else in"
         if overview.findings
         else "Nothing wrong in"
     )
-    pen.label("words", 56, y, words, "t14 w6")
+    pen.label("words", 56, y, text, "t14 w6")
     x = 212.0
-    for what, count in {"servers": len(overview.servers), **overview.counts}.items():
-        runs = [(amount(count), "t20 w6"), (f"\u2002{what[:-1] if count == 1 else what}", "t12 ink2")]
+    for noun, count in {"servers": len(overview.servers), **overview.counts}.items():
+        runs = [(amount(count), "t20 w6"), (f"\u2002{noun[:-1] if count == 1 else noun}", "t12 ink2")]
         if x + runs_width(runs) > scene.width - 24:
             x, y = 56.0, y + 30
-        pen.label(what, x, y, runs)
+        pen.label(noun, x, y, runs)
         x += runs_width(runs) + 22
     scene.marks += pen.marks
     return y + 20
 
 
 def _cards(scene: Scene, overview: Overview, top: float) -> float:
+    """Add cards on what was checked, what the logins see and what polling costs; return the y below."""
     seen: list[list[Run]] = [
-        [(fit(account, 120, "t12 w6"), "t12 w6"), (f" {what}", "t12 ink2")]
-        for account, what in overview.logins
+        [(fit(account, 120, "t12 w6"), "t12 w6"), (f" {access}", "t12 ink2")]
+        for account, access in overview.logins
     ]
     if overview.logins and overview.counts and not overview.all_servers:
         seen.append([("Without the system account, servers may be missing.", "t12 ink3")])
@@ -130,11 +138,12 @@ def _cards(scene: Scene, overview: Overview, top: float) -> float:
 
 
 def _card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float) -> float:
-    """Draw cards side by side, or one below the other in a narrow scene; return the bottom."""
+    """Add `cards` to `scene`, side by side if two fit, otherwise stacked; return the y below them."""
     beside = scene.width == WIDTH and len(cards) == 2
     width = 420 if beside else scene.width - 48
     texts = {
-        title: [row for runs in said for row in wrapped(runs, width - 32, 3)] for title, said in cards.items()
+        title: [row for runs in paragraphs for row in wrapped(runs, width - 32, 3)]
+        for title, paragraphs in cards.items()
     }
     bottom = top
     for i, (title, rows) in enumerate(texts.items()):

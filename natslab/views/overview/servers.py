@@ -1,4 +1,4 @@
-"""The map of the overview: servers by cluster, each with the number of its first finding."""
+"""Draw the overview's server map: servers by cluster, each with the number of its first finding."""
 
 from __future__ import annotations
 
@@ -12,27 +12,30 @@ from natslab.drawing.text import fit, plain, text_width
 from natslab.tape.overview import Node
 
 MOST = 15  # servers that are drawn
-_WIDE, _HIGH = 134, 56  # of one
+_WIDE, _HIGH = 134, 56  # per server
 
 
 def number(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool = True) -> None:
-    """The number of a finding around (x, y)."""
+    """Draw finding number `n` in a disc of radius `r` at (x, y), filled if `strong`."""
     pen.circle("disc", x, y, r, "fill ink" if strong else "edge ink3 base-ground")
     pen.label("number", x, y + 4, str(n), f"t11 w6 middle {'ground' if strong else 'ink2'}")
 
 
 def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -> float:
-    """Clusters flow like words in a line; returns where the map ends."""
+    """Add the clusters to `scene`, left to right with wrapping, and return the y below them.
+
+    `numbers` maps a server to its first finding. If there are too many servers, those with problems are kept.
+    """
     drawn = {n.name for n in sorted(nodes, key=lambda n: (n.up, n.name not in numbers))[:MOST]}
-    across = int((scene.width - 48 - 16) // _WIDE)
+    per_row = int((scene.width - 48 - 16) // _WIDE)
     x, bottom = 24.0, top
     for i, (cluster, group) in enumerate(
         itertools.groupby((n for n in nodes if n.name in drawn), lambda n: n.cluster)
     ):
         members = list(group)
-        width = 16 + _WIDE * min(across, len(members))
+        width = 16 + _WIDE * min(per_row, len(members))
         head = 26 if any(node.cluster for node in nodes) else 8
-        height = head + 6 + _HIGH * -(-len(members) // across)
+        height = head + 6 + _HIGH * -(-len(members) // per_row)
         if x + width > scene.width - 24:
             x, top = 24.0, bottom + 10
         pen = Pen(f"cluster/{i}")
@@ -40,8 +43,8 @@ def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -
         pen.label("name", x + 14, top + 20, cluster, "t12 w6", room=width - 28)
         scene.marks += pen.marks
         for j, node in enumerate(members):
-            at = x + 34 + _WIDE * (j % across), top + head + 28 + _HIGH * (j // across)
-            scene.marks.append(_server(node, numbers.get(node.name, 0), *at))
+            pos = x + 34 + _WIDE * (j % per_row), top + head + 28 + _HIGH * (j // per_row)
+            scene.marks.append(_server(node, numbers.get(node.name, 0), *pos))
         x, bottom = x + width + 12, max(bottom, top + height)
     if len(nodes) > MOST:
         pen = Pen("servers")
@@ -52,6 +55,7 @@ def draw(scene: Scene, nodes: list[Node], numbers: dict[str, int], top: float) -
 
 
 def _server(node: Node, finding: int, x: float, y: float) -> Mark:
+    """Return a server's mark with its client and leader counts, and a badge unless `finding` is 0."""
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
     lines = [count_of(node.clients, "client"), f"leads {amount(node.leads)}"] if node.up else ["no answer"]
@@ -66,5 +70,5 @@ def _server(node: Node, finding: int, x: float, y: float) -> Mark:
         pen.label(f"line{i}", x + 27, y + 11 - 7 * len(runs) + 14 * i, [run])
     if finding:
         number(pen, finding, x + 14, y - 16, 8.5)
-    said = f"has {lines[0]} and leads {count_of(node.leads, 'stream')}" if node.up else "does not answer"
-    return pen.group(f"Server {plain(node.name)} {said}.", state={"version": plain(node.version)})
+    status = f"has {lines[0]} and leads {count_of(node.leads, 'stream')}" if node.up else "does not answer"
+    return pen.group(f"Server {plain(node.name)} {status}.", state={"version": plain(node.version)})

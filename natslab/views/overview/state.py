@@ -1,4 +1,4 @@
-"""What the overview knows: the newest verdict on the tape."""
+"""The state of the overview: the doctor's newest report on the tape."""
 
 from __future__ import annotations
 
@@ -9,28 +9,28 @@ from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
 
 ROWS = 5  # findings that are drawn
-LISTED = 200  # in the table
+LISTED = 200  # findings in the table
 
 
 class State(ViewState, kw_only=True):
-    """The state of the overview."""
+    """The doctor's newest report, or None before the first."""
 
     overview: Overview | None = None
 
     @property
     def findings(self) -> list[Finding]:
-        """Those that the view is about."""
-        every = self.overview.findings if self.overview else []
-        return [f for f in every if not self.of or {f.name, f.server, f.account, f.rule} & set(self.of)]
+        """The findings whose name, server, account or rule passes the view's filter, most urgent first."""
+        unfiltered = self.overview.findings if self.overview else []
+        return [f for f in unfiltered if not self.of or {f.name, f.server, f.account, f.rule} & set(self.of)]
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing is known yet."""
+    """Return an empty state filtered to the names, servers, accounts or rules in `of`; () shows all."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take in one event."""
+    """Update `state` in place with one tape event, keeping the newest overview snapshot."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "overview":
         state.overview = msgspec.convert(event.data, Overview)

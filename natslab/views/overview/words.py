@@ -1,4 +1,4 @@
-"""The overview in words, without the figures that change from round to round."""
+"""The text of the overview. It omits figures that change from one poll to the next."""
 
 from __future__ import annotations
 
@@ -12,20 +12,22 @@ COLUMNS = ["Name", "What", "Finding", "Look closer"]
 
 
 def headline(overview: Overview) -> str:
-    """The verdict in a sentence or two."""
-    troubles, away = overview.troubles, sum(not node.up for node in overview.servers)
+    """Return one or two sentences on whether the servers are up and which problem is most urgent."""
+    troubles, down = overview.troubles, sum(not node.up for node in overview.servers)
     servers = ""
-    if away:
-        servers = "One server does not answer. " if away == 1 else "Several servers do not answer. "
+    if down:
+        servers = "One server does not answer. " if down == 1 else "Several servers do not answer. "
     elif overview.all_servers:
         servers = "The server is up. " if len(overview.servers) == 1 else "All servers are up. "
     if not troubles:
-        sure = "It may be a restart." if away else "Nothing needs you."
-        return servers + (sure if overview.complete else "There is no verdict: reports are missing.")
+        all_clear = "It may be a restart." if down else "Nothing needs you."
+        return servers + (all_clear if overview.complete else "There is no verdict: reports are missing.")
     first, count = short_name(troubles[0].name, 24), in_words(len(troubles))
-    things = f"{'Many' if count.isdigit() else count.capitalize()} things need you, and {first} comes first."
-    things = things if len(troubles) > 1 else f"One thing needs you: {first}."
-    return fitting(servers + things, things)
+    problems = (
+        f"{'Many' if count.isdigit() else count.capitalize()} things need you, and {first} comes first."
+    )
+    problems = problems if len(troubles) > 1 else f"One thing needs you: {first}."
+    return fitting(servers + problems, problems)
 
 
 def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
@@ -35,20 +37,20 @@ def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence and the note."""
+    """Return the headline for the newest report, and a note if the findings are filtered."""
     if state.overview is None or not state.overview.servers:
         return unheard(state) or "There is no verdict: no server has reported.", ""
     return headline(state.overview), "Only the findings that you asked for are shown." if state.of else ""
 
 
-def row(found: Finding) -> list[str]:
-    """A finding under COLUMNS."""
-    sentence = f"Note: {found.sentence}" if found.level == "note" else found.sentence
-    return [plain(text) for text in (found.name, found.kind, sentence, found.line)]
+def row(finding: Finding) -> list[str]:
+    """Return a finding's table cells in the order of COLUMNS, sanitised for display."""
+    sentence = f"Note: {finding.sentence}" if finding.level == "note" else finding.sentence
+    return [plain(text) for text in (finding.name, finding.kind, sentence, finding.line)]
 
 
 def table(state: State) -> Table:
-    """A row for each finding."""
-    found = state.findings[:LISTED]
-    keys = [f"finding/{i + 1}" if i < ROWS else "more" for i in range(len(found))]
-    return Table(COLUMNS, [row(one) for one in found], keys)
+    """Return a table with a row per finding, most urgent first."""
+    findings = state.findings[:LISTED]
+    keys = [f"finding/{i + 1}" if i < ROWS else "more" for i in range(len(findings))]
+    return Table(COLUMNS, [row(finding) for finding in findings], keys)
