@@ -1,9 +1,9 @@
-"""Authorization: which user may publish and subscribe where, as a server answered when it was tried.
+"""The permissions view: where each user may publish and subscribe, as tested against a real server.
 
 For assertions in a notebook:
 
     state.matrix.outcome("shop", "publish", "orders.new")    allowed, answer or refused
-    state.violations                                         what clients were refused and still lack
+    state.violations                                         clients' violations that are not yet fixed
 """
 
 from natslab.views.permissions.picture import SOURCES, TITLE, draw

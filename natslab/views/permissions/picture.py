@@ -1,4 +1,4 @@
-"""The permission matrix: a row for each subject, two columns for each user, and a card that says why."""
+"""Draw the permission matrix: a row per subject, two columns per user, and a card with the reason."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from natslab.views.permissions.words import OUTCOMES, TRY, describe, headline, r
 TITLE = "Permissions"
 SOURCES = "tried with real connections"
 
-ROW, HEAD, APART = 33, 56, 20  # a row; the head of a block; from a column's middle to its cells
+ROW, HEAD, APART = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
 _PURPOSES = {INBOX: "answers", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
 
 Places = dict[str, tuple[float, float]]
 
 
 def draw(state: State) -> Scene:
-    """Users for whom there is no room beside the others get a block below."""
+    """Return the scene: the permission matrix, wrapped into blocks of users, and an explanatory card."""
     shown = cells(state)
     scene = blank(
         state, "permissions", TITLE, SOURCES if shown else "told by the lab's clients", *describe(state)
@@ -35,15 +35,15 @@ def draw(state: State) -> Scene:
     cell, violation = focus(state, shown)
     pen, y, names = Pen(), 120.0, users(state)
     places: Places = {}
-    abreast = 6 if state.width == WIDTH else 3
-    for first in range(0, len(names), abreast):
-        places |= _block(pen, state, shown, names[first : first + abreast], y, cell)
+    per_block = 6 if state.width == WIDTH else 3
+    for first in range(0, len(names), per_block):
+        places |= _block(pen, state, shown, names[first : first + per_block], y, cell)
         y += HEAD + ROW * len(state.matrix.subjects) + 14
     if cell is not None and violation is not None:
         _request(pen, shown, places, cell, violation)
-    for one in shown:
-        _cell(pen, one, *places[one.key], ring=one == cell and state.selection != one.key)
-    tip = places[cell.key][0] if cell is not None and len(names) <= abreast else 0
+    for c in shown:
+        _cell(pen, c, *places[c.key], ring=c == cell and state.selection != c.key)
+    tip = places[cell.key][0] if cell is not None and len(names) <= per_block else 0
     if violation is not None:
         rows = [
             ("the server", violation.said),
@@ -59,7 +59,7 @@ def draw(state: State) -> Scene:
     scene.controls = [
         Action(command(TRY, flags="--again"), "Try all again") if shown else Action(TRY, "Try all")
     ]
-    newest = {one.user: one for one in state.violations}  # what the line mends
+    newest = {v.user: v for v in state.violations}  # the command fixes a user's newest violation
     if violation is not None and violation.line and violation == newest[violation.user]:
         scene.controls.append(Action(violation.line, "Apply and try all again"))
     return scene
@@ -68,13 +68,16 @@ def draw(state: State) -> Scene:
 def _block(
     pen: Pen, state: State, shown: list[Cell], names: list[str], top: float, lit: Cell | None
 ) -> Places:
-    """Heads and rows; gives back where the cells of these users go."""
+    """Draw the headings and subject rows for the users `names`; return their cells' positions by key.
+
+    The column of the cell `lit` is highlighted.
+    """
     right, subjects, wide = state.width - 24, state.matrix.subjects, state.width == WIDTH
     pitch = 109 if wide else 84
-    longest = max(text_width(plain(one), "t12 mono") for one in subjects)
+    longest = max(text_width(plain(subject), "t12 mono") for subject in subjects)
     left = min(max(222, longest + 100), right - pitch * min(len(users(state)), 6 if wide else 3))
     middles = {user: left + pitch * (i + 0.5) for i, user in enumerate(names)}
-    again = "" if names[0] == users(state)[0] else f"@{names[0]}"
+    suffix = "" if names[0] == users(state)[0] else f"@{names[0]}"
     for user, x in middles.items():
         if lit is not None and lit.user == user:
             pen.rect("lit", x - pitch / 2 + 4, top, pitch - 8, HEAD + ROW * len(subjects), "fill panel", 8)
@@ -83,34 +86,38 @@ def _block(
         head.label("pub", x - APART, top + 45, "pub", "t11 ink3 middle")
         head.label("sub", x + APART, top + 45, "sub", "t11 ink3 middle")
         pen.add(head.group(plain(f"The user {user}.")))
-    pen.label(f"subjects{again}", 24, top + 24, "subject", "t11 ink3")
-    pen.path(f"line{again}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
+    pen.label(f"subjects{suffix}", 24, top + 24, "subject", "t11 ink3")
+    pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
     rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
     for subject, y in rows.items():
         purpose = next((word for start, word in _PURPOSES.items() if wide and subject.startswith(start)), "")
-        row, room = Pen(f"subject/{subject}{again}"), left - 40 - text_width(purpose, "t11")
-        row.label("name", 24, y + 4, fit(subject, room, "t12 mono", tail=8), "t12 mono")
+        row, max_width = Pen(f"subject/{subject}{suffix}"), left - 40 - text_width(purpose, "t11")
+        row.label("name", 24, y + 4, fit(subject, max_width, "t12 mono", tail=8), "t12 mono")
         if purpose:
             row.label("purpose", left - 8, y + 4, purpose, "t11 ink3 end")
-        pen.path(f"line/{subject}{again}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
+        pen.path(f"line/{subject}{suffix}", f"M24 {y + ROW / 2 + 0.5:g}H{right}", "edge hair")
         pen.add(row.group(plain(f"The subject {subject}.")))
     return {
-        one.key: (middles[one.user] + (-APART if one.operation == "publish" else APART), rows[one.subject])
-        for one in shown
-        if one.user in middles
+        cell.key: (
+            middles[cell.user] + (-APART if cell.operation == "publish" else APART),
+            rows[cell.subject],
+        )
+        for cell in shown
+        if cell.user in middles
     }
 
 
 def _request(pen: Pen, shown: list[Cell], places: Places, inbox: Cell, violation: Violation) -> None:
-    """Joins the two rights of a request, of which the user has only the first."""
-    for one in shown:
-        if one[:4] == (inbox.user, "publish", violation.request, "allowed"):
-            (x0, y0), (x1, y1) = places[one.key], places[inbox.key]
-            way = [(x0 + 9, y0), (x0 + APART, y0), (x0 + APART, y1), (x1 - 12, y1)]
-            pen.path("request", points_path(way, 7), "edge ink way", 2)
+    """Draw a line from a request's allowed publish cell to the user's refused inbox subscription cell."""
+    for cell in shown:
+        if cell[:4] == (inbox.user, "publish", violation.request, "allowed"):
+            (x0, y0), (x1, y1) = places[cell.key], places[inbox.key]
+            points = [(x0 + 9, y0), (x0 + APART, y0), (x0 + APART, y1), (x1 - 12, y1)]
+            pen.path("request", points_path(points, 7), "edge ink way", 2)
 
 
 def _cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
+    """Draw the icon of a cell's outcome at (x, y), ringed if `ring` is set or it is newly allowed."""
     sign = Pen(cell.key)
     if ring or cell.opened:
         sign.circle("ring", 0, 0, 12.5, "edge ink base-ground" if ring else "edge ink dots none", 2)
@@ -131,12 +138,13 @@ def _cell(pen: Pen, cell: Cell, x: float, y: float, ring: bool) -> None:
 
 
 def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: float, tip: float) -> float:
+    """Draw a card of (label, text) rows that points at x = `tip` (0: nowhere); return the y below it."""
     text, y = Pen("card"), 52
     text.label("head", 42, 27, head, "t14 w6", room=state.width - 84)
-    for name, words in rows:
-        if words:
+    for name, value in rows:
+        if value:
             text.label(name, 42, y, name, "t12 ink3")
-            for i, line in enumerate(wrapped(_runs(name, plain(words)), state.width - 196, 4)):
+            for i, line in enumerate(wrapped(_runs(name, plain(value)), state.width - 196, 4)):
                 text.label(f"{name}/{i}", 156, y, line)
                 y += 18
             y += 5
@@ -149,15 +157,16 @@ def _card(pen: Pen, state: State, head: str, rows: list[tuple[str, str]], top: f
     return top + y
 
 
-def _runs(row: str, words: str) -> list[Run]:
-    """Quoted subjects stand out."""
+def _runs(row: str, text: str) -> list[Run]:
+    """Return the text of the card row labelled `row` as runs, with quoted subjects in monospace."""
     if row == "the server":
-        return [(words, "t12 mono")]
+        return [(text, "t12 mono")]
     quoted = {"smallest change": "t12 mono w6", "not": "t12 mono strike"}.get(row, "t12 mono")
-    return [(part, quoted if part[0] == '"' else "t12") for part in re.split(r'("[^"]*")', words) if part]
+    return [(part, quoted if part[0] == '"' else "t12") for part in re.split(r'("[^"]*")', text) if part]
 
 
 def _legend(shown: list[Cell]) -> list[Legend]:
+    """Return legend entries that count the cells per outcome and the newly allowed ones, if nonzero."""
     counts = Counter(cell.outcome for cell in shown)
     entries = [
         Legend("done fill", "tick", OUTCOMES["allowed"], counts["allowed"]),

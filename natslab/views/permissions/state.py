@@ -1,4 +1,4 @@
-"""What the permissions view knows: the last trial, and what clients were refused."""
+"""The state of the permissions view: the latest permission test, and the clients' violations."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ KEPT = 50  # violations
 
 
 class State(ViewState, kw_only=True):
-    """`before` is the trial before `matrix`; `of` narrows the view to users."""
+    """The latest permission test (`matrix`), the one `before` it, and violations; `of` filters by user."""
 
     matrix: Matrix = Matrix()
     before: Matrix = Matrix()
@@ -23,42 +23,47 @@ class State(ViewState, kw_only=True):
 
 
 class Cell(NamedTuple):
-    """One right of one user. `outcome` is the trial's, or "needed" for a refusal that a client ran into."""
+    """One user's permission for one operation on one subject.
+
+    `outcome` is the test's result, or "needed" for a refusal that a client actually hit.
+    """
 
     user: str
     operation: Operation
     subject: str
     outcome: str
-    opened: bool  # it was refused in the trial before
+    opened: bool  # it was refused in the previous test
     violation: Violation | None
 
     @property
     def key(self) -> str:
-        """That of its mark; short, because a scene has hundreds."""
+        """The key of the cell's mark; a short checksum, because a scene has hundreds."""
         return f"right/{zlib.crc32(' '.join(self[:3]).encode()):x}"
 
     @property
     def right(self) -> Right:
-        """What was tried; a publish knows no queue group."""
+        """The operation and subject that were tested, without the queue group for a publish."""
         return Right.of(
             self.operation, self.subject.split()[0] if self.operation == "publish" else self.subject
         )
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing is tried yet."""
+    """Return an empty state limited to the users in `of`; () shows all users."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take in a trial or a violation."""
+    """Update `state` in place: store a permission test and drop the violations it fixes, or add one."""
     fold_common(state, event)
     if not isinstance(event, Snap):
         return
     if event.what == "permissions":
         state.before, state.matrix = state.matrix, msgspec.convert(event.data, Matrix)
-        now = state.matrix.users
-        state.violations = [v for v in state.violations if not (v.user in now and v.mended(now[v.user]))]
+        permissions = state.matrix.users
+        state.violations = [
+            v for v in state.violations if not (v.user in permissions and v.mended(permissions[v.user]))
+        ]
     elif event.what == "violation":
         new = msgspec.convert(event.data, Violation)
         if not state.of or new.user in state.of:
@@ -67,33 +72,36 @@ def fold(state: State, event: Event) -> None:
 
 
 def users(state: State) -> list[str]:
-    """Those that are shown."""
+    """Return the tested users that pass the view's filter."""
     return [user for user in state.matrix.users if not state.of or user in state.of]
 
 
 def cells(state: State) -> list[Cell]:
-    """Row by row."""
+    """Return the matrix's cells, ordered by subject, user and operation; [] before the first test."""
     needed = {(v.user, v.right.operation, v.right.entry): v for v in state.violations}
-    found = []
+    result = []
     for subject in state.matrix.subjects:
         for user in users(state):
-            now = state.matrix.outcomes[user][subject]
-            before = state.before.outcomes.get(user, {}).get(subject, now)
-            for operation, outcome, was in zip(OPERATIONS, now, before, strict=True):
+            current = state.matrix.outcomes[user][subject]
+            previous = state.before.outcomes.get(user, {}).get(subject, current)
+            for operation, outcome, was in zip(OPERATIONS, current, previous, strict=True):
                 violation = needed.get((user, operation, subject)) if outcome == "refused" else None
                 opened = was == "refused" != outcome
-                found.append(
+                result.append(
                     Cell(user, operation, subject, "needed" if violation else outcome, opened, violation)
                 )
-    return found
+    return result
 
 
-def focus(state: State, among: list[Cell]) -> tuple[Cell | None, Violation | None]:
-    """What the card is about: the selected cell, else the newest violation, which may have no cell."""
-    for cell in among:
+def focus(state: State, candidates: list[Cell]) -> tuple[Cell | None, Violation | None]:
+    """Return the (cell, violation) for the card: the selected cell, or else the newest violation.
+
+    Either is None if it does not exist.
+    """
+    for cell in candidates:
         if cell.key == state.selection:
             return cell, cell.violation
     if not state.violations:
         return None, None
     newest = state.violations[-1]
-    return next((cell for cell in among if cell.violation == newest), None), newest
+    return next((cell for cell in candidates if cell.violation == newest), None), newest

@@ -1,4 +1,4 @@
-"""The permissions view in words."""
+"""The text of the permissions view: its headline, the note below it, the cards' texts and the table."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ TRY = "natslab permissions try"
 
 
 def describe(state: State) -> tuple[str, str]:
-    """What a client lacks, or else who can read what is not meant for it."""
+    """Return a headline on the permission that a client lacks, and a note on its effect.
+
+    If none is lacking, the note warns about users who can read all inboxes.
+    """
     shown = cells(state)
     violation = focus(state, shown)[1] or next(reversed(state.violations), None)
     tried = "Every right was really tried." if shown else f"%{TRY} tries each user on each subject."
@@ -40,7 +43,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def headline(cell: Cell) -> str:
-    """Who may do what."""
+    """Return a cell's outcome as a sentence without a full stop: "<user> may [not] <operation> ..."."""
     may = "may" if cell.outcome in ("allowed", "answer") else "may not"
     return plain(
         f"{cell.user} {may} {cell.right}" + (" only as an answer" if cell.outcome == "answer" else "")
@@ -48,26 +51,33 @@ def headline(cell: Cell) -> str:
 
 
 def reasons(state: State, cell: Cell) -> list[tuple[str, str]]:
-    """For the card of a cell that no client ran into."""
-    may, operation = state.matrix.users[cell.user], cell.operation
-    rules = may.rules(operation)
+    """Return the card's (label, text) rows for a cell without a violation: the rule, a fix or a caveat."""
+    permissions, operation = state.matrix.users[cell.user], cell.operation
+    rules = permissions.rules(operation)
     if cell.outcome == "answer":
         return [("the rule", "allow_responses opens the reply subject of each request that it gets")]
     if cell.outcome == "refused":
-        after = may.allowing(cell.right).rules(operation)
-        return [("the rule", may.rule(cell.right)), ("to allow it", f"{operation}: {after}")]
-    found = [("the rule", f"{operation}: {rules}" if rules.lists() else "none, so everything is allowed")]
-    kept = [one for one in rules.deny if operation == "subscribe" and overlaps(one, cell.right.subject)]
-    return found + ([("but", f"it gets nothing of {listed(kept)}, and no error")] if kept else [])
+        after = permissions.allowing(cell.right).rules(operation)
+        return [("the rule", permissions.rule(cell.right)), ("to allow it", f"{operation}: {after}")]
+    rows = [("the rule", f"{operation}: {rules}" if rules.lists() else "none, so everything is allowed")]
+    denied = [
+        pattern
+        for pattern in rules.deny
+        if operation == "subscribe" and overlaps(pattern, cell.right.subject)
+    ]
+    return rows + ([("but", f"it gets nothing of {listed(denied)}, and no error")] if denied else [])
 
 
 def table(state: State) -> Table:
-    """A row for each subject; before any trial, the violation on the card."""
+    """Return a table with a row per subject and two columns per user; before a test, the last violation."""
     shown = cells(state)
-    columns = ["subject", *(f"{user} {way}" for user in users(state) for way in ("pub", "sub"))]
+    columns = ["subject", *(f"{user} {op}" for user in users(state) for op in ("pub", "sub"))]
     subjects = state.matrix.subjects if shown else []
-    rows = [[one, *(OUTCOMES[cell.outcome] for cell in shown if cell.subject == one)] for one in subjects]
+    rows = [
+        [subject, *(OUTCOMES[cell.outcome] for cell in shown if cell.subject == subject)]
+        for subject in subjects
+    ]
     if not rows and state.violations:
         last = state.violations[-1]
         return Table(["user", "may not", "rule"], [[last.user, str(last.right), last.rule]], ["card"])
-    return Table(columns, rows, [f"subject/{one}" for one in subjects])
+    return Table(columns, rows, [f"subject/{subject}" for subject in subjects])
