@@ -1,14 +1,14 @@
-"""Servers over time: processor, memory, message rates, connections and slow consumers.
+"""The servers view: CPU, memory, message rates, connections and slow consumers over time.
 
 For lessons:
 
-    state.series["n1"]             its readings, oldest first; of each, as VARZ names them:
+    state.series["n1"]             its readings, oldest first, with the field names of VARZ:
         .cpu .mem .connections .in_msgs .out_msgs .slow_consumers
-    state.points("n1", "in_msgs")  (tape seconds, value); of in_msgs and out_msgs the rate a second
-    state.slow("n1")               (tape seconds, how many) whenever it counted slow consumers
-    state.restarts("n1")           when it was first heard after each restart
+    state.points("n1", "in_msgs")  (tape seconds, value); for in_msgs and out_msgs, the rate per second
+    state.slow("n1")               (tape seconds, increase) whenever its slow consumer count grew
+    state.restarts("n1")           the time of the first reading after each restart
 
-Words that narrow the view are names of servers.
+The view can be filtered by server name.
 """
 
 from natslab.views.servers.picture import SOURCES, TITLE, draw

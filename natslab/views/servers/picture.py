@@ -1,4 +1,4 @@
-"""The servers view as small multiples: a row for each server, and one scale for each column."""
+"""Draw the servers view as small multiples: a row per server, with one scale per column."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ TITLE = "Servers"
 SOURCES = "seen in the servers' reports (varz)"
 
 TOP, ROW, CHART, GAP = 156, 104, 48, 10
-_LEAST = {"cpu": 100}  # of a scale, so that an idle server looks idle
-_SILENCE = 4  # so many usual intervals without a report break a line
+_LEAST = {"cpu": 100}  # so that an idle server looks idle
+_SILENCE = 4  # a line breaks after this many typical intervals without a report
 
 
 class _Column(NamedTuple):
-    """Where the charts of one field stand, and their scales."""
+    """The position, value scale and time range shared by the charts of one VARZ field."""
 
     field: str
     left: float
@@ -33,24 +33,26 @@ class _Column(NamedTuple):
     span: float
 
     def x(self, t: float) -> float:
+        """Return the x of tape time `t` in this column's charts."""
         return self.left + 3 + (self.width - 6) * (t - self.begin) / self.span
 
     def y(self, value: float) -> float:
+        """Return the y of `value`, relative to the top of a server's row."""
         return 28 + CHART - 3 - (CHART - 6) * value / self.most
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: a row of charts for each shown server, with restarts and slow consumers marked."""
     scene = blank(state, "servers", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     shown = state.shown
     if not shown:
         return scene
     columns, pen = _columns(state, shown), Pen("axis")
-    for one in columns:
-        pen.label(one.field, one.left, TOP - 24, words.FIELDS[one.field], "t11 w6")
-        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{words.written(one.field, one.most)}"
-        pen.label(f"{one.field}/scale", one.left, TOP - 9, scale, "t11 ink3", room=one.width + 4)
+    for column in columns:
+        pen.label(column.field, column.left, TOP - 24, words.FIELDS[column.field], "t11 w6")
+        scale = f"{'0 to ' if state.width == WIDTH else '≤ '}{words.written(column.field, column.most)}"
+        pen.label(f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", room=column.width + 4)
     end = TOP + ROW * len(shown)
     span = f"Each chart spans {lasting(columns[0].span)}; below it stands its newest value."
     pen.label("span", 24, end + 14, span, "t11 ink3")
@@ -67,19 +69,21 @@ def draw(state: State) -> Scene:
 
 
 def _columns(state: State, shown: list[str]) -> list[_Column]:
-    # A server that is long gone must not squeeze the others.
+    """Return a column per VARZ field, scaled to the shown servers' values, on a common time range."""
+    # A server that went down long ago must not compress the others' time axis.
     begin = min(state.series[name][0].t for name in list(filter(state.answers, shown)) or shown)
     span = max(1.0, max(state.series[name][-1].t for name in shown) - begin)
     pitch = (state.width - 48 + GAP) / len(words.FIELDS)
     columns = []
     for i, field in enumerate(words.FIELDS):
         values = [value for name in shown for t, value in state.points(name, field) if t >= begin]
-        most = max([_LEAST.get(field, 10), *values])
-        columns.append(_Column(field, 24 + i * pitch, pitch - GAP, most, begin, span))
+        max_value = max([_LEAST.get(field, 10), *values])
+        columns.append(_Column(field, 24 + i * pitch, pitch - GAP, max_value, begin, span))
     return columns
 
 
 def _row(state: State, name: str, columns: list[_Column]) -> Pen:
+    """Return a pen with one server's row: its name, state, charts and slow consumer markers."""
     pen = Pen(f"srv/{name}")
     pen.path("rule", f"M24 0.5H{state.width - 24}", "edge hair")
     status = [] if state.answers(name) else [(f"  {state.servers[name]}", "t12 ink2")]
@@ -97,6 +101,7 @@ def _row(state: State, name: str, columns: list[_Column]) -> Pen:
 
 
 def _chart(pen: Pen, state: State, name: str, column: _Column) -> None:
+    """Draw one server's chart of one field, broken at restarts and gaps, with its latest value below."""
     field = column.field
     pen.rect(f"{field}/ground", column.left, 28, column.width, CHART, "fill panel", 3)
     restarts = [t for t in state.restarts(name) if t >= column.begin]
@@ -104,15 +109,15 @@ def _chart(pen: Pen, state: State, name: str, column: _Column) -> None:
         bars = "".join(f"M{column.x(t):.0f} 28v{CHART}" for t in restarts)
         pen.path(f"{field}/restarts", bars, "edge retry", 2)
     points = [point for point in state.points(name, field) if point[0] >= column.begin]
-    usual = max(30.0 if state.foreign else 1.0, median([b[0] - a[0] for a, b in pairwise(points)] or [0]))
-    d, before = "", float("-inf")
+    interval = max(30.0 if state.foreign else 1.0, median([b[0] - a[0] for a, b in pairwise(points)] or [0]))
+    d, last_t = "", float("-inf")
     for t, value in points:
-        at = f"{column.x(t):.1f} {column.y(value):.0f}"
-        broken = t - before > _SILENCE * usual or any(before < one <= t for one in restarts)
-        d, before = d + (f"M{at}L{at}" if broken else f"L{at}"), t
+        pos = f"{column.x(t):.1f} {column.y(value):.0f}"
+        broken = t - last_t > _SILENCE * interval or any(last_t < restart <= t for restart in restarts)
+        d, last_t = d + (f"M{pos}L{pos}" if broken else f"L{pos}"), t
     if points:
         colour = "flight" if field in RATES else "ink2"
         pen.path(f"{field}/line", d, f"edge {colour} none round", 1.5)
-        pen.circle(f"{field}/end", column.x(before), column.y(points[-1][1]), 2.5, f"fill {colour}")
+        pen.circle(f"{field}/end", column.x(last_t), column.y(points[-1][1]), 2.5, f"fill {colour}")
     newest = words.newest(state, name, field)
     pen.label(f"{field}/now", column.left + column.width, 44 + CHART, newest, "t12 num end")

@@ -1,4 +1,4 @@
-"""What the servers view knows: a time series of each server."""
+"""The state of the servers view: a time series of VARZ readings for each server."""
 
 from __future__ import annotations
 
@@ -16,57 +16,60 @@ RATES = ("in_msgs", "out_msgs")
 
 
 class State(ViewState, kw_only=True):
-    """The readings by server."""
+    """The load readings of each server, oldest first."""
 
     series: dict[str, list[Reading]] = {}
 
     @property
     def shown(self) -> list[str]:
-        """By name; of too many those in trouble, then the busiest."""
+        """The sorted names of the servers to draw; if too many, those with problems, then the busiest."""
 
-        def urgency(name: str) -> tuple[bool, int]:
-            trouble = not self.answers(name) or self.slow(name) or self.restarts(name)
-            return not trouble, self.series[name][0].in_msgs - self.series[name][-1].in_msgs
+        def urgency_key(name: str) -> tuple[bool, int]:
+            problem = not self.answers(name) or self.slow(name) or self.restarts(name)
+            return not problem, self.series[name][0].in_msgs - self.series[name][-1].in_msgs
 
-        return sorted(sorted(self.series, key=urgency)[:SHOWN], key=natural)
+        return sorted(sorted(self.series, key=urgency_key)[:SHOWN], key=natural)
 
     def answers(self, name: str) -> bool:
-        """Whether its newest reading is of now."""
+        """Return whether a server is up, so that its newest reading is current."""
         return self.servers.get(name, "up") == "up"
 
     def points(self, name: str, field: str) -> list[tuple[float, float]]:
-        """A gauge as it was read; of a counter the rate, but never across a restart."""
+        """Return a server's (tape time, value) points for a field: gauges as read, counters as rates.
+
+        Rates are per second and never span a restart.
+        """
         series = self.series[name]
         if field not in RATES:
-            return [(one.t, getattr(one, field)) for one in series]
+            return [(reading.t, getattr(reading, field)) for reading in series]
         rates = []
         for i, new in enumerate(series[1:], 1):
-            # Over a few milliseconds the question itself would look like a flood.
+            # Over a few milliseconds, the monitoring request itself would look like a burst of traffic.
             old = series[i - 1 if new.t - series[i - 1].t >= STEP else max(0, i - 2)]
             if old.server_id == new.server_id and new.t - old.t >= STEP / 4:
                 rates.append((new.t, (getattr(new, field) - getattr(old, field)) / (new.t - old.t)))
         return rates
 
     def slow(self, name: str) -> list[tuple[float, int]]:
-        """When its count of slow consumers had grown, and by how much."""
-        grown = (
+        """Return (tape time, increase) for each reading in which a server's slow consumer count grew."""
+        increases = (
             (new.t, new.slow_consumers - (old.slow_consumers if old.server_id == new.server_id else 0))
             for old, new in pairwise(self.series[name])
         )
-        return [(t, count) for t, count in grown if count > 0]
+        return [(t, count) for t, count in increases if count > 0]
 
     def restarts(self, name: str) -> list[float]:
-        """When it was first heard after each restart."""
+        """Return the tape time of a server's first reading after each restart."""
         return [new.t for old, new in pairwise(self.series[name]) if old.server_id != new.server_id]
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing is known yet."""
+    """Return an empty state limited to the servers in `of`; () shows all."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take in one event."""
+    """Update `state` in place with one tape event: add load readings, or drop a removed server."""
     fold_common(state, event)
     if isinstance(event, Server) and event.state == "removed":
         state.series.pop(event.name, None)

@@ -1,4 +1,4 @@
-"""The servers view in words."""
+"""The text of the servers view: its headline, the note below it, and the table."""
 
 from __future__ import annotations
 
@@ -18,27 +18,29 @@ FIELDS = {
 
 
 def written(field: str, value: float) -> str:
-    """A value with its unit."""
+    """Return a VARZ field's value as text: a percentage for cpu, a size for mem, else a whole number."""
     return f"{value:.0f} %" if field == "cpu" else (size if field == "mem" else amount)(round(value))
 
 
 def newest(state: State, name: str, field: str) -> str:
-    """The value of now, or "-"."""
+    """Return a server's current value of a field as text; "-" if it is not up or has no current value."""
     points = state.points(name, field)
-    known = points and state.answers(name) and points[-1][0] == state.series[name][-1].t
-    return written(field, points[-1][1]) if known else "-"
+    is_current = points and state.answers(name) and points[-1][0] == state.series[name][-1].t
+    return written(field, points[-1][1]) if is_current else "-"
 
 
 def _peak(state: State, name: str) -> int:
+    """Return a server's highest rate of incoming messages per second, rounded; 0 if none is known."""
     return round(max((rate for _, rate in state.points(name, "in_msgs")), default=0))
 
 
 def _slow(state: State, name: str) -> int:
+    """Return how many new slow consumers a server counted during its series."""
     return sum(count for _, count in state.slow(name))
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence, about trouble if there is any, and its note."""
+    """Return a headline on a server's problem, or else the peak message rate, and a note."""
     if not state.series:
         if state.of and state.servers and not state.servers.keys() & set(state.of):
             return "No server has that name.", "All of them: %natslab view servers"
@@ -51,6 +53,7 @@ def describe(state: State) -> tuple[str, str]:
 
 
 def _sentence(state: State) -> str:
+    """Return a sentence on the first that applies: server not up, slow consumers, restart, peak rate."""
     shown = state.shown
     for name in shown:
         if not state.answers(name):
@@ -64,12 +67,12 @@ def _sentence(state: State) -> str:
     if not any(state.points(name, "in_msgs") for name in shown):
         return "Rates come with the next report."
     name = max(shown, key=lambda name: _peak(state, name))
-    most = " the most:" if len(shown) > 1 else ""
-    return f"{short_name(name)} took in{most} up to {count_of(_peak(state, name), 'message')} a second."
+    qualifier = " the most:" if len(shown) > 1 else ""
+    return f"{short_name(name)} took in{qualifier} up to {count_of(_peak(state, name), 'message')} a second."
 
 
 def table(state: State) -> Table:
-    """A row for each server."""
+    """Return a table with a row per shown server: current values, peak rate, slow consumers, restarts."""
     shown = state.shown
     rows = [
         [
