@@ -1,8 +1,8 @@
-"""Services: their instances, and of each endpoint requests, errors and latency.
+"""The services view: each service's instances, and the requests, errors and latency per endpoint.
 
 For lessons:
 
-    state.services["tea"]            its instances, also those that are gone
+    state.services["tea"]            its instances, including those that have ended
     instance.name, .version, .gone   "ann", "1.0.0", and "", "stopped", "died" or "silent"
     instance.endpoints["tea.brew"]   Endpoint: .requests, .errors, .unanswered, .latency (seconds)
 """

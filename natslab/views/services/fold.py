@@ -1,4 +1,8 @@
-"""Subscriptions to $SRV say who is there, reports what they counted, messages how long each answer took."""
+"""Fold tape events into the state of the services view.
+
+$SRV subscriptions identify the instances, $SRV.STATS replies give their counters, and messages give
+latencies.
+"""
 
 from __future__ import annotations
 
@@ -10,13 +14,15 @@ from natslab.tape.event import Conn, Event, Many, Pub, Recv, Snap, Sub
 from natslab.views._contract import fold_common, qualified
 from natslab.views.services.state import Endpoint, Instance, State, endpoints
 
-ANSWERS, OPEN = 60, 1000  # that are kept of an endpoint
-GONE = 50  # instances that are kept after their end
+ANSWERS, OPEN = 60, 1000  # latencies and pending requests kept per endpoint
+GONE = 50  # ended instances that are kept
 
 _Count = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
 
 
 class _EndpointStats(msgspec.Struct):
+    """One endpoint's counters in a $SRV.STATS reply; `processing_time` is in nanoseconds."""
+
     subject: str
     queue_group: str | None = None
     sid: _Count = 0
@@ -27,7 +33,7 @@ class _EndpointStats(msgspec.Struct):
 
 
 class _Stats(msgspec.Struct):
-    """An answer to $SRV.STATS (ADR-32)."""
+    """A reply to $SRV.STATS (ADR-32)."""
 
     name: str
     id: str
@@ -36,7 +42,7 @@ class _Stats(msgspec.Struct):
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "services":
         _report(state, event)
@@ -47,9 +53,9 @@ def fold(state: State, event: Event) -> None:
                 "" if event.state == "open" else "stopped"
             )
     elif isinstance(event, Conn) and event.state == "closed":
-        for one in _on(state, event.client):
-            # To the server a program that dies and one that closes are the same: "Client Closed".
-            one.gone = one.gone or ("stopped" if event.why in ("", "Client Closed") else "died")
+        for instance in _on(state, event.client):
+            # The server reports "Client Closed" whether a client crashed or closed cleanly.
+            instance.gone = instance.gone or ("stopped" if event.why in ("", "Client Closed") else "died")
         state.on.pop(event.client, None)
     elif isinstance(event, Recv | Pub | Many) and event.client in state.on:
         for endpoint in endpoints(_on(state, event.client)):
@@ -58,49 +64,56 @@ def fold(state: State, event: Event) -> None:
 
 
 def _on(state: State, client: str) -> list[Instance]:
+    """Return the service instances that run on a connected client."""
     return [state.instances[id] for id in state.on.get(client, []) if id in state.instances]
 
 
 def _instance(state: State, service: str, id: str, client: str) -> Instance:
+    """Return the instance with this id, creating it if needed, and link it to `client` if one is given.
+
+    Creating one also evicts the oldest ended instances.
+    """
     if id not in state.instances:
-        for old in [key for key, one in state.instances.items() if one.gone][:-GONE]:
+        for old in [key for key, instance in state.instances.items() if instance.gone][:-GONE]:
             del state.instances[old]
         state.seen += 1
         state.instances[id] = Instance(key=f"instance/{state.seen}", service=service, name=id[-6:])
-    one = state.instances[id]
+    instance = state.instances[id]
     if client and id not in state.on.setdefault(client, []):
-        one.name, one.service = client, qualified(state, service, client)
+        instance.name, instance.service = client, qualified(state, service, client)
         state.on[client].append(id)
-    return one
+    return instance
 
 
 def _report(state: State, event: Snap) -> None:
-    heard = set()
+    """Update instances from $SRV.STATS replies; if all were asked, mark those missing as "silent"."""
+    replied = set()
     for raw in event.data.get("instances") or []:
         try:
             stats = msgspec.convert(raw, _Stats)
         except msgspec.ValidationError:
-            continue  # anybody may answer there
-        heard.add(stats.id)
-        one = _instance(state, stats.name, stats.id, "")
-        one.version = stats.version
-        if one.gone == "silent":
-            one.gone = ""
-        for said in stats.endpoints or []:
-            endpoint = one.endpoints.setdefault(said.subject, Endpoint())
-            endpoint.queue, endpoint.sid = said.queue_group or "", said.sid or endpoint.sid
-            endpoint.num_requests, endpoint.num_errors = said.num_requests, said.num_errors
-            endpoint.processing_time = said.processing_time
-            endpoint.last_error = (said.last_error or endpoint.last_error)[:200]
-    if "name" not in event.data:  # all were asked
-        for id in state.instances.keys() - heard:
+            continue  # any client may reply on that subject
+        replied.add(stats.id)
+        instance = _instance(state, stats.name, stats.id, "")
+        instance.version = stats.version
+        if instance.gone == "silent":
+            instance.gone = ""
+        for counters in stats.endpoints or []:
+            endpoint = instance.endpoints.setdefault(counters.subject, Endpoint())
+            endpoint.queue, endpoint.sid = counters.queue_group or "", counters.sid or endpoint.sid
+            endpoint.num_requests, endpoint.num_errors = counters.num_requests, counters.num_errors
+            endpoint.processing_time = counters.processing_time
+            endpoint.last_error = (counters.last_error or endpoint.last_error)[:200]
+    if "name" not in event.data:  # the request went to all instances
+        for id in state.instances.keys() - replied:
             state.instances[id].gone = state.instances[id].gone or "silent"
 
 
 def _message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
+    """Count a request that arrived at an endpoint, or match a published reply to its request."""
     if isinstance(event, Many):
         if event.way == "pub":
-            endpoint.open.clear()  # their answers may be among those that were only counted
+            endpoint.open.clear()  # their replies may be among the messages that were only counted
         elif event.sid == endpoint.sid:
             endpoint.arrived += event.count
     elif isinstance(event, Pub):
@@ -115,9 +128,10 @@ def _message(endpoint: Endpoint, event: Recv | Pub | Many) -> None:
 
 
 def _answer(endpoint: Endpoint, event: Pub) -> None:
-    arrived, *others = endpoint.open.pop(event.subject)
-    if others:
-        endpoint.open[event.subject] = others
+    """Record a reply's latency and any error on its endpoint, and clear the oldest matching request."""
+    arrived, *pending = endpoint.open.pop(event.subject)
+    if pending:
+        endpoint.open[event.subject] = pending
     headers = dict(event.headers)
     error = [
         str(headers[name]) for name in ("Nats-Service-Error-Code", "Nats-Service-Error") if name in headers

@@ -1,4 +1,4 @@
-"""The services view as a picture: a hull for each service, in it instances as rows, endpoints as blocks."""
+"""Draw the services picture: a frame per service, with instances as rows and endpoints as columns."""
 
 from __future__ import annotations
 
@@ -21,12 +21,13 @@ TITLE = "Services"
 SOURCES = "seen in their statistics and by the lab's clients"
 
 TOP, ROW = 120, 42
-ASKED, ERRORS, PLOT = 48, 104, 126  # in a block: where its two numbers end, and its axis begins
-GOLDEN = 0.618034  # its multiples spread dots evenly, without chance
+# offsets in a block: right edges of its two counts, start of its axis
+ASKED, ERRORS, PLOT = 48, 104, 126
+GOLDEN = 0.618034  # its multiples spread the dots evenly without randomness
 
 
 class Block(NamedTuple):
-    """The column of an endpoint, with a logarithmic axis from 10**low to 10**high seconds."""
+    """An endpoint's column, with a logarithmic latency axis from 10**low to 10**high seconds."""
 
     number: int
     subject: str
@@ -36,13 +37,13 @@ class Block(NamedTuple):
     high: int
 
     def x(self, seconds: float) -> float:
-        """The place of a latency."""
-        part = min(1, max(0, (math.log10(seconds) - self.low) / (self.high - self.low)))
-        return round(self.left + PLOT + part * (self.right - self.left - PLOT), 1)
+        """Return the x of a latency in seconds, clamped to the axis."""
+        fraction = min(1, max(0, (math.log10(seconds) - self.low) / (self.high - self.low)))
+        return round(self.left + PLOT + fraction * (self.right - self.left - PLOT), 1)
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: a frame per service with each instance's requests, errors and latencies."""
     scene = blank(
         state,
         "services",
@@ -51,16 +52,16 @@ def draw(state: State) -> Scene:
         *words.describe(state),
     )
     scene.width = state.width
-    found = hulls(state)
-    if not found:
+    services = hulls(state)
+    if not services:
         return scene
-    drawn = [one for hull in found for one in hull.rows]
+    drawn = [instance for hull in services for instance in hull.rows]
     scene.height, decades = TOP, _decades(endpoints(drawn))
-    for hull in found:
+    for hull in services:
         if hull.rows:
             _hull(scene, hull, decades)
-    if more := words.more(found):
-        foot = f"{more}: narrow the view by a name"
+    if omitted := words.more(services):
+        foot = f"{omitted}: narrow the view by a name"
     elif any(e.sid for e in endpoints(drawn)):
         foot = f"from a request's arrival to its answer; the newest {ANSWERS} of each"
     else:
@@ -73,20 +74,25 @@ def draw(state: State) -> Scene:
     return scene
 
 
-def _decades(some: list[Endpoint]) -> tuple[int, int]:
-    """The powers of ten between which all latencies lie."""
-    times = [took for e in some for took, _ in e.answers] + [e.latency for e in some if e.latency] or [0.001]
+def _decades(drawn: list[Endpoint]) -> tuple[int, int]:
+    """Return the exponents (low, high) of the powers of ten in seconds that enclose the latencies.
+
+    The range spans at least two decades, within 1 µs to 100 s.
+    """
+    times = [seconds for e in drawn for seconds, _ in e.answers] + [
+        e.latency for e in drawn if e.latency
+    ] or [0.001]
     low = min(0, max(-6, math.floor(math.log10(min(times)))))
     return low, min(2, max(low + 2, math.ceil(math.log10(max(times)))))
 
 
 def _hull(scene: Scene, hull: Hull, decades: tuple[int, int]) -> None:
-    """Add a service at the foot of the scene; endpoints that have no room side by side go below."""
+    """Add a service's frame at the bottom of `scene` and grow its height; extra endpoints wrap below."""
     wide, top = scene.width == WIDTH, scene.height
-    left, abreast = (222, 2 if len(hull.subjects) > 1 else 1) if wide else (184, 1)
-    pitch = (scene.width - 32 - left) / abreast
+    left, per_band = (222, 2 if len(hull.subjects) > 1 else 1) if wide else (184, 1)
+    pitch = (scene.width - 32 - left) / per_band
     blocks = [
-        Block(i, subject, left + i % abreast * pitch, left + (i % abreast + 1) * pitch - 24, *decades)
+        Block(i, subject, left + i % per_band * pitch, left + (i % per_band + 1) * pitch - 24, *decades)
         for i, subject in enumerate(hull.subjects)
     ]
     pen = Pen(f"service/{hull.rows[0].key}")
@@ -96,104 +102,117 @@ def _hull(scene: Scene, hull: Hull, decades: tuple[int, int]) -> None:
         groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups"
         pen.label("queue", 40, top + 47, groups, "t12 ink2", room=left - 44)
     rows, y = [], top
-    for first in range(0, max(1, len(blocks)), abreast):
-        band = blocks[first : first + abreast]
+    for first in range(0, max(1, len(blocks)), per_band):
+        band = blocks[first : first + per_band]
         y += 56 if band else 36
         for block in band:
             _head(pen, block, y, ROW * len(hull.rows))
-        for _, same in groupby(hull.rows, lambda one: one.version):
-            alike = list(same)
-            _version(pen, hull, alike, left - 58, y)
-            for one in alike:
-                rows.append(_instance(one, first, left - 122, y + ROW / 2, len(queues) > 1))
-                rows += [_cell(one, block, y + ROW / 2) for block in band if one.endpoints]
+        for _, same in groupby(hull.rows, lambda instance: instance.version):
+            same_version = list(same)
+            _version(pen, hull, same_version, left - 58, y)
+            for instance in same_version:
+                rows.append(_instance(instance, first, left - 122, y + ROW / 2, len(queues) > 1))
+                rows += [_cell(instance, block, y + ROW / 2) for block in band if instance.endpoints]
                 y += ROW
     frame = rect(pen.key, 24.5, top + 0.5, scene.width - 49, y + 10 - top, "edge line none", 12)
     scene.marks += [frame, *pen.marks, *rows]
     scene.height = y + 24
 
 
-def _head(pen: Pen, block: Block, y: float, high: float) -> None:
+def _head(pen: Pen, block: Block, y: float, height: float) -> None:
+    """Draw an endpoint's subject, column captions, and latency axis with grid lines `height` px long."""
     n, x = block.number, block.left
     pen.label(f"{n}/subject", x + 14, y - 29, block.subject, "t12 mono w6", room=block.right - x)
     pen.label(f"{n}/asked", x + ASKED, y - 9, "asked", "t11 ink3 end")
     pen.label(f"{n}/errors", x + ERRORS - 4, y - 9, "errors", "t11 ink3 end")
-    free = 0.0
+    next_x = 0.0
     for power in range(block.low, block.high + 1):
         x = block.x(10.0**power)
-        pen.path(f"{n}/grid{power}", f"M{px(x)} {px(y)}V{px(y + high)}", "edge hair")
-        if x >= free:
+        pen.path(f"{n}/grid{power}", f"M{px(x)} {px(y)}V{px(y + height)}", "edge hair")
+        if x >= next_x:
             pen.label(f"{n}/tick{power}", x, y - 9, waited(10 ** (power + 9)), "t11 ink3 middle")
-            free = x + 48
+            next_x = x + 48
 
 
-def _version(pen: Pen, hull: Hull, alike: list[Instance], x: float, y: float) -> None:
-    """A bracket around the instances of one version, and its share of the requests."""
-    version, key, high = alike[0].version, f"version/{px(y)}", ROW * len(alike)
+def _version(pen: Pen, hull: Hull, instances: list[Instance], x: float, y: float) -> None:
+    """Draw the version of `instances` with a bracket, and its share of requests if versions differ."""
+    version, key, height = instances[0].version, f"version/{px(y)}", ROW * len(instances)
     if not version:
         return
-    if len(alike) > 1:
-        pen.path(f"{key}/bracket", f"M{x - 4} {px(y + 14)}H{x}V{px(y + high - 14)}H{x - 4}", "edge line")
-    middle, total = y + high / 2 + 4, sum(e.requests for e in endpoints(hull.instances))
-    if total and any(one.version != version for one in hull.instances):
-        own = sum(e.requests for e in endpoints(one for one in hull.instances if one.version == version))
+    if len(instances) > 1:
+        pen.path(f"{key}/bracket", f"M{x - 4} {px(y + 14)}H{x}V{px(y + height - 14)}H{x - 4}", "edge line")
+    middle, total = y + height / 2 + 4, sum(e.requests for e in endpoints(hull.instances))
+    if total and any(instance.version != version for instance in hull.instances):
+        requests = sum(
+            e.requests
+            for e in endpoints(instance for instance in hull.instances if instance.version == version)
+        )
         middle -= 7
-        pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * own / total:.0f} %", "t11 ink2 num")
+        pen.label(f"{key}/share", x + 7, middle + 15, f"{100 * requests / total:.0f} %", "t11 ink2 num")
     pen.label(key, x + 7, middle, version, "t11 w6", room=48)
 
 
-def _instance(one: Instance, band: int, room: float, y: float, queues: bool) -> Group:
-    pen = Pen(f"{one.key}@{band}" if band else one.key)
-    pen.add(port(f"{pen.key}/port", 45, 0, not one.gone, 5))
-    if one.gone:
+def _instance(instance: Instance, band: int, max_width: float, y: float, show_queues: bool) -> Group:
+    """Return an instance's name label with its state, and a Kill or stats action if it is running."""
+    pen = Pen(f"{instance.key}@{band}" if band else instance.key)
+    pen.add(port(f"{pen.key}/port", 45, 0, not instance.gone, 5))
+    if instance.gone:
         pen.path("cross", cross(45, 0, 3), "edge ink3")
-    look = "t13 ink3 strike" if one.gone else "t13 w5"
-    pen.label("name", 57, 4.5, fit(one.name, room, look, tail=2), look)
-    if below := one.gone or (", ".join(sorted({e.queue for e in endpoints([one])})) if queues else ""):
-        pen.label("below", 57, 19, below, "t11 ink3", room=room)
+    classes = "t13 ink3 strike" if instance.gone else "t13 w5"
+    pen.label("name", 57, 4.5, fit(instance.name, max_width, classes, tail=2), classes)
+    if below := instance.gone or (
+        ", ".join(sorted({e.queue for e in endpoints([instance])})) if show_queues else ""
+    ):
+        pen.label("below", 57, 19, below, "t11 ink3", room=max_width)
     actions = []
-    if not one.gone and any(e.sid for e in endpoints([one])):
-        actions = [Action(command("natslab kill", one.name), "Kill")]
-    elif not one.gone and "@" not in one.service:  # the line cannot ask in another account
-        actions = [Action(command("nats service stats", one.service), "Ask for its counters")]
-        if not one.endpoints:
-            pen.label("ask", room + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", room=250)
-    title = f"{one.name}, an instance of {one.service} {one.version}: {one.gone or 'runs'}."
+    if not instance.gone and any(e.sid for e in endpoints([instance])):
+        actions = [Action(command("natslab kill", instance.name), "Kill")]
+    elif not instance.gone and "@" not in instance.service:  # the command cannot query another account
+        actions = [Action(command("nats service stats", instance.service), "Ask for its counters")]
+        if not instance.endpoints:
+            pen.label("ask", max_width + 136, 4, f"ask it: %{actions[0].line}", "t12 ink3", room=250)
+    title = (
+        f"{instance.name}, an instance of {instance.service} {instance.version}: {instance.gone or 'runs'}."
+    )
     return pen.group(plain(title), y=y, actions=actions)
 
 
 def _short(count: int) -> str:
-    """A count in at most four characters."""
+    """Return a count in at most four characters, e.g. "9999" or "12k"."""
     if count < 10_000:
         return str(count)
     thousands = (len(str(count)) - 1) // 3
     return f"{count // 1000**thousands}{' kMGTPE'[thousands]}"
 
 
-def _cell(one: Instance, block: Block, y: float) -> Group:
-    pen, x = Pen(f"{one.key}/{block.number}"), block.left
-    endpoint = one.endpoints.get(block.subject)
+def _cell(instance: Instance, block: Block, y: float) -> Group:
+    """Return the cell for one instance and endpoint: request and error counts, and the latency plot."""
+    pen, x = Pen(f"{instance.key}/{block.number}"), block.left
+    endpoint = instance.endpoints.get(block.subject)
     if endpoint is None:
         pen.label("none", x + 14, 4, "no such endpoint", "t11 ink3")
         return pen.group(y=y)
-    pen.label("asked", x + ASKED, 5, _short(endpoint.requests), f"t14 num end {'ink3' if one.gone else 'w6'}")
+    pen.label(
+        "asked", x + ASKED, 5, _short(endpoint.requests), f"t14 num end {'ink3' if instance.gone else 'w6'}"
+    )
     errors = _short(endpoint.errors)
     pen.label("errors", x + ERRORS, 5, errors, f"t12 num end {'w6' if endpoint.errors else 'ink3'}")
     if endpoint.errors:
-        at = round(x + ERRORS - 9 - text_width(errors, "t12 w6"))
-        pen.add(*legend_sign("cross", f"{pen.key}/sign", at, 0.5, "dead fill"))
+        icon_x = round(x + ERRORS - 9 - text_width(errors, "t12 w6"))
+        pen.add(*legend_sign("cross", f"{pen.key}/sign", icon_x, 0.5, "dead fill"))
     if endpoint.unanswered:
         pen.label("open", x + ERRORS, 19, f"{amount(endpoint.unanswered)} unanswered", "t11 ink2 end")
-    _answers(pen, endpoint, block, "stored" if one.gone else "done")
-    facts = ", ".join(filter(None, [words.counts([endpoint]), words.latency(endpoint)]))
+    _answers(pen, endpoint, block, "stored" if instance.gone else "done")
+    stats = ", ".join(filter(None, [words.counts([endpoint]), words.latency(endpoint)]))
     last = f" Last error: {endpoint.last_error}" if endpoint.last_error else ""
-    return pen.group(plain(f"{block.subject} at {one.name}: {facts}.{last}"), y=y)
+    return pen.group(plain(f"{block.subject} at {instance.name}: {stats}.{last}"), y=y)
 
 
 def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
+    """Draw an endpoint's replies (dots, crosses for errors) and median, or else its reported mean."""
     dots = crosses = ""
-    for n, (took, failed) in enumerate(endpoint.answers, endpoint.answered - len(endpoint.answers)):
-        x, y = block.x(took), round((n * GOLDEN + 0.5) % 1 * 18 - 9)
+    for n, (seconds, failed) in enumerate(endpoint.answers, endpoint.answered - len(endpoint.answers)):
+        x, y = block.x(seconds), round((n * GOLDEN + 0.5) % 1 * 18 - 9)
         if failed:
             crosses += cross(x, y, 3)
         else:
@@ -210,17 +229,18 @@ def _answers(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> None:
 
 
 def _legend(drawn: list[Instance]) -> list[Legend]:
-    every = endpoints(drawn)
-    timed, errors = any(e.answers for e in every), sum(e.errors for e in every)
-    past = any(e.latency for e in endpoints(one for one in drawn if one.gone))
+    """Return the legend entries for the kinds of marks that the drawn instances have."""
+    all_endpoints = endpoints(drawn)
+    timed, errors = any(e.answers for e in all_endpoints), sum(e.errors for e in all_endpoints)
+    past = any(e.latency for e in endpoints(instance for instance in drawn if instance.gone))
     entries = [
         (timed, Legend("done fill", "dot", "an answer")),
         (errors, Legend("dead edge", "lost", "error", errors)),
         (past, Legend("stored fill", "dot", "of one that is gone")),
         (timed, Legend("edge ink diff", "wall", "median: half are faster")),
         (
-            any(e.latency and not e.answers for e in every),
+            any(e.latency and not e.answers for e in all_endpoints),
             Legend("done fill", "diamond", "mean, as it reports"),
         ),
     ]
-    return [entry for there, entry in entries if there]
+    return [entry for present, entry in entries if present]

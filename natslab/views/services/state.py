@@ -1,4 +1,4 @@
-"""What the services view knows, and which part of it has room in a picture."""
+"""The state of the services view, and the selection of what fits in the picture."""
 
 from __future__ import annotations
 
@@ -13,60 +13,61 @@ from natslab._util.text import natural
 from natslab.tape.subject import overlaps
 from natslab.views._contract import ViewState
 
-INSTANCES, ENDPOINTS, CELLS = 8, 4, 36  # drawn: of a service alone, and endpoints of instances in all
+# drawn: instances and endpoints of a single service; cells in total
+INSTANCES, ENDPOINTS, CELLS = 8, 4, 36
 
 
 class Endpoint(msgspec.Struct, kw_only=True):
-    """One endpoint of one instance: what it counted itself, and what its client was seen to do."""
+    """One endpoint of one instance: its reported counters, and the traffic observed on its client."""
 
     queue: str = ""
-    sid: int = 0  # of its subscription, on a client of the lab
+    sid: int = 0  # its subscription id, if it runs on a lab client
     num_requests: int = 0
     num_errors: int = 0
     processing_time: int = 0  # nanoseconds
     arrived: int = 0
     answered: int = 0
-    failed: int = 0  # answers with an error in their headers
+    failed: int = 0  # replies with an error header
     last_error: str = ""
     open: dict[str, list[float]] = {}  # reply subject -> when its requests arrived
-    answers: list[tuple[float, bool]] = []  # the newest: seconds since the request arrived, and if an error
+    answers: list[tuple[float, bool]] = []  # the newest replies: (latency in seconds, is an error)
 
     @property
     def requests(self) -> int:
-        """How many it got; its own counter lacks those that wait."""
+        """The number of requests received, including queued ones that its own counter omits."""
         return max(self.num_requests, self.arrived)
 
     @property
     def errors(self) -> int:
-        """How many answers were errors; nats-py's counter lacks those of `respond_error`."""
+        """The number of error replies, including those from `respond_error` that nats-py does not count."""
         return max(self.num_errors, self.failed)
 
     @property
     def unanswered(self) -> int:
-        """Requests that were seen to arrive and have no answer."""
+        """The number of requests that were seen to arrive and have no reply yet."""
         return sum(map(len, self.open.values()))
 
     @property
     def latency(self) -> float:
-        """Seconds: the median of the newest answers; where none was seen, the mean that it reports; or 0."""
+        """The median latency of the newest replies in seconds; else the reported mean; else 0."""
         if self.answers:
-            return median(took for took, _ in self.answers)
+            return median(seconds for seconds, _ in self.answers)
         return self.processing_time / 1e9 / max(1, self.num_requests)
 
 
 class Instance(msgspec.Struct, kw_only=True):
-    """One running copy of a service."""
+    """One instance of a service; `gone` is how it ended, or "" while it runs."""
 
     key: str
     service: str
-    name: str  # its client; where that is not known, the end of its id
+    name: str  # its client's name, or else the end of its id
     version: str = ""
     gone: Literal["", "stopped", "died", "silent"] = ""
     endpoints: dict[str, Endpoint] = {}  # by subject
 
 
 class State(ViewState, kw_only=True):
-    """The instances by id."""
+    """The service instances by id, including recently ended ones."""
 
     instances: dict[str, Instance] = {}
     on: dict[str, list[str]] = {}  # connected client -> ids of its instances
@@ -74,27 +75,27 @@ class State(ViewState, kw_only=True):
 
     @property
     def services(self) -> dict[str, list[Instance]]:
-        """The instances of each service, by version and name."""
-        out: dict[str, list[Instance]] = {}
-        for one in sorted(
+        """The instances of each service, sorted by version and name."""
+        by_service: dict[str, list[Instance]] = {}
+        for instance in sorted(
             self.instances.values(), key=lambda i: (i.service, natural(i.version), natural(i.name))
         ):
-            out.setdefault(one.service, []).append(one)
-        return out
+            by_service.setdefault(instance.service, []).append(instance)
+        return by_service
 
 
 def start(of: tuple[str, ...]) -> State:
-    """`of`: names of services or instances, or subjects of endpoints."""
+    """Return an empty state filtered by service name, instance name or endpoint subject; () shows all."""
     return State(of=of)
 
 
 def endpoints(instances: Iterable[Instance]) -> list[Endpoint]:
-    """The endpoints of all of them."""
-    return [endpoint for one in instances for endpoint in one.endpoints.values()]
+    """Return the endpoints of all the given instances as one list."""
+    return [endpoint for instance in instances for endpoint in instance.endpoints.values()]
 
 
 class Hull(NamedTuple):
-    """A service that the view is about, and what is drawn of it; no `rows`: nothing."""
+    """A service's matching `instances`, and the `rows` and endpoint `subjects` drawn; no rows: not drawn."""
 
     service: str
     instances: list[Instance]
@@ -103,30 +104,40 @@ class Hull(NamedTuple):
 
 
 def hulls(state: State) -> list[Hull]:
-    """Of too many instances those that run and have errors are drawn, of too many endpoints the busiest."""
-    out, room = [], CELLS
+    """Return a panel for each service that passes the filter, with the rows and endpoints that fit.
+
+    Running instances, instances with errors and the busiest endpoints are preferred.
+    """
+    panels, free_cells = [], CELLS
     wanted = {
         service: instances
-        for service, every in state.services.items()
-        if (instances := [part for one in every if (part := _narrowed(one, state.of))])
+        for service, unfiltered in state.services.items()
+        if (instances := [match for instance in unfiltered if (match := _narrowed(instance, state.of))])
     }
-    most_rows, most_subjects = (
-        (INSTANCES, ENDPOINTS) if len(wanted) == 1 else (INSTANCES // 2, ENDPOINTS // 2)
-    )
+    max_rows, max_subjects = (INSTANCES, ENDPOINTS) if len(wanted) == 1 else (INSTANCES // 2, ENDPOINTS // 2)
     for service, instances in wanted.items():
-        asked: Counter[str] = Counter()
-        for one in instances:
-            asked.update({subject: endpoint.requests for subject, endpoint in one.endpoints.items()})
-        subjects = sorted(subject for subject, _ in asked.most_common(most_subjects))
+        requests: Counter[str] = Counter()
+        for instance in instances:
+            requests.update({subject: endpoint.requests for subject, endpoint in instance.endpoints.items()})
+        subjects = sorted(subject for subject, _ in requests.most_common(max_subjects))
         ranked = sorted(instances, key=lambda i: (bool(i.gone), not any(e.errors for e in endpoints([i]))))
-        keys = {one.key for one in ranked[: min(most_rows, max(0, room) // max(1, len(subjects)))]}
-        room -= (len(keys) + 2) * max(1, len(subjects))  # its head is as high as two rows
-        out.append(Hull(service, instances, [one for one in instances if one.key in keys], subjects))
-    return out
+        keys = {
+            instance.key for instance in ranked[: min(max_rows, max(0, free_cells) // max(1, len(subjects)))]
+        }
+        free_cells -= (len(keys) + 2) * max(1, len(subjects))  # its heading takes two rows
+        panels.append(
+            Hull(service, instances, [instance for instance in instances if instance.key in keys], subjects)
+        )
+    return panels
 
 
-def _narrowed(one: Instance, of: tuple[str, ...]) -> Instance | None:
-    if not of or one.service in of or one.name in of:
-        return one
-    kept = {subject: e for subject, e in one.endpoints.items() if any(overlaps(word, subject) for word in of)}
-    return msgspec.structs.replace(one, endpoints=kept) if kept else None
+def _narrowed(instance: Instance, of: tuple[str, ...]) -> Instance | None:
+    """Return the instance if `of` selects it, a copy with only the matching endpoints, or None."""
+    if not of or instance.service in of or instance.name in of:
+        return instance
+    kept = {
+        subject: e
+        for subject, e in instance.endpoints.items()
+        if any(overlaps(pattern, subject) for pattern in of)
+    }
+    return msgspec.structs.replace(instance, endpoints=kept) if kept else None
