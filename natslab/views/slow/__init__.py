@@ -1,11 +1,11 @@
-"""Slow consumers: where messages wait for a reader, what its library dropped, whom the server cut off.
+"""The slow consumers view: where messages queue up, what clients dropped, whom the server disconnected.
 
 For lessons:
 
     state.lane("billing")     the newest Lane of that client or consumer
     lane.where                "library", "server" or "stream"
-    lane.waiting, .limit      messages; in the server bytes
-    lane.dropped, .taken      messages that the library threw away, and that it gave to the handler
+    lane.waiting, .limit      in messages, or in bytes if `where` is "server"
+    lane.dropped, .taken      messages that the client library dropped, and passed to the handler
     lane.cut                  the server's reason, e.g. "Slow Consumer (Pending Bytes)"; else ""
 """
 

@@ -1,4 +1,4 @@
-"""The time axis that all lanes share; a time in which no level changed is left out."""
+"""The time axis shared by all lanes; it compresses periods in which no level changed."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ from bisect import bisect_right
 from collections.abc import Iterable
 from itertools import accumulate, pairwise
 
-PAUSE = 3.0  # seconds without a change that are left out
-LONG_PAUSE = 600.0  # the same on an attached NATS, which is read seldom
-SHORTEST = 0.1  # seconds of an axis
-APART = 64  # pixels between two ticks
+PAUSE = 3.0  # seconds without a change after which time is compressed
+LONG_PAUSE = 600.0  # likewise for an external system, which is polled rarely
+SHORTEST = 0.1  # seconds
+APART = 64  # minimum px between two ticks
 _STEPS = [digit * 10.0**power for power in range(-2, 6) for digit in (1, 2, 5)]
 
 
 class Axis:
-    """Places between `left` and `right` for the times of all readings."""
+    """Maps the times of readings to x between `left` and `right`, compressing gaps longer than `pause`."""
 
     def __init__(self, times: Iterable[float], left: float, right: float, pause: float = PAUSE) -> None:
         self.left, self.right = left, right
@@ -27,24 +27,24 @@ class Axis:
         self._paused = [i for i, gap in enumerate(gaps) if gap > pause]
 
     def x(self, t: float) -> float:
-        """Where a time is that lies in no pause."""
+        """Return the x of tape time `t`, which must not lie inside a compressed gap."""
         i = bisect_right(self._times, t) - 1
         return self._places[i] + self._scale * (t - self._times[i])
 
     def pauses(self) -> list[float]:
-        """The middle of each time that is left out."""
+        """Return the centre x of each compressed gap."""
         return [(self._places[i] + self._places[i + 1]) / 2 for i in self._paused]
 
     def ticks(self) -> list[tuple[float, str]]:
-        """Round times since the first reading, with their places."""
+        """Return (x, label) ticks at round numbers of seconds since the first reading."""
         step = next((step for step in _STEPS if step * self._scale >= APART), _STEPS[-1])
         first = self._times[0]
         begins = [first, *(self._times[i + 1] for i in self._paused)]
         ends = [*(self._times[i] for i in self._paused), max(self._times[-1], first + SHORTEST)]
-        out: list[tuple[float, str]] = []
+        placed: list[tuple[float, str]] = []
         for begin, end in zip(begins, ends, strict=True):
             for n in range(int((begin - first) / step), int((end - first) / step) + 1):
                 t = first + n * step
-                if begin <= t <= end and (not out or self.x(t) - out[-1][0] >= APART - 1):
-                    out.append((self.x(t), f"{n * step:g} s"))
-        return out
+                if begin <= t <= end and (not placed or self.x(t) - placed[-1][0] >= APART - 1):
+                    placed.append((self.x(t), f"{n * step:g} s"))
+        return placed

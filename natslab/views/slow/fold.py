@@ -1,4 +1,4 @@
-"""Reports become lanes; the slow view needs no event of a single message."""
+"""Fold reports of servers and clients into lanes; this view needs no per-message events."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from natslab.tape.subject import overlaps
 from natslab.views._contract import fold_common
 from natslab.views.slow.state import Lane, Sample, State
 
-LANES, SAMPLES = 60, 300  # that are kept
-IN_PASSING = 4096  # bytes that a report may find on their way to any reader
-#: Seconds between two readings. Only a change is told, so the level was the old one that long before.
+LANES, SAMPLES = 60, 300  # lanes, and samples per lane
+IN_PASSING = 4096  # pending bytes that even a healthy connection may show
+#: Seconds between readings. Only changes are reported, so one interval earlier the old level still held.
 PACE = {"library": 0.05, "server": 1.0, "stream": 1.0}
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Server) and event.state in ("down", "removed"):
         state.starts[event.name] = state.starts.get(event.name, 0) + 1
@@ -44,11 +44,15 @@ def fold(state: State, event: Event) -> None:
 
 
 def _consumers_of(state: State, stream: str) -> list[Lane]:
+    """Return the lanes of the consumers of `stream`."""
     return [lane for lane in state.lanes.values() if (lane.where, lane.reads) == ("stream", stream)]
 
 
 def _lane(state: State, new: Lane, reporter: str = "") -> Lane:
-    """The lane that has the key of `new`; else `new`, which is kept if the view is about it."""
+    """Return the existing lane with the key of `new`, or else `new`, stored if it passes the filter.
+
+    A new lane starts with a zero sample if `reporter` last saw it empty, and may evict the least urgent lane.
+    """
     if new.key in state.lanes:
         return state.lanes[new.key]
     t, empty = state.empty.get(reporter, (0.0, []))
@@ -63,13 +67,18 @@ def _lane(state: State, new: Lane, reporter: str = "") -> Lane:
 
 
 def _read(state: State, lane: Lane, new: Sample) -> None:
+    """Append a sample to a lane and update its peak, unless nothing changed.
+
+    After a quiet period, first insert an inferred sample at the old level.
+    """
     if lane.samples:
         last, held = lane.samples[-1], new.t - PACE[lane.where]
         if new.waiting == last.waiting and not (new.dropped or lane.cut):
             return
-        if held - last.t > PACE[lane.where] / 2 and not state.foreign:  # that is read too seldom
+        # an external system is polled too rarely
+        if held - last.t > PACE[lane.where] / 2 and not state.foreign:
             if not lane.peak:
-                lane.samples.clear()  # how long it was empty is of no interest
+                lane.samples.clear()  # the time it spent empty is irrelevant
             lane.samples.append(last._replace(t=held, dropped=0, held=True))
         new = new._replace(t=max(new.t, last.t))
     lane.samples.append(new)
@@ -78,18 +87,23 @@ def _read(state: State, lane: Lane, new: Sample) -> None:
 
 
 def _library(state: State, event: Snap) -> None:
+    """Update a subscription's lane from its client library's backlog report."""
     data = event.data
     key = f"library/{data['name']}"
     lane = _lane(
         state, Lane(key=key, where="library", reader=data["client"], reads=data["subject"], place=event.place)
     )
-    more = max(0, data["dropped"] - lane.dropped)
-    _read(state, lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], more))
+    new_drops = max(0, data["dropped"] - lane.dropped)
+    _read(state, lane, Sample(event.t, data["pending_msgs"], data["pending_bytes"], new_drops))
     lane.limit, lane.size_limit = max(0, data["pending_msgs_limit"]), max(0, data["pending_bytes_limit"])
-    lane.sent, lane.dropped, lane.ended = data["received"], lane.dropped + more, data["gone"]
+    lane.sent, lane.dropped, lane.ended = data["received"], lane.dropped + new_drops, data["gone"]
 
 
 def _connections(state: State, event: Snap) -> None:
+    """Update the lanes of backlogged or slow connections from a "connz" or "slow" report.
+
+    A connz report also ends the lanes of connections that it no longer lists.
+    """
     server = f"server/{event.place}.{state.starts.get(event.place, 0)}"
     rows = {f"{server}.{row.get('cid')}": row for row in event.data.get("connections") or []}
     for key, row in rows.items():
@@ -98,20 +112,21 @@ def _connections(state: State, event: Snap) -> None:
             _connection(state, event, key, row, slow)
     if event.what == "connz":
         _only(state, event.place, set(rows))
-        # A cut is told after the first report without its connection.
+        # A disconnect is reported after the first connz that omits it, so keep the previous one too.
         state.empty[f"{event.place} before"] = state.empty.get(event.place, (0.0, []))
         state.empty[event.place] = event.t, [key for key in rows if key not in state.lanes]
 
 
 def _connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: bool) -> None:
+    """Update one connection's lane from its connz row; `slow` means it was closed as a slow consumer."""
     reader = row.get("client") or row.get("name") or f"cid {row.get('cid')}"
-    subs = row.get("subscriptions")  # the server's own report has only their number here
+    subs = row.get("subscriptions")  # the server's raw report has only a count here
     subjects = [sub["subject"] for sub in subs] if isinstance(subs, list) else []
     reads = " ".join([subject for subject in subjects if not subject.startswith("_INBOX.")][:8])
     new = Lane(key=key, where="server", reader=reader, reads=reads, place=event.place)
     lane = _lane(state, new, event.place if event.what == "connz" else f"{event.place} before")
     if lane.cut:
-        return  # the server lists it as open until its last write has ended (measured)
+        return  # the server lists it as open until its last write ends (measured)
     if slow:
         lane.cut = row["reason"]
         lane.samples = [sample for sample in lane.samples if sample.t < event.t]
@@ -121,13 +136,14 @@ def _connection(state: State, event: Snap, key: str, row: dict[str, Any], slow: 
 
 
 def _only(state: State, server: str, keys: set[str]) -> None:
-    """That server has no other connections than these."""
+    """Mark the lanes of a server's connections as ended, except those in `keys`."""
     for lane in state.lanes.values():
         if (lane.where, lane.place) == ("server", server) and lane.key not in keys:
             lane.ended = True
 
 
 def _consumer(state: State, event: Snap) -> None:
+    """Update a consumer's lane from its report, creating it once messages are pending, or remove it."""
     data = event.data
     key = f"consumer/{data['stream']}/{data['name']}"
     if data.get("gone"):

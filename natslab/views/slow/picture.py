@@ -1,4 +1,4 @@
-"""The slow view as a picture: each buffer a tank, its level over time under the ceiling of its limit."""
+"""Draw the slow consumers picture: each buffer as a tank, with its level over time below its limit."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from natslab.views.slow.state import Lane, State, shown
 TITLE = "Slow consumers"
 SOURCES = "seen in reports of servers and of the lab's clients"
 
-TOP, TANK = 122, 64  # where the first lane begins; from floor to ceiling
-BAR = 7  # pixels of time in one bar of drops
-FAR = 20  # a limit that is so many times the highest level is not drawn to scale
+TOP, TANK = 122, 64  # y of the first lane; from a tank's floor to its ceiling
+BAR = 7  # px of the time axis per bar of drops
+FAR = 20  # a limit more than this many times the peak is not drawn to scale
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: a tank with its name and figures for each shown lane, on a shared time axis."""
     scene = blank(state, "slow", TITLE, REPORTED if state.foreign else SOURCES, *words.describe(state))
     scene.width = state.width
     lanes = shown(state)
@@ -44,33 +44,39 @@ def draw(state: State) -> Scene:
         scene.marks.append(pen.group(f"{words.fate(lane)}. {words.why(lane)}", y=y))
         y += (128 if wide else 200) + (14 if lane.dropped else 0)
     scene.marks += _times(axis, y - 2)
-    if more := words.more(state):
+    if omitted := words.more(state):
         y += 24
-        scene.marks.append(label("more", 24, y, f"{more}: %natslab view slow NAME", "t12 ink3"))
+        scene.marks.append(label("more", 24, y, f"{omitted}: %natslab view slow NAME", "t12 ink3"))
     scene.height, scene.legend = y + 14, _legend(lanes)
     return scene
 
 
 def _name(pen: Pen, lane: Lane, wide: bool) -> None:
-    where = {"library": "in its library", "server": f"in the server {lane.place}", "stream": "in the stream"}
+    """Draw a lane's reader, where its buffer is, and what it reads."""
+    locations = {
+        "library": "in its library",
+        "server": f"in the server {lane.place}",
+        "stream": "in the stream",
+    }
     if wide:
         pen.label("name", 24, 26, lane.reader, "t14 w6", room=148)
-        pen.label("where", 24, 45, where[lane.where], "t12 ink2", room=148)
+        pen.label("where", 24, 45, locations[lane.where], "t12 ink2", room=148)
         pen.label("reads", 24, 63, lane.reads, "t12 mono ink2", room=148)
     else:
         pen.path("rule", "M24 -8.5H456", "edge hair")
         pen.label("name", 24, 14, lane.reader, "t14 w6", room=200)
         pen.label(
-            "where", 24, 36, f"{where[lane.where]}: {lane.reads}".removesuffix(": "), "t12 ink2", room=208
+            "where", 24, 36, f"{locations[lane.where]}: {lane.reads}".removesuffix(": "), "t12 ink2", room=208
         )
 
 
 def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
+    """Draw a lane's tank from `top`: its level over time, limit, drops, disconnect and server status."""
     floor, sized = top + TANK, words.by_size(lane)
     levels = [sample.size if sized else sample.waiting for sample in lane.samples]
-    limit, most = lane.size_limit if sized else lane.limit, max(1, *levels)
-    near = bool(limit) and (limit <= FAR * most or bool(lane.dropped))
-    scale = TANK / (max(limit, most) if near else 1.25 * most)
+    limit, peak = lane.size_limit if sized else lane.limit, max(1, *levels)
+    to_scale = bool(limit) and (limit <= FAR * peak or bool(lane.dropped))
+    scale = TANK / (max(limit, peak) if to_scale else 1.25 * peak)
     points = [(axis.x(s.t), floor - scale * level) for s, level in zip(lane.samples, levels, strict=True)]
     end, level = points[-1][0] + 3 if lane.ended else axis.right, points[-1][1]
 
@@ -78,7 +84,8 @@ def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     outline = "".join(f"L{x:.1f} {y:.1f}" for x, y in points)
     paint = "stored fill later" if lane.where == "stream" else "flight fill"
     pen.path("level", f"M{points[0][0]:.1f} {floor}{outline}H{px(end)}V{floor}Z", paint)
-    if lane.where != "library" and len(points) <= 40:  # so few that the line between them is a guess
+    # with so few readings, show where they are: the line between is a guess
+    if lane.where != "library" and len(points) <= 40:
         read = [point for point, sample in zip(points, lane.samples, strict=True) if not sample.held]
         pen.path(
             "readings", "".join(f"M{x:.1f} {y:.1f}H{x + 0.1:.1f}" for x, y in read), "edge ink2 round", 4
@@ -88,31 +95,31 @@ def _tank(pen: Pen, lane: Lane, axis: Axis, top: float) -> None:
     if pauses := axis.pauses():
         zigzag = "".join(placed("M-8 0L-5 -4L-1 4L3 -4L6 4L8 0", x, floor) for x in pauses)
         pen.path("pauses", zigzag, "edge ink2 round", 1.5, title="Time in which nothing changed is left out.")
-    if near:
+    if to_scale:
         pen.path("ceiling", f"M{axis.left} {px(floor - scale * limit)}H{stop}", "edge ink", 3)
-    name, high = words.ceiling(lane)
-    runs = [(f"{name} ", "t11 ink2"), (high, "t11 w6")]
-    if limit and not near:
+    name, limit_text = words.ceiling(lane)
+    runs = [(f"{name} ", "t11 ink2"), (limit_text, "t11 w6")]
+    if limit and not to_scale:
         runs.append((f", far above the peak of {words.measure(lane, lane.peak)}", "t11 ink3"))
     pen.label("limit", axis.left, top - (24 if lane.dropped else 10), runs)
     _drops(pen, lane, axis, top - 4)
     if lane.cut:
         pen.path("wall", f"M{px(end)} {top}V{floor + 4}", "wall")
         pen.add(*legend_sign("cross", f"{lane.key}/cut", round(end, 2), round(level, 2), "dead fill"))
-    said = fit(words.server_says(lane), 320, "t12 w6")
-    pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (said, "t12 w6")])
+    status = fit(words.server_says(lane), 320, "t12 w6")
+    pen.label("says", axis.left, floor + 18, [("the server says ", "t12 ink3"), (status, "t12 w6")])
 
 
 def _drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
-    """What spilled over: bars on the ceiling."""
+    """Draw a lane's dropped messages over time as bars that rise from y = `base`."""
     bars: dict[float, float] = defaultdict(float)
-    for before, sample in zip([lane.samples[0], *lane.samples], lane.samples, strict=False):
+    for previous, sample in zip([lane.samples[0], *lane.samples], lane.samples, strict=False):
         if sample.dropped:
-            first, last = (int(axis.x(one.t) - axis.left) // BAR for one in (before, sample))
-            # Several went at some time since the reading before; the first one has a reading of its own.
-            over = range(min(first + 1, last) if before.dropped else last, last + 1)[-sample.dropped :]
-            for bar in over:
-                bars[axis.left + bar * BAR] += sample.dropped / len(over)
+            first, last = (int(axis.x(s.t) - axis.left) // BAR for s in (previous, sample))
+            # Spread the drops since the previous reading; the first drop always gets its own reading.
+            bins = range(min(first + 1, last) if previous.dropped else last, last + 1)[-sample.dropped :]
+            for bar in bins:
+                bars[axis.left + bar * BAR] += sample.dropped / len(bins)
     if bars:
         scale = 12 / max(bars.values())
         d = "".join(
@@ -122,23 +129,26 @@ def _drops(pen: Pen, lane: Lane, axis: Axis, base: float) -> None:
 
 
 def _figures(pen: Pen, lane: Lane, wide: bool) -> None:
-    (_, what, number), *lines = words.figures(lane)
+    """Draw a lane's four figures, the first one large: right of its tank if `wide`, else above it."""
+    (_, caption, number), *lines = words.figures(lane)
     x, y = (672, 28) if wide else (252, 14)
-    pen.label("what", x, y, what, "t13 w5", room=max(20, 198 - text_width(number, "t20 w6")))
+    pen.label("what", x, y, caption, "t13 w5", room=max(20, 198 - text_width(number, "t20 w6")))
     pen.label("number", x + 204, y, number, "t20 w6 num end")
     places = [(672, 51), (672, 70), (672, 89)] if wide else [(24, 55), (252, 36), (252, 55)]
-    for i, ((colour, what, number), (x, y)) in enumerate(zip(lines, places, strict=True)):
+    for i, ((colour, caption, number), (x, y)) in enumerate(zip(lines, places, strict=True)):
         if colour:
             pen.rect(f"{i}/sign", x, y - 9, 10, 10, f"{colour} fill", 2 if colour == "dead" else 5)
-        pen.label(f"{i}/what", x + 18, y, what, "t12 ink2", room=180 - text_width(number, "t12 w6"))
+        pen.label(f"{i}/what", x + 18, y, caption, "t12 ink2", room=180 - text_width(number, "t12 w6"))
         pen.label(f"{i}/number", x + 204, y, number, "t12 w6 num end")
 
 
 def _times(axis: Axis, y: float) -> list[Mark]:
+    """Return the time axis's tick labels at baseline `y`."""
     return [label(f"time/{i}", x, y, text, "t11 ink3 num middle") for i, (x, text) in enumerate(axis.ticks())]
 
 
 def _legend(lanes: list[Lane]) -> list[Legend]:
+    """Return the legend entries that apply to these lanes, with counts of drops and disconnects."""
     kinds = {lane.where for lane in lanes}
     lost, cut = sum(lane.lost for lane in lanes), sum(bool(lane.cut) for lane in lanes)
     entries = [
@@ -152,4 +162,4 @@ def _legend(lanes: list[Lane]) -> list[Legend]:
             Legend("fill ink2", "dot", "a report", title="Between two, the level is not known."),
         ),
     ]
-    return [entry for there, entry in entries if there]
+    return [entry for present, entry in entries if present]

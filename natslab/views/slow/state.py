@@ -1,4 +1,4 @@
-"""What the slow view knows: a lane for each buffer in which messages have waited."""
+"""The state of the slow consumers view: a lane for each buffer in which messages have queued up."""
 
 from __future__ import annotations
 
@@ -12,17 +12,20 @@ SHOWN = 5  # lanes in a picture
 
 
 class Sample(NamedTuple):
-    """One reading of a buffer."""
+    """One reading of a buffer's level at tape time `t`."""
 
     t: float
     waiting: int
-    size: int = 0  # bytes in a library
-    dropped: int = 0  # since the reading before
-    held: bool = False  # inferred: nothing was told, so it was as before
+    size: int = 0  # bytes, for a client library's buffer
+    dropped: int = 0  # since the previous reading
+    held: bool = False  # inferred: no change was reported, so the old level held
 
 
 class Lane(msgspec.Struct, kw_only=True):
-    """One buffer: of a subscription in the library, of a connection in the server, or a consumer's stream."""
+    """One buffer: a subscription's in the client library, a connection's in the server, or a stream.
+
+    `reader` is the client or consumer; `cut` is the server's reason for a slow consumer disconnect, or "".
+    """
 
     key: str
     where: Literal["library", "server", "stream"]
@@ -30,59 +33,60 @@ class Lane(msgspec.Struct, kw_only=True):
     reads: str = ""  # subjects, or the stream
     place: str = ""
     samples: list[Sample] = []
-    limit: int = 0  # of `waiting`; 0: none is known
+    limit: int = 0  # limit of `waiting`; 0 if none is known
     size_limit: int = 0  # library: bytes
     peak: int = 0
-    sent: int = 0  # messages that were on their way to the reader
+    sent: int = 0  # messages sent towards the reader
     dropped: int = 0
     unacked: int = 0  # stream
-    stalls: int = 0  # server: how often it let a publisher wait for this reader
+    stalls: int = 0  # server: how often a publisher was stalled for this reader
     cut: str = ""
     ended: bool = False
 
     @property
     def waiting(self) -> int:
-        """What waits, or waited at its end: messages; in the server bytes."""
+        """The buffer's latest level: messages, or bytes for a server's buffer."""
         return self.samples[-1].waiting
 
     @property
     def taken(self) -> int:
-        """Messages that the library gave to the handler."""
+        """The number of messages that the client library passed to the handler."""
         return max(0, self.sent - self.dropped - self.waiting)
 
     @property
     def lost(self) -> int:
-        """Messages that the library had and the handler never got."""
+        """The number of messages that the library dropped or still held when the subscription ended."""
         return self.dropped + (self.waiting if self.ended and self.where == "library" else 0)
 
     @property
     def urgency(self) -> tuple[bool, bool, int]:
-        """What to show first: losses, then what still waits, the fuller the sooner."""
-        quarters = 4 * self.waiting // self.limit if self.limit else 0  # coarse, so that lanes stay
+        """A sort key, highest first: lanes with losses, then those with a backlog, then the fullest."""
+        # coarse, so that the selection is stable
+        quarters = 4 * self.waiting // self.limit if self.limit else 0
         return bool(self.cut or self.lost), bool(self.waiting) and not self.ended, quarters
 
 
 class State(ViewState, kw_only=True):
-    """The lanes in the order in which they began."""
+    """The lanes by key, in the order in which they began, and the limits that apply to them."""
 
     lanes: dict[str, Lane] = {}
     max_pending: dict[str, int] = {}  # by server
     max_msgs: dict[str, int] = {}  # by stream
-    starts: dict[str, int] = {}  # by server: after each it counts its connections from one
-    #: Server or consumer -> when it was read last, and the keys of the buffers that were empty then.
+    starts: dict[str, int] = {}  # times each server has stopped; connection ids then restart at 1
+    #: Server or consumer -> time of its last report, and the keys of the buffers that were empty then.
     empty: dict[str, tuple[float, list[str]]] = {}
 
     def lane(self, reader: str) -> Lane:
-        """The newest lane of that client or consumer. Raises KeyError."""
+        """Return the newest lane of a client or consumer; raise KeyError if it has none."""
         return {lane.reader: lane for lane in self.lanes.values()}[reader]
 
 
 def start(of: tuple[str, ...]) -> State:
-    """`of`: names of clients, consumers, streams or servers, or subjects."""
+    """Return an empty state filtered by client, consumer, stream, server or subject; () shows all."""
     return State(of=of)
 
 
 def shown(state: State) -> list[Lane]:
-    """The most urgent lanes, of equal ones the newest, in the order in which they began."""
+    """Return the most urgent lanes, preferring newer ones on ties, in the order in which they began."""
     keys = {lane.key for lane in sorted(state.lanes.values(), key=lambda lane: lane.urgency)[-SHOWN:]}
     return [lane for lane in state.lanes.values() if lane.key in keys]

@@ -1,4 +1,4 @@
-"""The slow view in words: its sentence, the figures of a lane, its table."""
+"""The text of the slow consumers view: its headline and note, each lane's figures, and the table."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from natslab.views.slow.state import Lane, State, shown
 
 
 def measure(lane: Lane, level: int) -> str:
-    """A level of that lane with its unit."""
+    """Return a level as text: a byte size for a server's buffer, otherwise e.g. "12 messages"."""
     return size(level) if lane.where == "server" else count_of(level, "message")
 
 
 def by_size(lane: Lane) -> bool:
-    """Whether a library is nearer to its limit of bytes than to that of messages."""
-    most = max(sample.size for sample in lane.samples)
-    return bool(lane.size_limit) and most * lane.limit >= lane.peak * lane.size_limit
+    """Return whether a library's buffer came closer to its byte limit than to its message limit."""
+    peak_bytes = max(sample.size for sample in lane.samples)
+    return bool(lane.size_limit) and peak_bytes * lane.limit >= lane.peak * lane.size_limit
 
 
 def ceiling(lane: Lane) -> tuple[str, str]:
-    """The name of its limit, and how high that is."""
+    """Return the setting name of a lane's effective limit, e.g. "max_pending", and its value as text."""
     if by_size(lane):
         return "pending_bytes_limit", size(lane.size_limit)
     if lane.where == "server":
@@ -31,7 +31,7 @@ def ceiling(lane: Lane) -> tuple[str, str]:
 
 
 def fate(lane: Lane) -> str:
-    """What became of a reader, as a part of a sentence."""
+    """Return a clause on a lane's reader: cut off, dropped messages, caught up, gone or behind."""
     name = short_name(lane.reader)
     if lane.cut:
         return f"{name} was cut off"
@@ -43,7 +43,7 @@ def fate(lane: Lane) -> str:
 
 
 def server_says(lane: Lane) -> str:
-    """What whoever asks the server learns of it."""
+    """Return what the server would report about a lane, e.g. "2 ack pending, 40 to come"."""
     if lane.where == "library":
         return "delivered: it knows no more"
     if lane.where == "stream":
@@ -52,7 +52,7 @@ def server_says(lane: Lane) -> str:
 
 
 def figures(lane: Lane) -> list[tuple[str, str, str]]:
-    """Colour, words and number of each line beside a lane; the first one is large."""
+    """Return a lane's four figures as (colour class, label, value); the first is drawn large."""
     if lane.where == "library":
         return [
             ("", f"lost, of {amount(lane.sent)}", amount(lane.lost)),
@@ -78,7 +78,7 @@ def figures(lane: Lane) -> list[tuple[str, str, str]]:
 
 
 def why(lane: Lane) -> str:
-    """What that means, for the note."""
+    """Return a sentence that explains why a lane's messages wait or were lost."""
     if lane.cut:
         return "The server closes a connection that reads too slowly."
     if lane.dropped:
@@ -93,7 +93,7 @@ def why(lane: Lane) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence and the note."""
+    """Return a headline on up to three of the most urgent readers, and a note that explains why."""
     lanes = sorted(shown(state), key=lambda lane: lane.urgency, reverse=True)
     if not lanes:
         nobody = "No such reader" if state.of else "No reader"
@@ -101,22 +101,22 @@ def describe(state: State) -> tuple[str, str]:
         if state.foreign:
             note = "The servers know what waits with them. What waits in a client's library is not seen."
         return unheard(state) or f"{nobody} was seen to fall behind.", note
-    fates = list(dict.fromkeys(map(fate, lanes)))
-    sentence = fitting(*(f"{', '.join(fates[:n])}." for n in (3, 2, 1)))
+    clauses = list(dict.fromkeys(map(fate, lanes)))
+    sentence = fitting(*(f"{', '.join(clauses[:n])}." for n in (3, 2, 1)))
     stale = silent(state, [lane.place for lane in lanes if lane.where != "library" and not lane.ended])
     return sentence, note_of([stale, *dict.fromkeys(map(why, lanes))])
 
 
 def more(state: State) -> str:
-    """How many lanes are not drawn; "" when all are."""
-    left = len(state.lanes) - len(shown(state))
-    return f"and {left} more" if left else ""
+    """Return "and N more" for the lanes that are not drawn; "" if all are drawn."""
+    omitted = len(state.lanes) - len(shown(state))
+    return f"and {omitted} more" if omitted else ""
 
 
 def table(state: State) -> Table:
-    """A row for each lane."""
+    """Return a table with a row per drawn lane, and one that counts the omitted lanes if there are any."""
     columns = ["reader", "reads", "waits in", "waiting", "at most", "limit", "dropped", "the server says"]
-    out = Table(columns, [], [])
+    result = Table(columns, [], [])
     for lane in shown(state):
         levels = [
             measure(lane, 0 if lane.ended else lane.waiting),
@@ -124,10 +124,10 @@ def table(state: State) -> Table:
             " ".join(ceiling(lane)),
         ]
         lost = amount(lane.lost) if lane.where == "library" else ""
-        out.rows.append([lane.reader, lane.reads, lane.where, *levels, lost, server_says(lane)])
-        out.keys.append(lane.key)
+        result.rows.append([lane.reader, lane.reads, lane.where, *levels, lost, server_says(lane)])
+        result.keys.append(lane.key)
     if more(state):
-        out.rows.append([more(state), *[""] * (len(columns) - 1)])
-        out.keys.append("more")
-        out.apart.append("more")
-    return out
+        result.rows.append([more(state), *[""] * (len(columns) - 1)])
+        result.keys.append("more")
+        result.apart.append("more")
+    return result
