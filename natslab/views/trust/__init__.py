@@ -1,10 +1,10 @@
-"""Trust: who proved what to whom. In operator mode the chain of signatures, else each user's method.
+"""The trust view: the chain of signatures in operator mode, or else each user's authentication method.
 
 For lessons:
 
-    state.row("till").outcome    "connected"   or what the server answered
+    state.row("till").outcome    "connected"   or the server's error
     state.row("till").fault      Fault(label="revoked", ...), or None
-    state.branches()             each account with its rows
+    state.branches()             each account with its users' rows
 """
 
 from natslab.views.trust.picture import SOURCES, TITLE, draw

@@ -1,4 +1,4 @@
-"""The trust picture: a tree from the operator over accounts to users, with a sign on each link."""
+"""Draw the trust picture: a tree from the operator through accounts to users, with an icon per link."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from natslab.views.trust.words import called, describe, left_out, standing
 
 TITLE = "Trust"
 SOURCES = "seen in logins; reasons by natslab's own check"
-PITCH, GAP = 44, 20  # of users, and between accounts
+PITCH, GAP = 44, 20  # pitch of users; gap between accounts
 HOLDS, BROKEN, IDLE, CUT_OFF = "done edge none", "dead edge none", "edge ink3 none", "edge ink3 none dash"
 SIGNS = {HOLDS: "acked", BROKEN: "terminated"}
 PROOFS = {
@@ -34,12 +34,12 @@ PROOFS = {
 
 
 class Columns(NamedTuple):
-    """Where an account's box begins, how wide it is, and where a user's port and its login stand."""
+    """The x and width of an account's box, and the x of a user's port and of its login status."""
 
     account: int
     box: int
     port: int
-    login: int = 0  # none: under the name
+    login: int = 0  # 0: the login goes under the name
 
 
 #: By width, and whether there is an operator.
@@ -52,151 +52,164 @@ COLUMNS = {
 
 
 def draw(state: State) -> Scene:
-    """An account stands beside the middle of its users."""
+    """Return the scene: the tree of operator, accounts and users, each account centred on its users."""
     scene = blank(state, "trust", TITLE, SOURCES, *describe(state))
     scene.width = state.width
     if not (branches := state.shown()):
         return scene
-    at, pen, ways = COLUMNS[state.width, bool(state.trust.operator)], Pen(), Pen("way")
-    y = 148 if at.login or not state.trust.operator else 172
+    cols, pen, links = COLUMNS[state.width, bool(state.trust.operator)], Pen(), Pen("way")
+    y = 148 if cols.login or not state.trust.operator else 172
     placed: list[tuple[Account, float]] = []
     for account, rows in branches:
-        high = PITCH * max(1, len(rows))
-        placed.append((account, y + high / 2))
+        height = PITCH * max(1, len(rows))
+        placed.append((account, y + height / 2))
         for n, row in enumerate(rows):
-            pen.add(_user(state, ways, row, at, y + high / 2, y + PITCH * (n + 0.5)))
-        y += high + GAP
-    pen.add(*(_account(account, at, middle) for account, middle in placed))
+            pen.add(_user(state, links, row, cols, y + height / 2, y + PITCH * (n + 0.5)))
+        y += height + GAP
+    pen.add(*(_account(account, cols, middle) for account, middle in placed))
     if state.trust.operator:
-        pen.add(_operator(state.trust.operator, ways, at, placed))
-    if more := left_out(state):
-        pen.label("more", 24, y + 4, more, "t11 ink3")
-    # Ways share their first stretch: there the one that holds lies on top.
-    ways.marks.sort(key=lambda way: (way.classes == HOLDS, way.classes == BROKEN))
-    scene.marks = [*_ground(state, at, placed).marks, *ways.marks, *pen.marks]
-    scene.height = y + 18 * bool(more)
+        pen.add(_operator(state.trust.operator, links, cols, placed))
+    if omitted := left_out(state):
+        pen.label("more", 24, y + 4, omitted, "t11 ink3")
+    # Links share their first segment, so draw the valid ones on top.
+    links.marks.sort(key=lambda link: (link.classes == HOLDS, link.classes == BROKEN))
+    scene.marks = [*_ground(state, cols, placed).marks, *links.marks, *pen.marks]
+    scene.height = y + 18 * bool(omitted)
     scene.legend = [
         Legend("done fill", "tick", "signature verified" if state.trust.operator else "accepted"),
         Legend("dead fill", "cross", "refused"),
     ]
-    if at.login and any(row.user.valid and not row.fault for _, rows in branches for row in rows):
+    if cols.login and any(row.user.valid and not row.fault for _, rows in branches for row in rows):
         scene.legend.append(Legend("flight fill", "half", "will expire"))
     scene.controls = [action for account, _ in placed for action in _push(account)]
     return scene
 
 
-def _ground(state: State, at: Columns, placed: list[tuple[Account, float]]) -> Pen:
-    """The heads of the columns, and the floor under what the server keeps."""
-    pen, heads = Pen("column"), {at.account: "account", at.port + 14: "user"}
+def _ground(state: State, cols: Columns, placed: list[tuple[Account, float]]) -> Pen:
+    """Return a pen with the column headings and a panel behind the accounts that the server has."""
+    pen, heads = Pen("column"), {cols.account: "account", cols.port + 14: "user"}
     if kept := [y for account, y in placed if account.signed and account.kept]:
-        pen.rect("floor", at.account - 10, 120, at.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
-        heads[at.account] = f"kept by {state.trust.server}"
-    if at.login:
-        heads[at.login - 8] = "last login"
-        heads |= {24: "operator"} if state.trust.operator else {at.account + at.box + 40: "proof"}
+        pen.rect("floor", cols.account - 10, 120, cols.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
+        heads[cols.account] = f"kept by {state.trust.server}"
+    if cols.login:
+        heads[cols.login - 8] = "last login"
+        heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
     for x, head in heads.items():
-        pen.label(str(x), x, 138, head, "t11 ink3", room=at.box)
+        pen.label(str(x), x, 138, head, "t11 ink3", room=cols.box)
     return pen
 
 
-def _way(ways: Pen, key: str, start: Point, fork: float, end: Point, look: str) -> None:
+def _way(links: Pen, key: str, start: Point, fork: float, end: Point, style: str) -> None:
+    """Draw a line from `start` to `end` that turns vertically at x = `fork`."""
     points = dict.fromkeys([start, (fork, start[1]), (fork, end[1]), end])
-    ways.path(key, points_path(list(points)), look, 2.5 if look in SIGNS else 1)
+    links.path(key, points_path(list(points)), style, 2.5 if style in SIGNS else 1)
 
 
-def _sign(pen: Pen, x: float, y: float, end: float, look: str) -> None:
-    """The sign of a link, and the rest of its way."""
+def _sign(pen: Pen, x: float, y: float, end: float, style: str) -> None:
+    """Draw a link's last segment from `x` to `end`, with a tick or cross at `x` if valid or broken."""
     pen.path(
-        "rest", f"M{x:g} {y:g}H{end:g}", CUT_OFF if look == BROKEN else look, 2.5 if look == HOLDS else 1
+        "rest", f"M{x:g} {y:g}H{end:g}", CUT_OFF if style == BROKEN else style, 2.5 if style == HOLDS else 1
     )
-    if look in SIGNS:
+    if style in SIGNS:
         pen.circle("halo", x, y, 10.5, "fill ground")
-        pen.add(*glyphs.message(f"{pen.key}/sign", SIGNS[look], x, y, 8))
+        pen.add(*glyphs.message(f"{pen.key}/sign", SIGNS[style], x, y, 8))
 
 
-def _box(pen: Pen, holder: Account, x: float, y: float, wide: float) -> None:
+def _box(pen: Pen, holder: Account, x: float, y: float, width: float) -> None:
+    """Draw an account's or operator's box with its name and key, dashed if it is missing or faulty."""
     good = holder.kept and not holder.fault
-    pen.rect("box", x, y - 21, wide, 42, f"edge base-ground {'ink2' if good else 'ink3 dash'}", 8, width=1.25)
-    pen.label("name", x + 12, y + (-2 if holder.signed else 5), called(holder), "t14 w6", room=wide - 16)
+    pen.rect(
+        "box", x, y - 21, width, 42, f"edge base-ground {'ink2' if good else 'ink3 dash'}", 8, width=1.25
+    )
+    pen.label("name", x + 12, y + (-2 if holder.signed else 5), called(holder), "t14 w6", room=width - 16)
     if holder.signed:
         pen.label("key", x + 12, y + 13, _key(holder.id), "t11 mono ink3")
 
 
 def _key(public: str) -> str:
+    """Return a public key shortened to its first and last four characters."""
     return plain(f"{public[:4]}…{public[-4:]}")
 
 
-def _operator(operator: Account, ways: Pen, at: Columns, placed: list[tuple[Account, float]]) -> Group:
+def _operator(operator: Account, links: Pen, cols: Columns, placed: list[tuple[Account, float]]) -> Group:
+    """Return the operator's box, and add a line from it to each signed account to `links`."""
     pen = Pen("operator")
-    y = placed[(len(placed) - 1) // 2][1] if at.login else 141
-    _box(pen, operator, 24, y, 116 if at.login else 98)
-    start, fork = ((140, y), 162) if at.login else ((32, y + 21), 32)
+    y = placed[(len(placed) - 1) // 2][1] if cols.login else 141
+    _box(pen, operator, 24, y, 116 if cols.login else 98)
+    start, fork = ((140, y), 162) if cols.login else ((32, y + 21), 32)
     for account, middle in placed:
         if account.signed:
-            look = BROKEN if account.fault else HOLDS
-            _way(ways, f"account/{account.id}", start, fork, (at.account - 60, middle), look)
+            style = BROKEN if account.fault else HOLDS
+            _way(links, f"account/{account.id}", start, fork, (cols.account - 60, middle), style)
     return pen.group(f"The operator {short_name(operator.name)}: the server's configuration holds its JWT.")
 
 
-def _account(account: Account, at: Columns, y: float) -> Group:
+def _account(account: Account, cols: Columns, y: float) -> Group:
+    """Return an account's box with its signature check, any fault, and a Push action if needed."""
     pen, title = Pen(f"account/{account.id}"), short_name(called(account), 60)
     if account.signed:
-        _sign(pen, at.account - 60, y, at.account, BROKEN if account.fault else HOLDS)
+        _sign(pen, cols.account - 60, y, cols.account, BROKEN if account.fault else HOLDS)
         title += f": {standing(account)}"
         if account.fault or account.stale:
-            words = account.fault.label.removesuffix(" account") if account.fault else "old JWT"
-            pen.label("why", at.account - 60, y + 25, words, "t12 w6 middle", room=96)
-    _box(pen, account, at.account, y, at.box)
+            problem = account.fault.label.removesuffix(" account") if account.fault else "old JWT"
+            pen.label("why", cols.account - 60, y + 25, problem, "t12 w6 middle", room=96)
+    _box(pen, account, cols.account, y, cols.box)
     return pen.group(f"{title}.", actions=_push(account))
 
 
 def _push(account: Account) -> list[Action]:
+    """Return the Push action for an account whose JWT is outdated or not pushed; otherwise []."""
     if account.stale or (account.fault and account.fault.label == "not pushed"):
         return [Action(command("nats auth account push", account.name), f"Push {short_name(account.name)}")]
     return []
 
 
 def _look(row: Row) -> str:
-    """A signature is checked at any time; a secret only by a login."""
+    """Return the style of the link to a user: VALID, BROKEN, CUT_OFF or IDLE.
+
+    A signature can be checked at any time, but a secret only by a login.
+    """
     if row.user.issuer:
         return CUT_OFF if row.account.fault else BROKEN if row.user.fault else HOLDS
     return BROKEN if row.refused else HOLDS if row.outcome in ("connected", "accepted") else IDLE
 
 
-def _user(state: State, ways: Pen, row: Row, at: Columns, middle: float, y: float) -> Group:
-    pen, user, look, left = Pen(row.key), row.user, _look(row), at.account + at.box
-    _way(ways, row.key, (left, middle), left + 24, (at.port - 26, y), look)
-    _sign(pen, at.port - 26, y, at.port, look)
-    pen.add(glyphs.port(f"{row.key}/port", at.port, y, strong=look == HOLDS))
-    x, room = at.port + 14, (at.login or state.width) - at.port - 28
-    pen.label("name", x, y - 1, row.name, "t13 ink3" if look == CUT_OFF else "t13 w6", room=room)
-    under = f"role {user.role}" if user.role else _key(user.id) if user.issuer else user.method
-    if at.login:
-        pen.label("how", x, y + 14, under, "t11 mono ink3", room=room)
-        _login(pen, row, at.login, y, state.now)
+def _user(state: State, links: Pen, row: Row, cols: Columns, middle: float, y: float) -> Group:
+    """Return a user's mark with its name, method and login status, and add its line to `links`."""
+    pen, user, style, left = Pen(row.key), row.user, _look(row), cols.account + cols.box
+    _way(links, row.key, (left, middle), left + 24, (cols.port - 26, y), style)
+    _sign(pen, cols.port - 26, y, cols.port, style)
+    pen.add(glyphs.port(f"{row.key}/port", cols.port, y, strong=style == HOLDS))
+    x, max_width = cols.port + 14, (cols.login or state.width) - cols.port - 28
+    pen.label("name", x, y - 1, row.name, "t13 ink3" if style == CUT_OFF else "t13 w6", room=max_width)
+    method = f"role {user.role}" if user.role else _key(user.id) if user.issuer else user.method
+    if cols.login:
+        pen.label("how", x, y + 14, method, "t11 mono ink3", room=max_width)
+        _login(pen, row, cols.login, y, state.now)
         if not state.trust.operator:
             pen.label("proof", left + 40, y - 7, PROOFS.get(user.method, user.method), "t12 ink2")
     else:
-        said = ("" if state.trust.operator else f"{under}: ") + (
+        status = ("" if state.trust.operator else f"{method}: ") + (
             row.fault.label if row.fault else row.outcome
         )
-        pen.label("how", x, y + 14, said, "t12 w6" if row.fault else "t12 ink2", room=room)
+        pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", room=max_width)
     finding = f"{row.fault.why}. {row.fault.fix}" if row.fault else f"last login: {row.outcome}."
     return pen.group(plain(f"{row.name}: {finding}"))
 
 
 def _login(pen: Pen, row: Row, x: float, y: float, now: float) -> None:
-    under = row.fault.label if row.fault else ""
+    """Draw a user's last login outcome with its fault, or with the time until its JWT expires."""
+    detail = row.fault.label if row.fault else ""
     if row.refused:
         pen.add(*glyphs.message(f"{row.key}/refused", SIGNS[BROKEN], x, y, 7.5))
     elif row.user.valid and not row.fault:
         since, until = row.user.valid
-        left = max(0.0, until - now)
-        level = round(min(1, left / max(1, until - since)), 2)
+        remaining = max(0.0, until - now)
+        level = round(min(1, remaining / max(1, until - since)), 2)
         pen.add(*glyphs.message(f"{row.key}/valid", "flight", x, y, 7.5, level=level))
         units = (("days", 86400), ("h", 3600), ("min", 60))
-        unit, seconds = next((one for one in units if left > 2 * one[1]), ("s", 1))
-        under = f"{math.ceil(left / seconds)} {unit} left"
-    pen.label("login", x + 16, y + (-1 if under else 4), row.outcome, "t12 ink2", room=WIDTH - x - 36)
-    if under:
-        pen.label("why", x + 16, y + 14, under, "t12 w6", room=WIDTH - x - 36)
+        unit, seconds = next((u for u in units if remaining > 2 * u[1]), ("s", 1))
+        detail = f"{math.ceil(remaining / seconds)} {unit} left"
+    pen.label("login", x + 16, y + (-1 if detail else 4), row.outcome, "t12 ink2", room=WIDTH - x - 36)
+    if detail:
+        pen.label("why", x + 16, y + 14, detail, "t12 w6", room=WIDTH - x - 36)

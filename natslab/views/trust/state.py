@@ -1,4 +1,4 @@
-"""What the trust view knows: whom a server would let in, and how each user's last login ended."""
+"""The state of the trust view: which users a server would accept, and each user's last login."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from natslab.tape.event import Event, Snap
 from natslab.views._contract import ViewState, fold_common
 
 LOGINS = 200  # the newest are kept
-ACCOUNTS, USERS = 6, 7  # shown; users of each account
-#: Faults of one connection. Any other is mended once the server knows the user and its chain holds.
+ACCOUNTS, USERS = 6, 7  # accounts shown; users shown per account
+#: Faults specific to one connection. Any other is fixed once the server knows the user and its chain is
+#: valid.
 _OF_A_CONNECTION = (
     "wrong password", "wrong method", "wrong seed",
     "connection type", "connection limit", "source network", "time of day",
@@ -17,7 +18,7 @@ _OF_A_CONNECTION = (
 
 
 class Fault(msgspec.Struct):
-    """Why a link does not hold, and the smallest change."""
+    """Why a link in the trust chain or a login fails, and the smallest fix."""
 
     label: str
     why: str
@@ -25,23 +26,23 @@ class Fault(msgspec.Struct):
 
 
 class Account(msgspec.Struct):
-    """An account or an operator; `id` is its public key, where it has one."""
+    """An account or an operator; `id` is its public key if it has one, otherwise its name."""
 
     id: str
     name: str
     kept: bool = True  # the server has it
-    stale: bool = False  # it was signed anew since
-    own: bool = False  # the lab needs it for itself
+    stale: bool = False  # it was re-signed since it was pushed
+    own: bool = False  # one of the lab's internal accounts
     fault: Fault | None = None
 
     @property
     def signed(self) -> bool:
-        """Whether it is a JWT, and so a link of a chain."""
+        """Whether it is a JWT, and therefore part of a chain of signatures."""
         return self.id != self.name
 
 
 class User(msgspec.Struct):
-    """A user as the server would take it now, or as it came to a login."""
+    """A user as the server would currently treat it, or as it appeared in a login attempt."""
 
     id: str
     user: str
@@ -51,12 +52,12 @@ class User(msgspec.Struct):
     role: str = ""
     valid: tuple[float, float] | None = None  # from and until, in tape seconds
     connections: int = 0
-    answer: str = ""  # of a login
+    answer: str = ""  # for a login: the server's error; "" if accepted
     fault: Fault | None = None
 
 
 class Trust(msgspec.Struct):
-    """The Snap "trust"."""
+    """The data of a "trust" snapshot: a server's operator, accounts and users."""
 
     server: str = ""
     operator: Account | None = None
@@ -73,17 +74,17 @@ class Row(msgspec.Struct):
 
     @property
     def key(self) -> str:
-        """Of its mark."""
+        """The key of the user's mark."""
         return f"user/{self.user.id}"
 
     @property
     def name(self) -> str:
-        """A token has none."""
+        """The user's name; "(no name)" for a token."""
         return self.user.user or "(no name)"
 
     @property
     def fault(self) -> Fault | None:
-        """What keeps it out: the first broken link, or else what was wrong with its last connection."""
+        """Why the user cannot log in: the account's fault, its own, or its last connection's; or None."""
         last = self.login.fault if self.login else None
         return (
             self.account.fault
@@ -93,12 +94,12 @@ class Row(msgspec.Struct):
 
     @property
     def refused(self) -> bool:
-        """Whether its last login was refused, and that is not known to be mended."""
+        """Whether the last login was refused and the cause is not known to be fixed."""
         return bool(self.login and self.login.answer and (self.fault or not self.login.fault))
 
     @property
     def outcome(self) -> str:
-        """What its client saw."""
+        """The login status: the server's error, "connected", "accepted", "refused earlier" or "none seen"."""
         if self.login and self.refused:
             return self.login.answer
         if self.user.connections:
@@ -110,40 +111,40 @@ Branch = tuple[Account, list[Row]]
 
 
 class State(ViewState):
-    """`of` names accounts."""
+    """The newest trust snapshot and each user's last login; `of` filters by account name."""
 
     trust: Trust = msgspec.field(default_factory=Trust)
     logins: dict[str, User] = {}  # the newest last
 
     def branches(self) -> list[Branch]:
-        """Each account with its users; first those that the server has."""
-        found: dict[str, Branch] = {one.id: (one, []) for one in self.trust.accounts}
-        known = {one.id for one in self.trust.users}
-        for user in [*self.trust.users, *(one for one in self.logins.values() if one.id not in known)]:
+        """Return (account, user rows) pairs that pass the filter; signed accounts on the server first."""
+        by_id: dict[str, Branch] = {a.id: (a, []) for a in self.trust.accounts}
+        listed = {u.id for u in self.trust.users}
+        for user in [*self.trust.users, *(u for u in self.logins.values() if u.id not in listed)]:
             key = user.issuer or next(
-                (one.id for one in self.trust.accounts if one.name == user.account != ""), user.account
+                (a.id for a in self.trust.accounts if a.name == user.account != ""), user.account
             )
-            account, rows = found.setdefault(key, (Account(key, user.account, kept=bool(key)), []))
+            account, rows = by_id.setdefault(key, (Account(key, user.account, kept=bool(key)), []))
             rows.append(Row(user, account, self.logins.get(user.id)))
         wanted = [
             (account, sorted(rows, key=lambda row: row.name))
-            for account, rows in found.values()
+            for account, rows in by_id.values()
             if (account.name in self.of if self.of else rows or not account.own)
         ]
         return sorted(wanted, key=lambda branch: (not branch[0].signed, not branch[0].kept, branch[0].name))
 
     def rows(self) -> list[Row]:
-        """All users."""
+        """Return the rows of all users in the accounts that pass the filter."""
         return [row for _, rows in self.branches() for row in rows]
 
     def row(self, name: str) -> Row | None:
-        """The first user of that name."""
+        """Return the row of the first user called `name`, or None."""
         return next((row for row in self.rows() if row.name == name), None)
 
     def shown(self) -> list[Branch]:
-        """As many as a picture has room for; what is broken is left out last."""
+        """Return the accounts and users that fit in the picture, preferring those with faults."""
         branches = self.branches()
-        urgent = sorted(branches, key=lambda one: not (one[0].fault or any(row.fault for row in one[1])))
+        urgent = sorted(branches, key=lambda b: not (b[0].fault or any(row.fault for row in b[1])))
         return [
             (account, sorted(sorted(rows, key=lambda row: not row.fault)[:USERS], key=rows.index))
             for account, rows in sorted(urgent[:ACCOUNTS], key=branches.index)
@@ -151,12 +152,12 @@ class State(ViewState):
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Before any event."""
+    """Return an empty state limited to the accounts in `of`; () shows all."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take the newest word."""
+    """Update `state` in place with one tape event, keeping the newest trust snapshot and logins."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "trust":
         state.trust = msgspec.convert(event.data, Trust)
