@@ -1,4 +1,4 @@
-"""The wire: the bytes that a tap between a client and its server saw, with and without TLS.
+"""The wire view: the bytes that a tap between a client and its server captured, with or without TLS.
 
 For lessons:
 
@@ -6,7 +6,7 @@ For lessons:
     capture.tls               "none", "after INFO" or "first"
     capture.readable          the operations in plain text, e.g. ["INFO", "CONNECT", "PUB"]
     capture.secret            "password", "token" or "JWT" if one was readable; else ""
-    capture.text              how the newest of each of those operations began, secrets masked
+    capture.text              the start of the newest frame of each such operation, secrets masked
 """
 
 from natslab.views.wire.picture import SOURCES, TITLE, draw

@@ -1,4 +1,4 @@
-"""The wire view as a picture: for each connection its frames, as a packet capture lists them."""
+"""Draw the wire picture: each connection's frames, listed as in a packet capture."""
 
 from __future__ import annotations
 
@@ -26,67 +26,79 @@ _PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
 
 
 def draw(state: State) -> Scene:
-    """The picture."""
+    """Return the scene: the newest captured connections, each with a sample of every kind of frame."""
     scene = blank(state, "wire", TITLE, SOURCES, *words.describe(state))
     scene.width = state.width
     top = TOP
-    for one in state.shown:
-        pen = Pen(one.key)
-        y = _heading(pen, one, state.width)
-        for name, row in one.rows.items():
-            y = _row(pen, name, row, _paint(one, row), y, state.width)
-        if one.full:
+    for capture in state.shown:
+        pen = Pen(capture.key)
+        y = _heading(pen, capture, state.width)
+        for name, row in capture.rows.items():
+            y = _row(pen, name, row, _paint(capture, row), y, state.width)
+        if capture.full:
             pen.label("full", 24, y + 12, "The capture is full: later frames pass unseen.", "t12 ink3")
             y += 20
-        scene.marks.append(pen.group(f"The tap could read {words.verdict(one)}.", y=top))
+        scene.marks.append(pen.group(f"The tap could read {words.verdict(capture)}.", y=top))
         scene.height = top = top + y + 12
-    paints = {_paint(one, row) for one in state.shown for row in one.rows.values()}
+    paints = {_paint(capture, row) for capture in state.shown for row in capture.rows.values()}
     entries = ((_PLAIN, "plain text"), (_SECRET, "a secret in plain text"), (_TLS, "TLS records, in hex"))
     scene.legend = [Legend(paint, "square", word) for paint, word in entries if paint in paints]
     return scene
 
 
-def _paint(one: Capture, row: Row) -> str:
-    return _TLS if row.tls else _SECRET if one.secret and row.op == "CONNECT" else _PLAIN
+def _paint(capture: Capture, row: Row) -> str:
+    """Return the colour classes for a row of frames: TLS, a secret in plain text, or plain text."""
+    return _TLS if row.tls else _SECRET if capture.secret and row.op == "CONNECT" else _PLAIN
 
 
-def _heading(pen: Pen, one: Capture, width: int) -> int:
+def _heading(pen: Pen, capture: Capture, width: int) -> int:
+    """Draw a capture's client, server and TLS mode, and return the y below them."""
     pen.path("rule", f"M24 0.5H{width - 24}", "edge hair")
-    ends = [(fit(one.client, 160, "t14 w6"), "t14 w6"), (f" → {fit(one.server, 100, 't13')}", "t13 ink2")]
+    ends = [
+        (fit(capture.client, 160, "t14 w6"), "t14 w6"),
+        (f" → {fit(capture.server, 100, 't13')}", "t13 ink2"),
+    ]
     pen.label("ends", 24, 24, ends)
-    pen.label("tls", width - 24, 24, "no TLS" if one.tls == "none" else f"TLS {one.tls}", "t13 w6 end")
+    pen.label(
+        "tls", width - 24, 24, "no TLS" if capture.tls == "none" else f"TLS {capture.tls}", "t13 w6 end"
+    )
     return 36
 
 
 def _row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> int:
-    """Draws it from `y` down; returns where the next one begins."""
+    """Draw a row of frames (direction, operation, size, sample bytes) from `y`; return the y below it."""
     wide = width == WIDTH
     pen.path(f"{name}/way", placed(_ARROWS[row.sent], 25, y + 12), "edge ink2 none round", 1.5)
     times = [(f" ×{row.count}", "t11 ink3")] if row.count > 1 else []
     pen.label(f"{name}/op", 50, y + 16, [(row.op, "t12 w6"), *times])
     pen.label(f"{name}/size", width - 24, y + 16, size(row.size), "t11 ink3 num end")
-    left, room, y = (176, 630, y) if wide else (24, width - 48, y + 23)
-    lines = _lines(row, int((room - 20) / text_width("0", _BYTES)), 2 if wide else 3)
+    left, box_width, y = (176, 630, y) if wide else (24, width - 48, y + 23)
+    lines = _lines(row, int((box_width - 20) / text_width("0", _BYTES)), 2 if wide else 3)
     height = LINE * max(1, len(lines)) + 8
-    pen.rect(f"{name}/bytes", left, y, room, height, "fill panel", 3)
+    pen.rect(f"{name}/bytes", left, y, box_width, height, "fill panel", 3)
     pen.rect(f"{name}/kind", left, y, 4, height, paint)
     for i, line in enumerate(lines):
         pen.label(f"{name}/{i}", left + 12, y + 16 + i * LINE, _runs(line, row))
     return y + height + 5
 
 
-def _lines(row: Row, columns: int, most: int) -> list[str]:
+def _lines(row: Row, columns: int, max_lines: int) -> list[str]:
+    """Return a row's sample as at most `max_lines` lines of `columns` characters; one line for TLS.
+
+    A long CONNECT is cut so that its masked secret stays visible.
+    """
     text = re.sub(r"[^ -~]", ".", row.text.replace("\r\n", r"\r\n"))  # as a hex dump shows them
     if row.op == "CONNECT" and (secret := _MASKED.search(text)) and secret.end() > columns:
         text = f"CONNECT {{… {text[secret.start() :]}"
     if row.tls:
         return textwrap.wrap(text, columns, max_lines=1, placeholder=" …")
-    if len(text) > columns * most:
-        text = text[: columns * most - 1] + "…"
-    return [text[at : at + columns] for at in range(0, len(text), columns)]
+    if len(text) > columns * max_lines:
+        text = text[: columns * max_lines - 1] + "…"
+    return [text[i : i + columns] for i in range(0, len(text), columns)]
 
 
 def _runs(line: str, row: Row) -> list[Run]:
+    """Return a line of a sample as text runs, with masked secrets underlined and TLS records dimmed."""
     if row.tls:
         return [(line, f"{_BYTES} ink3")]
     parts = enumerate(_MASKED.split(line))

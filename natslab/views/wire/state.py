@@ -1,4 +1,4 @@
-"""What the wire view knows: of each tapped connection, a sample of each kind of frame."""
+"""The state of the wire view: a sample of each kind of frame for each tapped connection."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ KEPT, SHOWN = 50, 3  # connections
 
 
 class Row(msgspec.Struct):
-    """The frames of one kind that went one way; `sent`: by the client."""
+    """The frames of one operation in one direction; `sent` is true if the client sent them."""
 
     op: str
     sent: bool
@@ -24,7 +24,7 @@ class Row(msgspec.Struct):
 
 
 class Capture(msgspec.Struct):
-    """One connection through a tap; `full`: the tap no longer tells all of it."""
+    """One tapped connection; `full` means that the tap has stopped reporting its frames."""
 
     key: str
     client: str
@@ -35,7 +35,7 @@ class Capture(msgspec.Struct):
 
     @property
     def readable(self) -> list[str]:
-        """The operations that passed in plain text."""
+        """The names of the operations that were sent in plain text, in order of first appearance."""
         return list(dict.fromkeys(row.op for row in self.rows.values() if not row.tls))
 
     @property
@@ -47,37 +47,37 @@ class Capture(msgspec.Struct):
 
     @property
     def text(self) -> str:
-        """The samples of plain text."""
+        """The plain-text samples, one per operation and direction, joined by newlines."""
         return "\n".join(row.text for row in self.rows.values() if not row.tls)
 
 
 class State(ViewState, kw_only=True):
-    """The captures by key, oldest first."""
+    """The tapped connections by key, oldest first."""
 
     captures: dict[str, Capture] = {}
 
     @property
     def shown(self) -> list[Capture]:
-        """The newest."""
+        """The newest captures, which are the ones drawn, oldest first."""
         return list(self.captures.values())[-SHOWN:]
 
     def capture(self, client: str) -> Capture:
-        """The newest of that client. Raises CommandError when there is none."""
-        for one in reversed(self.captures.values()):
-            if one.client == client:
-                return one
+        """Return the newest capture of `client`; raise CommandError if there is none."""
+        for capture in reversed(self.captures.values()):
+            if capture.client == client:
+                return capture
         raise CommandError(
             f"No tap has seen {client!r}.", command("Before it connects: %natslab tap", client)
         )
 
 
 def start(of: tuple[str, ...]) -> State:
-    """Nothing seen; `of`: only these clients or servers."""
+    """Return an empty state limited to the clients or servers in `of`; () shows all."""
     return State(of=of)
 
 
 def fold(state: State, event: Event) -> None:
-    """Take one event into account."""
+    """Update `state` in place with one tape event, adding a tapped frame to its connection's capture."""
     fold_common(state, event)
     if not isinstance(event, Snap) or event.what != "frame":
         return
@@ -86,17 +86,17 @@ def fold(state: State, event: Event) -> None:
         return
     key, op = f"capture/{frame['connection']}", frame["op"]
     if key not in state.captures and op not in ("INFO", "handshake"):
-        return  # without its beginning nothing true can be said of it
-    one = state.captures.setdefault(key, Capture(key, frame["client"], event.place))
+        return  # a capture without its start would be misleading
+    capture = state.captures.setdefault(key, Capture(key, frame["client"], event.place))
     if len(state.captures) > KEPT:
         del state.captures[next(iter(state.captures))]
-    one.secret = one.secret or frame["secret"]
-    one.full |= frame["last"]
+    capture.secret = capture.secret or frame["secret"]
+    capture.full |= frame["last"]
     if op in ("PING", "PONG"):
         return
     name = f"{op}/{'sent' if frame['sent'] else 'received'}"
-    row = one.rows.setdefault(name, Row(op, frame["sent"], frame["tls"], frame["text"]))
+    row = capture.rows.setdefault(name, Row(op, frame["sent"], frame["tls"], frame["text"]))
     row.count += 1
     row.size += frame["size"]
-    if op != "handshake":  # of that, the hello
+    if op != "handshake":  # for the handshake, keep the first frame (the hello)
         row.text = frame["text"]

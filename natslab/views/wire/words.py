@@ -1,4 +1,4 @@
-"""The wire view in words; without sizes, which differ from run to run."""
+"""The text of the wire view. It omits sizes, which differ from run to run."""
 
 from __future__ import annotations
 
@@ -7,37 +7,45 @@ from natslab.views._contract import Table, unheard
 from natslab.views.wire.state import SHOWN, Capture, State
 
 
-def verdict(one: Capture) -> str:
-    """What the tap could read of a connection."""
-    if one.tls == "first":
+def verdict(capture: Capture) -> str:
+    """Return what the tap could read of a connection, e.g. "everything" or "only the server's INFO"."""
+    if capture.tls == "first":
         return "nothing of NATS"
-    if one.readable == ["INFO"]:
+    if capture.readable == ["INFO"]:
         return "only the server's INFO"
-    return f"everything, the {one.secret} too" if one.secret else "everything"
+    return f"everything, the {capture.secret} too" if capture.secret else "everything"
 
 
 def describe(state: State) -> tuple[str, str]:
-    """The sentence, about the newest of the connections that gave most away, and its note."""
+    """Return the headline and note for the shown connection that exposed the most, the newest on ties."""
     if state.foreign:
         return "Only clients of a lab can be tapped.", ""
     if not state.shown:
         return unheard(state) or "No tap has seen a connection.", "Before ann connects: %natslab tap ann"
-    one = max(reversed(state.shown), key=lambda one: (bool(one.secret), one.tls == "none"))
-    if one.secret:
-        note = f"The **** is natslab's: on the wire stood the {one.secret} itself."
-    elif one.tls == "none":
+    capture = max(reversed(state.shown), key=lambda capture: (bool(capture.secret), capture.tls == "none"))
+    if capture.secret:
+        note = f"The **** is natslab's: on the wire stood the {capture.secret} itself."
+    elif capture.tls == "none":
         note = "This connection has no TLS."
     else:
         note = "It still sees who talks to whom, when, and how much."
     if len(state.captures) > SHOWN:
         note += " Older ones: %natslab view wire NAME"
-    return f"Of {short_name(one.client)} the tap could read {verdict(one)}.", note
+    return f"Of {short_name(capture.client)} the tap could read {verdict(capture)}.", note
 
 
 def table(state: State) -> Table:
-    """A row for each connection."""
+    """Return a table with a row per shown connection: its TLS mode, readable operations and secret."""
     rows = [
-        [one.client, one.server, one.tls, " ".join(one.readable) or "-", one.secret or "-"]
-        for one in state.shown
+        [
+            capture.client,
+            capture.server,
+            capture.tls,
+            " ".join(capture.readable) or "-",
+            capture.secret or "-",
+        ]
+        for capture in state.shown
     ]
-    return Table(["client", "server", "TLS", "readable", "secret"], rows, [one.key for one in state.shown])
+    return Table(
+        ["client", "server", "TLS", "readable", "secret"], rows, [capture.key for capture in state.shown]
+    )
