@@ -1,1 +1,1 @@
-"""What is real: nats-servers, their accounts, and clients; knows nothing of who watches."""
+"""Configure, run and connect real nats-server processes. Independent of the code that observes them."""

@@ -1,1 +1,1 @@
-"""Several servers as one: who is in, who reaches whom, who leads."""
+"""Manage a lab's servers as a group: membership, accounts, reachability and leaders."""

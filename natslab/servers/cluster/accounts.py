@@ -1,4 +1,4 @@
-"""The accounts and users of a running lab: adding, removing, and what they share."""
+"""Add and remove the accounts, users, exports and imports of a running lab."""
 
 from __future__ import annotations
 
@@ -26,53 +26,54 @@ if TYPE_CHECKING:
 
 
 class Accounts:
-    """What was asked for; the servers are told of each change. Lives on natslab's loop.
+    """A lab's accounts and users. Each change is applied to all servers. Use it on natslab's loop.
 
-    Every change raises LabError or CommandError when it makes no sense, and ServerError when a server does
-    not take it. Then all is as it was.
+    A change raises LabError or CommandError if it is invalid, and ServerError if a server refuses it. In both
+    cases nothing is changed.
     """
 
-    def __init__(self, fleet: ServerGroup, first: Iterable[Account]) -> None:
+    def __init__(self, fleet: ServerGroup, initial: Iterable[Account]) -> None:
         self._fleet = fleet
         self.operator: LabOperator | None = None  # signs the accounts in operator mode; the fleet sets it
         self._busy = asyncio.Lock()
         self.credentials = Credentials(fleet.topology.auth, fleet.folder)
         self.changed: Listeners[[]] = Listeners()
-        #: Awaited after each change, so that it is on the tape before the next message; a source sets it.
+        #: Awaited after each change, so that the tape records it before the next message. Set by a source.
         self.look: Callable[[], Awaitable[object]] | None = None
-        #: The lab's own users that the servers also know under an alias.
+        #: The built-in users that the servers also accept under an alias.
         self.aliases: set[str] = set()
         self._all = {
-            one.name: replace(one, users=tuple(map(self.credentials.issue, one.users))) for one in first
+            account.name: replace(account, users=tuple(map(self.credentials.issue, account.users)))
+            for account in initial
         }
 
     @property
     def served(self) -> tuple[Account, ...]:
-        """All accounts as the servers have them, with what natslab needs to watch."""
+        """All accounts as configured on the servers, including aliases and natslab's trace exports."""
         return tuple(tenancy.with_aliases(account, self.aliases) for account in tenancy.watched(self._all))
 
     @property
     def tenants(self) -> dict[str, Account]:
-        """The learner's account and the added ones, without what natslab exports to itself."""
+        """The learner's account and the added accounts by name, without their exports to LAB."""
         return {
-            name: replace(one, exports=tuple(export for export in one.exports if export.to != (LAB,)))
-            for name, one in self._all.items()
+            name: replace(account, exports=tuple(export for export in account.exports if export.to != (LAB,)))
+            for name, account in self._all.items()
             if name not in (SYS, LAB)
         }
 
     @property
     def users(self) -> dict[str, tuple[str, User]]:
-        """Every user by name, with the name of its account."""
-        return {user.name: (one.name, user) for one in self._all.values() for user in one.users}
+        """All users, as user name -> (account name, user)."""
+        return {user.name: (account.name, user) for account in self._all.values() for user in account.users}
 
     def user(self, name: str) -> tuple[str, User]:
-        """One of `users`. Raises LabError when there is none."""
+        """Return (account name, user) for a user name. Raises LabError if there is no such user."""
         if name not in self.users:
             raise LabError(f"There is no user {name[:60]!r}.", available(self.users))
         return self.users[name]
 
     async def add(self, name: str, *, jetstream: bool = True, **limits: int) -> None:
-        """Add an account. One that is there gets these limits, and keeps users, exports and imports."""
+        """Add an account. An existing one gets these limits and keeps its users, exports and imports."""
         tenancy.check_name(name, "account")
         for limit, value in limits.items():
             if limit not in vars(Limits()):
@@ -80,26 +81,28 @@ class Accounts:
             # 0 means "no limit" in a server's file, and "nothing" in a JWT.
             if not isinstance(value, int) or (value < 1 and value != -1):
                 raise LabError(f"{value!r} is no limit for {limit}.", "Give 1 or more, or -1 for no limit.")
-        async with self._changing() as new:
-            new[name] = replace(new.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits))
-            await rollout.check_quotas(self._fleet, list(new.values()))
+        async with self._changing() as accounts:
+            accounts[name] = replace(
+                accounts.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits)
+            )
+            await rollout.check_quotas(self._fleet, list(accounts.values()))
 
     async def remove(self, name: str) -> None:
-        """Remove an added account and its users."""
+        """Remove an added account, its users and the exports to it. Raises LabError if it has streams."""
         tenancy.check_name(name, "account")
-        async with self._changing() as new:
-            del new[self._tenant(name).name]
+        async with self._changing() as accounts:
+            del accounts[self._tenant(name).name]
             if streams := await self._streams(name):
                 raise LabError(
                     f"The account {name} still has {listed(streams)}.",
                     "Remove its streams first, as its user: "
                     f"%js stream rm {quoted(streams[0])} -f --user NAME",
                 )
-            for other in list(new.values()):
-                # A private export that names nobody would be public.
-                kept = [one for one in other.exports if one.to != (name,)]
-                exports = (replace(one, to=tuple(to for to in one.to if to != name)) for one in kept)
-                new[other.name] = replace(other, exports=tuple(exports))
+            for account in list(accounts.values()):
+                # Drop exports to this account alone: with an empty `to` they would become public.
+                kept = [export for export in account.exports if export.to != (name,)]
+                exports = (replace(export, to=tuple(to for to in export.to if to != name)) for export in kept)
+                accounts[account.name] = replace(account, exports=tuple(exports))
 
     async def add_user(
         self,
@@ -112,90 +115,97 @@ class Accounts:
         sub_deny: Iterable[str] = (),
         allow_responses: bool = False,
     ) -> None:
-        """Add a user, to the learner's account unless said. One that is there gets these permissions."""
+        """Add a user to `account` (default: the learner's). An existing user gets these permissions."""
         tenancy.check_name(name, "user")
         rules = _rule(pub_allow), _rule(pub_deny), _rule(sub_allow, queues=True), _rule(sub_deny, queues=True)
-        async with self._changing() as new:
-            present = self.users[name][0] if name in self.users else None
-            home = self._tenant(account or present or LEARNER)
-            if present not in (None, home.name):
+        async with self._changing() as accounts:
+            current = self.users[name][0] if name in self.users else None
+            owner = self._tenant(account or current or LEARNER)
+            if current not in (None, owner.name):
                 raise LabError(
-                    f"There is a user {name} in the account {present}, and a user has one account.",
+                    f"There is a user {name} in the account {current}, and a user has one account.",
                     f"Take another name, or first: %natslab user rm {name}",
                 )
             user = self.credentials.issue(User(name, keep(secrets.token_hex(16)), *rules, allow_responses))
-            users = {one.name: one for one in (*home.users, user)}
-            new[home.name] = replace(home, users=tuple(users.values()))
+            users = {member.name: member for member in (*owner.users, user)}
+            accounts[owner.name] = replace(owner, users=tuple(users.values()))
 
     async def remove_user(self, name: str) -> None:
         """Remove an added user; the servers close its connections."""
         tenancy.check_name(name, "user")
-        async with self._changing() as new:
-            home = new[self.user(name)[0]]
-            new[home.name] = replace(home, users=tuple(one for one in home.users if one.name != name))
+        async with self._changing() as accounts:
+            owner = accounts[self.user(name)[0]]
+            accounts[owner.name] = replace(
+                owner, users=tuple(user for user in owner.users if user.name != name)
+            )
 
     async def add_export(self, account: str, export: Export) -> None:
-        """Let an account offer a subject, in place of an earlier export of that subject."""
+        """Add an export to an account, replacing any earlier export of the same subject."""
         check_subject(export.subject, wildcards=True)
-        async with self._changing() as new:
-            home = self._tenant(account)
+        async with self._changing() as accounts:
+            exporter = self._tenant(account)
             for name in export.to:
                 self._tenant(name)
-            kept = [one for one in home.exports if one.subject != export.subject or one.to == (LAB,)]
-            served = next(one for one in self.served if one.name == account)
-            for one in (*kept, *(one for one in served.exports if one.to == (LAB,))):
-                if one.kind == export.kind and overlaps(one.subject, export.subject):
-                    whom = " to natslab for the pictures" if one.to == (LAB,) else ""
+            kept = [old for old in exporter.exports if old.subject != export.subject or old.to == (LAB,)]
+            effective = next(candidate for candidate in self.served if candidate.name == account)
+            for existing in (*kept, *(old for old in effective.exports if old.to == (LAB,))):
+                if existing.kind == export.kind and overlaps(existing.subject, export.subject):
+                    recipient = " to natslab for the pictures" if existing.to == (LAB,) else ""
                     raise LabError(
-                        f"{export.subject} overlaps {one.subject}, which {account} exports{whom}.",
+                        f"{export.subject} overlaps {existing.subject}, which {account} exports{recipient}.",
                         "Export subjects that no other export has.",
                     )
-            new[account] = replace(home, exports=(*kept, export))
+            accounts[account] = replace(exporter, exports=(*kept, export))
 
     async def remove_export(self, account: str, subject: str) -> None:
-        """Take back an export that nobody imports."""
-        async with self._changing() as new:
-            home = self._tenant(account)
-            if subject not in (offered := [one.subject for one in self.tenants[account].exports]):
+        """Remove an account's export of `subject`. Raises LabError if it is missing or still imported."""
+        async with self._changing() as accounts:
+            exporter = self._tenant(account)
+            if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
                 raise LabError(f"{account} has no export {subject[:60]!r}.", available(offered))
-            kept = (one for one in home.exports if one.subject != subject or one.to == (LAB,))
-            new[account] = replace(home, exports=tuple(kept))
+            kept = (export for export in exporter.exports if export.subject != subject or export.to == (LAB,))
+            accounts[account] = replace(exporter, exports=tuple(kept))
 
     async def add_import(
         self, account: str, subject: str, source: str, prefix: str = "", local: str = ""
     ) -> Import:
-        """Let an account take what `source` exports: as it is, behind a `prefix`, or as `local`."""
+        """Import `subject` from the account `source` into `account`, and return the new Import.
+
+        The subject is imported unchanged, under `prefix`, or renamed to `local`.
+        """
         if prefix and local:
             raise LabError("An import has a prefix or a local subject, not both.", "Leave one out.")
         local = f"{prefix}.{subject}" if prefix else local
-        for one in (subject, local or subject):
-            check_subject(one, wildcards=True)
+        for pattern in (subject, local or subject):
+            check_subject(pattern, wildcards=True)
         if _wildcards(local or subject) != _wildcards(subject):
             raise LabError(f"{local} has other wildcards than {subject}.", "Give both the same * and >.")
         if account == source:
             raise LabError("An account cannot import from itself.", "Name the account that exports.")
-        async with self._changing() as new:
-            home = self._tenant(account)
+        async with self._changing() as accounts:
+            importer = self._tenant(account)
             kind = tenancy.export_for(self._tenant(source), subject, account).kind
-            made = Import(kind, source, subject, to=local, traced=True)
-            kept = (one for one in home.imports if (one.account, one.subject) != (source, subject))
-            new[account] = replace(home, imports=(*kept, made))
-        return made
+            added = Import(kind, source, subject, to=local, traced=True)
+            kept = (old for old in importer.imports if (old.account, old.subject) != (source, subject))
+            accounts[account] = replace(importer, imports=(*kept, added))
+        return added
 
     async def remove_import(self, account: str, subject: str, source: str) -> None:
-        """Take back an import."""
-        async with self._changing() as new:
-            home = self._tenant(account)
-            kept = tuple(one for one in home.imports if (one.account, one.subject) != (source, subject))
-            if kept == home.imports:
+        """Remove an account's import of `subject` from `source`. Raises LabError if there is none."""
+        async with self._changing() as accounts:
+            importer = self._tenant(account)
+            kept = tuple(
+                entry for entry in importer.imports if (entry.account, entry.subject) != (source, subject)
+            )
+            if kept == importer.imports:
                 raise LabError(
                     f"{account} does not import {subject[:60]!r} from {source[:60]!r}.",
-                    available(f"{one.subject} from {one.account}" for one in kept),
+                    available(f"{entry.subject} from {entry.account}" for entry in kept),
                 )
-            new[account] = replace(home, imports=kept)
+            accounts[account] = replace(importer, imports=kept)
 
     async def serve_aliases(self, roles: set[str]) -> None:
-        """Give the servers a copy of each of these users under its alias, and of no other."""
+        """Make the servers accept exactly these built-in users under their aliases as well."""
         before, self.aliases = self.aliases, roles
         try:
             async with self._changing():
@@ -205,19 +215,29 @@ class Accounts:
             raise
 
     def login(self, name: str) -> dict[str, Any]:
-        """What that user shows, as options of `nats.connect`. Raises LabError when there is none."""
+        """Return a user's credentials as `nats.connect` options. Raises LabError for an unknown user."""
         return self.credentials.logins[self.user(name)[1].name]
 
     async def _streams(self, name: str) -> list[str]:
-        # Asked about an account without JetStream, a server lists the streams of all (measured).
+        """Return the sorted names of an account's streams, as reported by the running servers."""
+        # Filter here: given an account without JetStream, a server lists the streams of all accounts
+        # (measured).
         reports = [
-            await self._fleet.ask(one.name, "jsz", accounts=True, streams=True)
-            for one in rollout.running(self._fleet)
+            await self._fleet.ask(server.name, "jsz", accounts=True, streams=True)
+            for server in rollout.running(self._fleet)
         ]
-        own = [one for said in reports for one in said.get("account_details") or [] if one["name"] == name]
-        return sorted({stream["name"] for one in own for stream in one.get("stream_detail") or []})
+        details = [
+            account
+            for report in reports
+            for account in report.get("account_details") or []
+            if account["name"] == name
+        ]
+        return sorted(
+            {stream["name"] for account in details for stream in account.get("stream_detail") or []}
+        )
 
     def _tenant(self, name: str) -> Account:
+        """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
         if name in (SYS, LAB):
             raise LabError(f"The account {name} is reserved by the lab.", available(self.tenants))
         if name not in self._all:
@@ -229,22 +249,24 @@ class Accounts:
 
     @contextlib.asynccontextmanager
     async def _changing(self) -> AsyncIterator[dict[str, Account]]:
+        """Yield a copy of the accounts to edit, then validate it and apply it to the servers."""
         async with self._busy:
             rollout.check(self._fleet, self.operator)
-            new = dict(self._all)
-            yield new
-            tenancy.check_imports(new)
-            # An interrupt must not leave the servers in disagreement.
-            await asyncio.shield(asyncio.ensure_future(self._apply(new)))
+            accounts = dict(self._all)
+            yield accounts
+            tenancy.check_imports(accounts)
+            # An interrupt must not leave the servers with different accounts.
+            await asyncio.shield(asyncio.ensure_future(self._apply(accounts)))
 
     async def _roll_out(self, before: dict[str, Account]) -> None:
-        """Give the current accounts to the servers, which have `before`. Raises ServerError."""
+        """Send the current accounts to the servers, which still have `before`. Raises ServerError."""
         if self.operator is None:
             await rollout.reload(self._fleet, len(self.tenants))
         else:
             await rollout.push(self._fleet, self.operator, tenancy.watched(before), self.served)
 
     async def _apply(self, new: dict[str, Account]) -> None:
+        """Switch to the accounts `new`, roll them out and notify listeners. Roll back on failure."""
         old, self._all = self._all, new
         try:
             await self._roll_out(old)
@@ -256,20 +278,24 @@ class Accounts:
         finally:
             for name in self.credentials.logins.keys() - self.users.keys():
                 del self.credentials.logins[name]
-        for heard in self.changed:
-            heard()
+        for listener in self.changed:
+            listener()
         if self.look:
             await self.look()
 
 
 def _rule(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:
-    """Checked subjects of a permission. `queues`: a queue group may follow each, "orders.* workers"."""
-    found = (subjects,) if isinstance(subjects, str) else tuple(subjects)
-    for subject in found:
+    """Validate a permission's subjects and return them as a tuple. Raises CommandError.
+
+    With `queues`, a queue group may follow each subject, as in "orders.* workers".
+    """
+    entries = (subjects,) if isinstance(subjects, str) else tuple(subjects)
+    for subject in entries:
         for part in subject.split(" ", 1) if queues else (subject,):
             check_subject(part, wildcards=True)
-    return found
+    return entries
 
 
 def _wildcards(subject: str) -> list[str]:
+    """Return the `*` and `>` tokens of a subject, in order."""
     return [token for token in subject.split(".") if token in ("*", ">")]

@@ -1,4 +1,4 @@
-"""Frees the names of the lab's own users for a configuration that has users of the same names."""
+"""Move the lab's built-in users to aliases when a user's configuration reuses their names."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ _RECONNECT = 5.0  # seconds
 
 
 def needed(fleet: Fleet) -> set[str]:
-    """Return the lab's users whose names the overlay of some server takes."""
+    """Return the names of the built-in users that any server's overlay redefines."""
     return set().union(*(overlay.taken_names(server.overlay) for server in fleet.servers.values()))
 
 
 async def use(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> None:
-    """Make exactly these users of the lab log in under an alias, on every server. Raises ServerError.
+    """Make exactly these built-in users log in under an alias, on every server. Raises ServerError.
 
-    A server closes for good the connections of a user that it no longer has. So the new name is added
-    first, then natslab's connections and `clients` reconnect with it, and the old name goes last.
+    A server permanently closes the connections of a user that it no longer has. So the new name is added
+    first, then natslab's connections and `clients` reconnect with it, and the old name is removed last.
     """
     accounts = fleet.accounts
     roles = {role for role in roles if "user" in accounts.login(role)}  # nkeys have no names

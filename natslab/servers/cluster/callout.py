@@ -1,4 +1,4 @@
-"""The auth callout service of a lab: servers ask it about each login that their configuration lacks."""
+"""A lab's auth callout service, which decides the logins that the servers' configuration lacks."""
 
 from __future__ import annotations
 
@@ -37,13 +37,26 @@ if TYPE_CHECKING:
 
 Decide: TypeAlias = Callable[[AuthRequest], Grant | Awaitable[Grant | None] | None]
 
-_KEPT = 1000  # decisions
+_KEPT = 1000
 
 
 class Callout:
-    """An auth callout service, and a small identity provider beside it. Any thread may use it.
+    """An auth callout service with a small identity provider; get it from `lab.callout`. Thread-safe.
 
-    Until `use` gives it another function, it lets those into the account A who show a token of `issue`.
+    By default it admits clients that present a token from `issue` to the account A. `use` replaces that rule
+    with your own function.
+
+    Attributes
+    ----------
+    running: False between `stop` and `start`.
+    decisions: the last 1,000 decisions, oldest first.
+    login: the user and password with which the service itself connects.
+
+    Examples
+    --------
+    >>> lab = Lab.up(auth="callout")
+    >>> ann = await lab.connect("ann", token=lab.callout.issue("ann"))
+    >>> lab.callout.use(lambda request: Grant("guest", pub_allow="orders.>"))
     """
 
     def __init__(self, fleet: ServerGroup, accounts: Accounts) -> None:
@@ -62,28 +75,34 @@ class Callout:
 
     # the identity provider
 
-    def issue(self, user: str, **more: Any) -> str:
-        """A new access token for `user`; `more` are its other claims, such as role="cook"."""
+    def issue(self, user: str, **extra_claims: Any) -> str:
+        """Create and return an access token for `user`.
+
+        Keyword arguments become further claims of the token, such as role="cook".
+        """
         token = redaction.keep(secrets.token_hex(16))
-        self._tokens[token] = {**more, "sub": user}
+        self._tokens[token] = {**extra_claims, "sub": user}
         return token
 
     def introspect(self, token: str) -> dict[str, Any] | None:
-        """The claims of a token, with its user as "sub"; None for one that is unknown or revoked."""
-        found = self._tokens.get(token)
-        return None if found is None else dict(found)
+        """Return a copy of a token's claims, with its user as "sub"; None if it is unknown or revoked."""
+        token_claims = self._tokens.get(token)
+        return None if token_claims is None else dict(token_claims)
 
     def revoke(self, token: str) -> None:
-        """The token is good for no further login."""
+        """Invalidate a token for future logins. Open connections stay, and unknown tokens are ignored."""
         self._tokens.pop(token, None)
 
     # the service
 
     def use(self, decide: Decide | None) -> None:
-        """From now on `decide(request)` is asked; None brings the default back.
+        """Decide future logins with `decide(request)`; None restores the default token check.
 
-        It returns a Grant, or refuses: by None, or by raising PermissionError with a reason. Each call
-        has a thread of its own, and an async function a loop of its own. Raises LabError.
+        `decide` receives an AuthRequest. It returns a Grant to admit the client, and refuses by returning
+        None or by raising PermissionError with a reason. Each call runs in its own thread, and an async
+        function on its own event loop.
+
+        Raises LabError if `decide` is not callable.
         """
         if decide is not None and not callable(decide):
             raise LabError(
@@ -93,19 +112,29 @@ class Callout:
         self._decide = decide or self._by_token
 
     def stop(self) -> None:
-        """Answer no request. To a server that is a service that is down: it waits, and then refuses."""
+        """Stop answering, as in an outage: servers wait for their timeout and then refuse the login."""
         self.running = False
 
     def start(self) -> None:
-        """Answer again."""
+        """Resume answering authorization requests after `stop`."""
         self.running = True
 
     def decision(self, server: str, cid: int) -> Decision | None:
-        """That on a connection of a server, by the server's id; None when the service was not asked."""
-        return next((one for one in tuple(self.decisions) if (one.server, one.cid) == (server, cid)), None)
+        """Return the decision on connection `cid` of the server with ID `server`; None if there is none."""
+        return next(
+            (
+                decision
+                for decision in tuple(self.decisions)
+                if (decision.server, decision.cid) == (server, cid)
+            ),
+            None,
+        )
 
     def admitted(self, server: str, cid: int) -> tuple[bool, str] | None:
-        """Of a connection that it let in: whether it may ask for traces, and its account."""
+        """Return (whether it may request traces, its account) for a connection that was granted.
+
+        `server` is the server's ID. Returns None if the callout has not admitted that connection.
+        """
         decision = self.decision(server, cid)
         if decision is None or decision.outcome != "granted":
             return None
@@ -114,18 +143,21 @@ class Callout:
         return may_trace(user) and decision.account in self._accounts.tenants, decision.account
 
     def configured(self, server: Config) -> Config:
-        """The same server, asking this service. Raises LabError when the lab has given its names away."""
+        """Return a copy of a server's Config that uses this service, with the service's account added.
+
+        Raises LabError if the lab already has an account or user with the service's reserved names.
+        """
         accounts = self._accounts
         if config.ACCOUNT in accounts.tenants or config.USER in accounts.users:
             raise LabError(
                 f"The account {config.ACCOUNT} and the user {config.USER} are reserved by the auth callout.",
                 "Take another name.",
             )
-        own = Account(config.ACCOUNT, (User(config.USER, self.login["password"]),))
-        return replace(server.with_account(own), callout=keys.public(self._seed))
+        service_account = Account(config.ACCOUNT, (User(config.USER, self.login["password"]),))
+        return replace(server.with_account(service_account), callout=keys.public(self._seed))
 
     async def serve(self) -> None:
-        """Listen at each server that is up, so that one that is cut off has its answers too."""
+        """Subscribe to authorization requests on each running server, so that isolated ones get replies."""
         for name, server in list(self._fleet.servers.items()):
             if server.state != "up":
                 continue
@@ -141,21 +173,27 @@ class Callout:
                     await connection.flush()  # the first PING can overtake a buffered SUB
 
     def _by_token(self, request: AuthRequest) -> Grant:
-        found = self.introspect(request.token or request.password)  # MQTT has only passwords
-        if found is None:
+        """Grant the user of a valid issued token; else raise PermissionError. The default rule."""
+        token_claims = self.introspect(request.token or request.password)  # MQTT has only passwords
+        if token_claims is None:
             raise PermissionError("no valid token of lab.callout.issue")
-        return Grant(found["sub"])
+        return Grant(token_claims["sub"])
 
     async def _asked(self, message: Msg) -> None:
-        loop().spawn(self._answer(message))  # one slow decision must not hold up the next
+        """Handle an authorization request in a background task."""
+        loop().spawn(self._answer(message))  # a slow decision must not delay the next
 
     async def _answer(self, message: Msg) -> None:
-        asked = claims.read(message.data.decode())["nats"]
-        server, client, sent = asked["server_id"], asked["client_info"], asked["connect_opts"]
+        """Decide an authorization request, append the decision to `decisions` and send the signed reply.
+
+        Sends no reply if the service is stopped or the function outlasts the server's timeout.
+        """
+        fields = claims.read(message.data.decode())["nats"]
+        server, client, options = fields["server_id"], fields["client_info"], fields["connect_opts"]
         request = AuthRequest(
-            token=sent.get("auth_token", ""),
-            user=sent.get("user", ""),
-            password=sent.get("pass", ""),
+            token=options.get("auth_token", ""),
+            user=options.get("user", ""),
+            password=options.get("pass", ""),
             name=client.get("name") or client.get("mqtt_id", ""),
             type=client.get("type", "nats"),
         )
@@ -170,42 +208,49 @@ class Callout:
             return
         try:
             grant = _checked(call.result(), list(settings["accounts"]))
-            may = _permissions(grant)
-            answer = {"jwt": claims.signed(_user(grant, may, asked["user_nkey"]), self._seed)}
-            decision.outcome, decision.permissions = "granted", may
+            permissions = _permissions(grant)
+            result = {"jwt": claims.signed(_user(grant, permissions, fields["user_nkey"]), self._seed)}
+            decision.outcome, decision.permissions = "granted", permissions
             decision.user, decision.account = grant.user, grant.account
-        except Exception as e:  # whatever goes wrong, nobody gets in by it
+        except Exception as e:  # any failure refuses the login
             decision.outcome = "refused" if isinstance(e, PermissionError) else "failed"
             decision.why = _reason(e, request)
-            answer = {"error": decision.why}
+            result = {"error": decision.why}
         response = {
-            "sub": asked["user_nkey"],
+            "sub": fields["user_nkey"],
             "aud": server["id"],
-            "nats": {"type": "authorization_response", **answer},
+            "nats": {"type": "authorization_response", **result},
         }
-        with contextlib.suppress(nats.errors.Error):  # the server has gone meanwhile
+        with contextlib.suppress(nats.errors.Error):  # the server has stopped in the meantime
             await message.respond(claims.signed(response, self._seed).encode())
 
 
 def _in_thread(decide: Decide, request: AuthRequest) -> asyncio.Future[object]:
+    """Call `decide(request)` in a new daemon thread, and return a future of its result."""
     future: concurrent.futures.Future[object] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
     def call() -> None:
+        """Run `decide`, awaiting it if it is async, and store its result or exception in the future."""
         try:
             result = decide(request)
             future.set_result(asyncio.run(result) if inspect.iscoroutine(result) else result)
-        except (StopIteration, SystemExit, KeyboardInterrupt) as e:  # no future of a loop may hold these
+        # an asyncio future cannot hold these
+        except (StopIteration, SystemExit, KeyboardInterrupt) as e:
             future.set_exception(LabError(type(e).__name__))
         except Exception as e:
             future.set_exception(e)
 
-    # A daemon, unlike the threads of an executor: a function that never returns must not keep the kernel.
+    # A daemon thread, unlike an executor's: a function that never returns must not block the kernel's exit.
     threading.Thread(target=call, name="natslab callout", daemon=True).start()
     return asyncio.wrap_future(future)
 
 
 def _checked(result: object, accounts: list[str]) -> Grant:
+    """Return `result` if it is a Grant with a user and one of `accounts`.
+
+    Raises PermissionError for None or False, and LabError for anything else.
+    """
     if result is None or result is False:
         raise PermissionError(f"its function returned {result}")
     if not isinstance(result, Grant):
@@ -218,6 +263,7 @@ def _checked(result: object, accounts: list[str]) -> Grant:
 
 
 def _permissions(grant: Grant) -> dict[str, Any]:
+    """Return a grant's publish, subscribe and allow_responses settings; traces are always denied."""
     return {
         "publish": _rule(grant.pub_allow, _listed(grant.pub_deny)),
         "subscribe": _rule(grant.sub_allow, [*_listed(grant.sub_deny), TRACES]),  # as for every user
@@ -226,23 +272,26 @@ def _permissions(grant: Grant) -> dict[str, Any]:
 
 
 def _rule(allow: str | Sequence[str] | None, deny: list[str]) -> dict[str, list[str]]:
+    """Return an allow/deny permission rule. `allow` None allows all subjects; empty denies all."""
     if allow is None:
         return {"deny": deny}
-    # To the server an empty allow list allows everything.
+    # The server treats an empty allow list as allowing everything.
     return {"allow": _listed(allow), "deny": deny} if allow else {"deny": [">"]}
 
 
 def _listed(subjects: str | Sequence[str]) -> list[str]:
-    found = [subjects] if isinstance(subjects, str) else list(subjects)
-    for subject in found:
+    """Return one or several subjects as a list. Raises CommandError for an invalid one."""
+    entries = [subjects] if isinstance(subjects, str) else list(subjects)
+    for subject in entries:
         check_subject(subject.partition(" ")[0], wildcards=True)  # a queue group may follow
-    return found
+    return entries
 
 
-def _user(grant: Grant, may: dict[str, Any], key: str) -> claims.Claims:
+def _user(grant: Grant, permissions: dict[str, Any], key: str) -> claims.Claims:
+    """Return the unsigned user JWT claims for a grant; `key` is the user's public nkey."""
     user = claims.user(grant.user, key)
     user["aud"] = grant.account
-    user["nats"] |= {"pub": may["publish"], "sub": may["subscribe"]}
+    user["nats"] |= {"pub": permissions["publish"], "sub": permissions["subscribe"]}
     if grant.allow_responses:
         user["nats"]["resp"] = {"max": 1, "ttl": 0}
     if grant.expires is not None:
@@ -251,10 +300,13 @@ def _user(grant: Grant, may: dict[str, Any], key: str) -> claims.Claims:
 
 
 def _reason(error: Exception, request: AuthRequest) -> str:
-    """Without what the client showed: a KeyError quotes it, and the server logs the reason."""
+    """Return an error's text, at most 200 characters, with the client's token and password masked.
+
+    A KeyError may quote them, and the server logs the reason.
+    """
     kind = type(error).__name__
-    said = str(error) if isinstance(error, PermissionError) else f"{kind}: {error}"
-    said = error.what if isinstance(error, NatslabError) else said
+    text = str(error) if isinstance(error, PermissionError) else f"{kind}: {error}"
+    text = error.what if isinstance(error, NatslabError) else text
     for secret in filter(None, (request.token, request.password)):
-        said = re.sub(rf"(?<![a-zA-Z]){re.escape(secret)}(?![a-zA-Z])", redaction.MASK, said)
-    return " ".join(redaction.hidden(said).split())[:200].rstrip(":.") or kind
+        text = re.sub(rf"(?<![a-zA-Z]){re.escape(secret)}(?![a-zA-Z])", redaction.MASK, text)
+    return " ".join(redaction.hidden(text).split())[:200].rstrip(":.") or kind

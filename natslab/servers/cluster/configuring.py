@@ -1,4 +1,4 @@
-"""Gives servers a person's configuration: by reload, else by restart, and to all of them or to none."""
+"""Apply a user's configuration to all of the given servers or to none, by reload or else restart."""
 
 from __future__ import annotations
 
@@ -27,8 +27,12 @@ if TYPE_CHECKING:
 class Configured:
     """The result of `Lab.configure`.
 
-    `reloaded` and `restarted` name servers, `kept` has the keys that stay the lab's, and `warnings` has a
-    sentence for each other setting that does not take effect as written, and for each warning of the server.
+    Attributes
+    ----------
+    reloaded, restarted: the names of the servers that were reloaded, and restarted.
+    kept: the keys that were ignored because the lab needs its own values for them.
+    warnings: a sentence for each other setting that does not take effect as written, and for each warning of
+        the server.
     """
 
     reloaded: list[str] = field(default_factory=list)
@@ -46,15 +50,16 @@ async def configure(
     force: bool,
     clients: Callable[[], Iterable[Client]] = tuple,
 ) -> Configured:
-    """As `Lab.configure`. Raises LabError; then every server has what it had.
+    """Apply the configuration `text` to the named servers, and return what was done.
 
-    `clients` returns the lab's clients on this loop, which reconnect if their user's name is taken.
+    Implements `Lab.configure`. Raises LabError, after restoring every server's previous configuration.
+    `clients` returns the lab's clients on this loop, which reconnect if `text` redefines their user.
     """
-    wanted = await asyncio.to_thread(syntax.load, text)
-    done = Configured(warnings=wanted.warnings)
+    parsed = await asyncio.to_thread(syntax.load, text)
+    result = Configured(warnings=parsed.warnings)
     plans = {
         fleet.server(name): confining.Confined(
-            wanted.settings, fleet.server(name).settings_under({}), first=name == names[0]
+            parsed.settings, fleet.server(name).settings_under({}), first=name == names[0]
         )
         for name in names
     }
@@ -66,52 +71,57 @@ async def configure(
         for server, plan in plans.items():
             before[server] = server.overlay
             new = plan.settings if reset else overlay.merged(server.overlay, plan.settings, revising=True)
-            logged = await _apply(fleet, server, new, done, force=force)
-            done.kept += plan.kept
-            done.warnings += [*plan.notes, *confining.caveats(plan.settings, server.settings)]
-            done.warnings += config_check.as_notes([*await server.config_warnings(), *logged])
+            logged = await _apply(fleet, server, new, result, force=force)
+            result.kept += plan.kept
+            result.warnings += [*plan.notes, *confining.caveats(plan.settings, server.settings)]
+            result.warnings += config_check.as_notes([*await server.config_warnings(), *logged])
     except BaseException:
         await uninterrupted(_take_back_all(before))
         raise
     finally:
-        with contextlib.suppress(ServerError):  # an alias that stays does no harm
+        with contextlib.suppress(ServerError):  # a leftover alias does no harm
             await uninterrupted(aliases.use(fleet, aliases.needed(fleet), clients()))
-    done.warnings += [
+    result.warnings += [
         f"{role} is now your user. The lab's own logs in as {overlay.ALIAS_PREFIX}{role}"
         + (": connect your own clients again, with lab.login." if role == "app" else ".")
         for role in sorted(taken & fleet.accounts.aliases)
     ]
-    done.kept, done.warnings = list(dict.fromkeys(done.kept)), list(dict.fromkeys(done.warnings))
-    return done
+    result.kept, result.warnings = list(dict.fromkeys(result.kept)), list(dict.fromkeys(result.warnings))
+    return result
 
 
-async def _apply(fleet: Fleet, server: Server, new: Settings, done: Configured, *, force: bool) -> list[str]:
-    """Give one server the overlay `new`, and return the warnings about it that the server logs."""
+async def _apply(
+    fleet: Fleet, server: Server, new: Settings, result: Configured, *, force: bool
+) -> list[str]:
+    """Give one server the overlay `new`, by reload or restart, and record which in `result`.
+
+    Returns the configuration warnings that the server logs.
+    """
     log_size = server.log_size()
     # A reload may close the routes, and the meta leader learns of new tags only with the next statistics.
     affects_peers = any(new.get(key) != server.overlay.get(key) for key in ("cluster", "server_tags"))
     if await _reloads(server, new):
-        done.reloaded.append(server.name)
+        result.reloaded.append(server.name)
     else:
         if not force:
             await _spare_memory(fleet, server)
         server.overlay = new
         await _restart(server)
-        done.restarted.append(server.name)
+        result.restarted.append(server.name)
     problems = server.logged_problems(log_size)
-    # A reload succeeds even so, and leaves some accounts without JetStream.
+    # The reload succeeds despite this error, and leaves some accounts without JetStream.
     if failure := next((line for line in problems if "enabling jetstream" in line.lower()), None):
         raise ServerError(
             f"Server {server.name} refused the new configuration: {failure}.", refusals.advice(failure)
         )
     await _logs_in(fleet, server)
-    if (done.restarted or affects_peers) and all(peer.state == "up" for peer in fleet.servers.values()):
+    if (result.restarted or affects_peers) and all(peer.state == "up" for peer in fleet.servers.values()):
         await fleet.ready()
     return config_check.logged_warnings(problems)
 
 
 async def _reloads(server: Server, new: Settings) -> bool:
-    """Reload the server with the overlay `new`. Returns False if that needs a restart."""
+    """Reload the server with the overlay `new` and return True; False if it needs a restart instead."""
     was_up = server.state == "up"
     if was_up and ("proxies" in new) != ("proxies" in server.overlay):  # that reload crashes 2.15.1
         return False
@@ -131,7 +141,7 @@ async def _reloads(server: Server, new: Settings) -> bool:
 
 
 async def _restart(server: Server) -> None:
-    """Some of a configuration is checked only at a start."""
+    """Restart a server, adding advice to any ServerError. Some settings are checked only at startup."""
     try:
         await server.restart()
     except ServerError as e:
@@ -139,6 +149,7 @@ async def _restart(server: Server) -> None:
 
 
 async def _spare_memory(fleet: Fleet, server: Server) -> None:
+    """Raise LabError if a restart would lose a single-replica memory stream on this server."""
     for stream in await fleet.streams(server.name, config=True):
         if stream["config"]["storage"] == "memory" and stream["config"]["num_replicas"] == 1:
             raise LabError(
@@ -148,18 +159,18 @@ async def _spare_memory(fleet: Fleet, server: Server) -> None:
 
 
 async def _logs_in(fleet: Fleet, server: Server) -> None:
-    """Raises LabError when natslab itself is locked out."""
-    refusals: list[Exception] = []
+    """Try to connect as the system user, and raise LabError if natslab is locked out of the server."""
+    errors: list[Exception] = []
 
-    async def refused(error: Exception) -> None:
-        refusals.append(error)
+    async def on_error(error: Exception) -> None:
+        errors.append(error)
 
     client = Client()
-    once: Settings = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": 0}
+    no_retry: Settings = {"allow_reconnect": False, "max_reconnect_attempts": 1, "reconnect_time_wait": 0}
     try:
-        await client.connect(**fleet.login("sys", server.name) | once, error_cb=refused)
+        await client.connect(**fleet.login("sys", server.name) | no_retry, error_cb=on_error)
     except (nats.errors.Error, OSError) as e:
-        if not any("maximum connections" in str(one).lower() for one in (e, *refusals)):
+        if not any("maximum connections" in str(error).lower() for error in (e, *errors)):
             raise LabError(
                 f"With this configuration natslab cannot log in at {server.name}, so it is taken back.",
                 "To change how everybody logs in, start the lab with --tls or --auth.",
@@ -169,10 +180,12 @@ async def _logs_in(fleet: Fleet, server: Server) -> None:
 
 
 async def _take_back_all(before: dict[Server, Settings]) -> None:
+    """Restore each server's overlay from `before`, concurrently."""
     await asyncio.gather(*(_take_back(server, old) for server, old in before.items()))
 
 
 async def _take_back(server: Server, old: Settings) -> None:
+    """Restore a server's overlay to `old` if it has changed, by reload or else by restart."""
     if server.overlay is not old:
         with contextlib.suppress(ServerError):
             return await server.reload(overlay=old)

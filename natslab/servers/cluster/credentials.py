@@ -1,4 +1,4 @@
-"""Credentials: what the users of a lab log in with, and what its servers hold of that."""
+"""Generate the credentials of a lab's users, and the form in which its servers store them."""
 
 from __future__ import annotations
 
@@ -8,29 +8,36 @@ from typing import Any
 
 from natslab.servers.config.server import User
 
-# The least that bcrypt takes. A cost protects passwords that can be guessed; these are 128 random bits.
+# bcrypt's minimum. A higher cost protects guessable passwords; these are 128 random bits.
 _COST = 4
 
 
 class Credentials:
-    """Those of one lab, by its kind of authentication. Files go to its private `folder`."""
+    """The credentials of one lab's users, for its `auth` mode. Files go into the private `folder`."""
 
     def __init__(self, auth: str | None, folder: Path) -> None:
         self._auth = auth
         self._folder = folder
         self._verifiers: dict[str, dict[str, Any]] = {}
-        #: For `nats.connect`, by user.
+        #: `nats.connect` options, by user name.
         self.logins: dict[str, dict[str, str]] = {}
         #: The names of users that servers know by nkey: public key -> name.
         self.nkeys: dict[str, str] = {}
 
     def issue(self, user: User) -> User:
-        """The user as a server's file has it. One that is known keeps its secret, and so its connections."""
+        """Return the user as a server's configuration lists it, creating its credentials if it is new.
+
+        A known user keeps its secret, and therefore its connections.
+        """
         if user.name not in self.logins:
             self.logins[user.name], self._verifiers[user.name] = self._new(user.name, user.password)
         return dataclasses.replace(user, **self._verifiers[user.name])
 
     def _new(self, name: str, password: str) -> tuple[dict[str, str], dict[str, str]]:
+        """Create a user's credentials, and return (`nats.connect` options, User fields for the server).
+
+        In nkeys mode this also writes the seed file.
+        """
         if self._auth == "jwt":  # the operator writes the file
             return {"user_credentials": str(self._folder / f"{name}.creds")}, {"password": ""}
         if self._auth == "nkeys":

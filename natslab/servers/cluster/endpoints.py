@@ -1,4 +1,4 @@
-"""Where the servers of a lab listen for WebSocket and MQTT, and clients for both."""
+"""A lab's WebSocket and MQTT listeners, and how to connect to them."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Endpoint:
-    """One kind of listener, at the first server that is up. Raises LabError when no server has it."""
+    """One kind of listener, on the first running server that has it. Raises LabError if none has."""
 
     _block: str
     _scheme: str
@@ -31,24 +31,26 @@ class Endpoint:
 
     @property
     def port(self) -> int:
-        """Its port on 127.0.0.1; kept over restarts."""
+        """The listener's port on 127.0.0.1; unchanged by restarts."""
         return self._port(self._server())
 
     @property
     def tls(self) -> ssl.SSLContext | None:
-        """What trusts its certificate; None without TLS."""
+        """An SSL context that trusts the listener's certificate; None if it does not use TLS."""
         return self._fleet.login().get("tls") if "tls" in self._server().settings[self._block] else None
 
     @property
     def url(self) -> str:
-        """Its address, without credentials: those of `lab.login` hold here too."""
+        """The listener's URL, without credentials. Those of `lab.login` are valid here too."""
         return f"{self._scheme}{'s' if self.tls else ''}://127.0.0.1:{self.port}"
 
     def _port(self, server: Server) -> int:
+        """Return the port of this listener in a server's settings; 0 if it has none."""
         return int(str(server.settings.get(self._block, {}).get("listen", 0)).rpartition(":")[2])
 
     def _server(self) -> Server:
-        servers = [one for one in tuple(self._fleet.servers.values()) if self._port(one) > 0]
+        """Return the first server with this listener, preferring one that is up. Raises LabError."""
+        servers = [server for server in tuple(self._fleet.servers.values()) if self._port(server) > 0]
         if not servers:
             raise LabError(
                 f"This lab has no {self._block} listener.",
@@ -58,14 +60,33 @@ class Endpoint:
 
 
 class WebSocket(Endpoint):
-    """NATS over WebSocket."""
+    """A lab's listener for NATS over WebSocket; get it from `lab.websocket`.
+
+    Examples
+    --------
+    >>> lab = Lab.up(websocket=True)
+    >>> page = await lab.websocket.connect("page")
+    >>> await page.send("SUB news 1", "PUB news 2", "hi")
+    >>> await page.received()
+    ['MSG news 1 2', 'hi']
+    """
 
     _block, _scheme = "websocket", "ws"
 
     async def connect(
         self, name: str, *, origin: str | None = None, user: str = "app", token: str = ""
     ) -> WebSocketClient:
-        """Connect as a page of `origin` would: as a `user` of the lab, or by `token`. Raises ClientError."""
+        """Open a WebSocket as a web page would, log in, and return a client for raw protocol lines.
+
+        Parameters
+        ----------
+        name: the connection's name.
+        origin: the value of the Origin header; by default none is sent.
+        user: the lab user to log in as.
+        token: log in with this token instead.
+
+        Raises ClientError if the handshake or the login is refused, and LabError for an unknown user.
+        """
         from natslab.clients.websocket import WebSocketClient, handshake  # tornado is slow to load
 
         login = self._fleet.login(user)
@@ -79,16 +100,33 @@ class WebSocket(Endpoint):
 
 
 class Mqtt(Endpoint):
-    """MQTT 3.1.1."""
+    """A lab's MQTT 3.1.1 listener; get it from `lab.mqtt`.
+
+    Examples
+    --------
+    >>> lab = Lab.up(mqtt=True)
+    >>> sign = await lab.mqtt.connect("sign")
+    >>> await sign.subscribe("news/#")
+    >>> await sign.publish("news/today", "hi")
+    >>> await sign.received(1)
+    [MqttMessage(topic='news/today', text='hi', qos=0)]
+    """
 
     _block, _scheme = "mqtt", "mqtt"
 
     async def connect(
         self, name: str, *, clean: bool = True, user: str = "app", token: str = ""
     ) -> MqttClient:
-        """Connect with the client id `name`: as a `user` of the lab, or with a `token` for a password.
+        """Connect and log in, and return a minimal MQTT client.
 
-        Unless `clean`, the server keeps its subscriptions while it is away. Raises ClientError.
+        Parameters
+        ----------
+        name: the MQTT client ID.
+        clean: if False, the server keeps the client's subscriptions while it is disconnected.
+        user: the lab user to log in as.
+        token: log in as `name` instead, with this token as the password.
+
+        Raises ClientError if the connection or the login fails, and LabError for an unknown user.
         """
         login: dict[str, Any] = self._fleet.login(user)
         try:
@@ -106,6 +144,9 @@ class Mqtt(Endpoint):
         return client
 
     def _refused(self, name: str) -> Reason | None:
-        """By the auth callout. MQTT has no INFO, so a connection is known only by its name."""
+        """Return why the auth callout refused the last login of client `name`; None if it did not.
+
+        MQTT has no INFO with a connection ID, so a connection can be found only by its name.
+        """
         decisions = tuple(self._fleet.callout.decisions) if self._fleet.callout else ()
-        return next((one.verdict("").reason for one in reversed(decisions) if one.client == name), None)
+        return next((d.verdict("").reason for d in reversed(decisions) if d.client == name), None)

@@ -34,11 +34,11 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.operator import LabOperator
     from natslab.servers.tls.certificates import Certificates
 
-_NSC = ".natslab.nsc"  # the folder of a lab's operator
+_NSC = ".natslab.nsc"  # holds the lab's operator
 
 
 class Fleet(ServerGroup):
-    """Every server of one lab. Lives on natslab's loop; `folder` is everything of it on disk."""
+    """All servers of one lab. Use it on natslab's loop. `folder` holds the lab's temporary files."""
 
     def __init__(
         self, topology: Topology, program: Path, supervisor: Supervisor, folder: Path, store: Path | None
@@ -54,7 +54,8 @@ class Fleet(ServerGroup):
         self._stopped = False
         self.gate: TokenServer | None = None
         self.wiring.lay(topology.links)
-        self._fixed: dict[tuple[WireType, str], int] = {}  # where servers listen that no wire leads to
+        # listener ports of servers without a proxy link
+        self._fixed: dict[tuple[WireType, str], int] = {}
         self.changing = asyncio.Lock()  # one server at a time joins, leaves or is upgraded
         for name in topology.names:
             self.make(name)
@@ -63,10 +64,10 @@ class Fleet(ServerGroup):
     async def start(
         cls, topology: Topology, *, supervisor: Supervisor | None = None, store: Path | None = None
     ) -> Fleet:
-        """Start every server of `topology`, all at once, and wait until they accept clients.
+        """Start all servers of `topology` concurrently, and return the fleet once they accept clients.
 
-        `store`, or the topology's, is a folder that outlives the lab. Raises ServerError when a
-        server does not start (then none is left running), LabError when another lab has the store.
+        `store` (default: the topology's) is a folder that outlives the lab. Raises ServerError if a server
+        does not start (then none is left running), and LabError if another lab is using the store.
         """
         program = binary.find()
         if topology.version is not None:
@@ -87,72 +88,76 @@ class Fleet(ServerGroup):
             raise
         return fleet
 
-    async def ready(self, waits: Callable[[str], None] = lambda what: None) -> None:
-        """Wait until several servers work as one: JetStream's meta group is full, leafnodes are connected.
+    async def ready(self, on_wait: Callable[[str], None] = lambda status: None) -> None:
+        """Wait until JetStream's meta group is complete and the leafnodes are connected.
 
-        `waits` is told what is waited for. Raises ServerError when it takes more than a minute.
+        Also subscribes the auth callout, if there is one. `on_wait` receives a description of what is still
+        missing. Raises ServerError after a minute.
         """
         if len(self.topology.names) > 1:
-            await ready(self, waits)
+            await ready(self, on_wait)
         if self.callout:
             await self.callout.serve()
 
     async def stop(self) -> None:
-        """End every server and remove the folder of the lab; a store folder of the person stays."""
+        """Stop every server and remove the lab's temporary folder. A user's store folder is kept."""
         if not self._stopped:
             self._stopped = True
-            # An interrupt must not leave half a lab.
+            # An interrupt must not leave the lab half stopped.
             await asyncio.shield(asyncio.ensure_future(self._stop()))
 
     def login(self, role: str = "app", name: str | None = None) -> dict[str, Any]:
-        """For `nats.connect(**login)`: servers, or the one called `name`, and a user's credentials.
+        """Return `nats.connect` options (server URLs, credentials, TLS) for the user `role`.
 
-        Without a name the servers of one cluster, so that a client fails over, and no leafnode.
-
-        `role` is app (the learner), sys (the system account), watcher, or an added user. Raises LabError.
+        `role` is app (the learner), sys (the system account), watcher, or an added user. `name` selects one
+        server; by default all servers of one cluster are listed, for failover, and no leafnode.
+        Raises LabError for an unknown user or server.
         """
         names = self.topology.home if name is None else [name]
-        servers = [self.server(one) for one in names]
-        # Those first that answer: clients go from one to the next.
+        servers = [self.server(member) for member in names]
+        # Running servers first: clients try them in order.
         servers.sort(key=lambda server: server.state not in ("up", "lame duck"))
         return self._login(role, servers)
 
     def url(self, name: str | None = None) -> str:
-        """One server (or the first) with the learner's password in it, if there is one. Raises LabError."""
+        """Return a server's URL (default: the first's), with the learner's user and password if it has any.
+
+        Raises LabError for an unknown server.
+        """
         server = next(iter(self.servers.values())) if name is None else self.server(name)
         login = self.accounts.login("app")
         userinfo = f"{login['user']}:{login['password']}@" if "password" in login else ""
         return f"nats://{userinfo}127.0.0.1:{server.port}"
 
-    # growing
+    # membership
 
     async def add(
         self,
         name: str | None = None,
         cluster: str | None = None,
-        waits: Callable[[str], None] = lambda what: None,
+        waits: Callable[[str], None] = lambda status: None,
     ) -> Server:
-        """Start one more server, as `growing.add`; returns it when JetStream's meta group has it."""
+        """Start another server (see `membership.add`), and return it once it is in the meta group."""
         async with self.changing:
             server = await membership.add(self, name, cluster)
         await self.ready(waits)
         return server
 
     async def remove(self, name: str, *, force: bool = False) -> list[str]:
-        """Take a server away for good, as `growing.remove`."""
+        """Remove a server permanently (see `membership.remove`); return the under-replicated streams."""
         async with self.changing:
             return await membership.remove(self, name, force=force)
 
     def configs(self) -> dict[str, Config]:
-        """What the description says that the servers' configurations are."""
+        """Return the configuration that each server should have for the current topology, by name."""
         trust = self.operator.trust if self.operator else None
-        made = self.topology.configs(
+        configs = self.topology.configs(
             self._logins, self.folder, self.store, self._dial, trust, self.accounts.served
         )
-        return {name: self._completed(one) for name, one in made.items()}
+        return {name: self._completed(config) for name, config in configs.items()}
 
     async def token_server(self) -> TokenServer:
-        """The server that takes a token, started when it is first asked for. Raises LabError."""
+        """Return the token server, starting it if it is not running. Raises LabError if the lab is down."""
         if self._stopped:
             raise LabError("This lab is down.", "Start one: %natslab up")
         self.gate = self.gate or TokenServer(self._program, self._supervisor, self.folder / ".gate")
@@ -162,17 +167,19 @@ class Fleet(ServerGroup):
 
     @property
     def processes(self) -> list[Server]:
-        """The servers, and the token server beside them."""
+        """The lab's servers, plus the token server if it has been created."""
         return [*self.servers.values(), *([self.gate.server] if self.gate else [])]
 
-    # how
+    # internals
 
     def _completed(self, config: Config) -> Config:
-        """With what a description cannot know: ports, keys and certificates."""
-        shape = self.topology
+        """Return `config` with WebSocket and MQTT ports, auth callout and TLS, allocated on first use."""
+        topology = self.topology
         if config.name not in self._endpoints:
-            websocket, mqtt = (free_port() if wanted else None for wanted in (shape.websocket, shape.mqtt))
-            self._endpoints[config.name] = Endpoints(websocket, mqtt, shape.origins)
+            websocket, mqtt = (
+                free_port() if wanted else None for wanted in (topology.websocket, topology.mqtt)
+            )
+            self._endpoints[config.name] = Endpoints(websocket, mqtt, topology.origins)
         config = dataclasses.replace(config, endpoints=self._endpoints[config.name])
         config = self.callout.configured(config) if self.callout else config
         return self.certificates.secured(config) if self.certificates else config
@@ -183,6 +190,7 @@ class Fleet(ServerGroup):
         return Callout(self, self.accounts)
 
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
+        """Return the `nats.connect` options with which the user `role` connects to these servers."""
         urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
         service = self.callout if role == callout.USER else None
         login = service.login if service else self.accounts.login(role)
@@ -190,9 +198,10 @@ class Fleet(ServerGroup):
         return {"servers": urls, **tls, **login}
 
     def _operator(self) -> LabOperator:
+        """Create the lab's operator, or load it from a persistent store."""
         from natslab.servers.cluster.operator import LabOperator  # other labs need no cryptography
 
-        # Streams are stored under the key of their account: a store that keeps them keeps the keys too.
+        # Streams are stored under their account's public key, so a persistent store must keep the keys too.
         home = (self.store or self.folder) / _NSC
         return LabOperator(home, self.folder, self.accounts.served)
 
@@ -202,7 +211,10 @@ class Fleet(ServerGroup):
         return Certificates(self.folder / ".tls", self.topology)
 
     def _dial(self, type: WireType, a: str, b: str) -> int:
-        """The port at which `a` finds `b`: that of their wire, or where `b` itself will listen."""
+        """Return the port that server `a` dials to reach `b`: their link's, or else `b`'s own listener's.
+
+        The latter is allocated on first use.
+        """
         link = self.wiring.find(a, b)
         if link is not None:
             return link.port(a)
@@ -211,6 +223,7 @@ class Fleet(ServerGroup):
         return self._fixed[type, b]
 
     async def _start(self) -> None:
+        """Open the links and start all servers. On failure, stop them all and remove the links."""
         starts: list[asyncio.Future[None]] = []
         try:
             await self.wiring.open(self.links.values())
@@ -225,14 +238,15 @@ class Fleet(ServerGroup):
             raise
 
     async def _stop(self) -> None:
+        """Close natslab's connections and the links, stop all servers, and release folder and store."""
         closing = self.own.close()
-        await self.wiring.remove()  # before the servers see each other go
+        await self.wiring.remove()  # before the servers notice each other stopping
         await asyncio.gather(*(self._end(server) for server in self.processes))
         await asyncio.gather(*closing, return_exceptions=True)
         await _clear(self._supervisor, self.folder, self.store)
 
     async def _end(self, server: Server) -> None:
-        """A store that goes with the lab needs no polite end, which can take seconds."""
+        """Stop a server, ignoring LabError. Kill it if its store is temporary: stopping can take seconds."""
         with contextlib.suppress(LabError):
             if self.store is None:
                 await server.kill()
@@ -241,7 +255,10 @@ class Fleet(ServerGroup):
 
 
 def _check_auth(store: Path, topology: Topology) -> None:
-    """Refuse a store whose streams this lab would not see: they belong to other accounts."""
+    """Raise LabError if the store was written in the other auth mode (JWT or not).
+
+    Its streams would belong to other accounts, so this lab would not see them.
+    """
     jwt = topology.auth == "jwt"
     if not jwt and os.path.isdir(store / _NSC):
         raise LabError(
@@ -256,6 +273,7 @@ def _check_auth(store: Path, topology: Topology) -> None:
 
 
 async def _clear(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:
+    """Remove the lab's temporary folder and unlock its store; either may be None."""
     if folder is not None:
         try:
             await supervisor.remove_folder(folder)

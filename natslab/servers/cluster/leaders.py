@@ -1,4 +1,4 @@
-"""Who leads what, as the servers say it of themselves; asked over monitoring, which leaves no trace."""
+"""Find RAFT leaders from the servers' monitoring endpoints, which leaves no JetStream advisory."""
 
 from __future__ import annotations
 
@@ -22,68 +22,74 @@ _SOON = "An election takes 3 to 11 s; try again, or see: %natslab status"
 
 @dataclass(frozen=True)
 class Group:
-    """The servers of a RAFT group, or the one that has it alone; `leader` is "" when nobody leads."""
+    """The members of a RAFT group, or the one server of an unreplicated stream or consumer.
+
+    `name` is for display, such as "ORDERS > billing". `leader` is "" if there is no leader.
+    """
 
     what: str
     leader: str
-    followers: tuple[str, ...]  # in the order of the lab
+    followers: tuple[str, ...]  # in the lab's server order
 
 
 async def meta(fleet: Fleet) -> Group:
-    """JetStream's meta group. Raises NobodyLeads, LabError when there is none."""
+    """Return JetStream's meta group. Raises NobodyLeads, or LabError if the lab has no cluster."""
     names = [name for members in fleet.topology.clusters.values() for name in members]
     if not names:
         raise LabError(
             "A server alone has no meta group.", "Start a cluster: %natslab down, %natslab up --servers 3"
         )
-    said = await _ask(fleet, running(fleet, names), "raftz")
+    reports = await _ask(fleet, running(fleet, names), "raftz")
     claims = [
         (unix_time(group.get("leader_since")), name)
-        for name, answer in said.items()
-        if (group := (answer.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
+        for name, report in reports.items()
+        if (group := (report.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
     ]
     if not claims:
         raise NobodyLeads("Nobody leads the meta group now.", _SOON, "JetStream", names)
-    leader = max(claims)[1]  # one that was cut off goes on saying that it leads
+    leader = max(claims)[1]  # the newest claim: an isolated former leader still claims to lead
     return Group("the meta group", leader, tuple(name for name in names if name != leader))
 
 
 async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group:
-    """The group of a stream, or of one of its consumers. Raises LabError when there is none, NobodyLeads."""
-    what = f"{stream} > {consumer}" if consumer else stream
+    """Return the RAFT group of a stream, or of one of its consumers.
+
+    Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains.
+    """
+    label = f"{stream} > {consumer}" if consumer else stream
     claims: list[tuple[float, str, tuple[str, ...], str]] = []
-    known: set[str] = set()
+    stream_names: set[str] = set()
     members: set[str] = set()
-    for name, answer in (await _ask(fleet, running(fleet, list(fleet.servers)), "jsz", **_ALL)).items():
-        for found in _streams(answer):
-            known.add(str(found["name"]))
-            if found["name"] != stream:
+    for name, report in (await _ask(fleet, running(fleet, list(fleet.servers)), "jsz", **_ALL)).items():
+        for info in _streams(report):
+            stream_names.add(str(info["name"]))
+            if info["name"] != stream:
                 continue
             if consumer:
-                mine = [c for c in found.get("consumer_detail") or [] if c["name"] == consumer]
-                if not mine:
+                matches = [c for c in info.get("consumer_detail") or [] if c["name"] == consumer]
+                if not matches:
                     continue
-                found = mine[0]
-            # A server alone says nothing of a cluster; where nobody leads, only the leader is left out.
-            cluster = found.get("cluster") or {"leader": name}
+                info = matches[0]
+            # A standalone server reports no cluster; a leaderless group lacks only the leader field.
+            cluster = info.get("cluster") or {"leader": name}
             domain = fleet.topology.domain_of(name)
-            peers = {str(one["name"]) for one in cluster.get("replicas") or []}
+            peers = {str(replica["name"]) for replica in cluster.get("replicas") or []}
             members |= {name, *peers}
             if cluster.get("leader") == name:
-                order = tuple(one for one in fleet.servers if one in peers)
+                order = tuple(member for member in fleet.servers if member in peers)
                 claims.append((unix_time(cluster.get("leader_since")), name, order, domain))
             else:
                 claims.append((-1.0, name, (), domain))
-    if stream not in known:
-        silent = [name for name in fleet.servers if name not in running(fleet, list(fleet.servers))]
-        if silent:
+    if stream not in stream_names:
+        absent = [name for name in fleet.servers if name not in running(fleet, list(fleet.servers))]
+        if absent:
             raise LabError(
                 f"No server that runs has a stream called {stream!r}.",
-                f"{listed(silent)} {'is' if len(silent) == 1 else 'are'} down or frozen: %natslab status",
+                f"{listed(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen: %natslab status",
             )
         hint = (
-            available(sorted(known))
-            if known
+            available(sorted(stream_names))
+            if stream_names
             else "There is none; make one: %js stream add ORDERS --subjects 'orders.>'"
         )
         raise LabError(f"There is no stream called {stream!r}.", hint)
@@ -92,34 +98,39 @@ async def group(fleet: Fleet, stream: str, consumer: str | None = None) -> Group
             f"{stream} has no consumer called {consumer!r}.", f"See: {command('%js consumer ls', stream)}"
         )
     if len({domain for *_, domain in claims}) > 1:
-        where = listed(sorted({domain for *_, domain in claims}))
-        raise LabError(f"There is a {what} in each of {where}.", "Name the server instead.")
+        domains = listed(sorted({domain for *_, domain in claims}))
+        raise LabError(f"There is a {label} in each of {domains}.", "Name the server instead.")
     since, leader, followers, _ = max(claims)
     if since < 0:
-        of = f"Consumer {what}" if consumer else f"Stream {what}"
-        raise NobodyLeads(f"Nobody leads {what} now.", _SOON, of, (n for n in fleet.servers if n in members))
-    return Group(what, leader, followers)
+        title = f"Consumer {label}" if consumer else f"Stream {label}"
+        raise NobodyLeads(
+            f"Nobody leads {label} now.", _SOON, title, (n for n in fleet.servers if n in members)
+        )
+    return Group(label, leader, followers)
 
 
 _ALL = {"accounts": True, "streams": True, "consumer": True}
 
 
-async def _ask(fleet: Fleet, names: list[str], what: str, **body: Any) -> dict[str, dict[str, Any]]:
-    """What each server answers; those that do not are left out."""
-    answers = await asyncio.gather(*(fleet.ask(name, what, **body) for name in names), return_exceptions=True)
-    found = {}
-    for name, answer in zip(names, answers, strict=True):
-        if isinstance(answer, dict):
-            found[name] = answer
-        elif not isinstance(answer, ServerError):
-            raise answer
-    return found
+async def _ask(fleet: Fleet, names: list[str], what: str, **options: Any) -> dict[str, dict[str, Any]]:
+    """Query the monitoring endpoint `what` on the named servers; return the successful replies by name."""
+    results = await asyncio.gather(
+        *(fleet.ask(name, what, **options) for name in names), return_exceptions=True
+    )
+    reports = {}
+    for name, result in zip(names, results, strict=True):
+        if isinstance(result, dict):
+            reports[name] = result
+        elif not isinstance(result, ServerError):
+            raise result
+    return reports
 
 
-def _streams(answer: dict[str, Any]) -> list[dict[str, Any]]:
+def _streams(report: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the stream details of the learner's account in a jsz report."""
     return [
         stream
-        for account in answer.get("account_details") or []
+        for account in report.get("account_details") or []
         if account.get("name") == LEARNER
         for stream in account.get("stream_detail") or []
     ]

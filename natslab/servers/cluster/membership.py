@@ -1,4 +1,4 @@
-"""A lab that gets a server more or a server less while it runs."""
+"""Add a server to a running lab, or remove one."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
-_ANSWER = 0.3  # seconds; asked while the leader changes, nobody answers
-_GONE = 10.0  # seconds until the others have taken a server out of their group; measured below 0.1
+_ANSWER = 0.3  # seconds; a request during a leader change gets no reply
+_GONE = 10.0  # seconds for the peers to drop a server from their group; measured below 0.1
 
 
 async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None = None) -> Server:
-    """Start one more server: of that cluster (the first), or another leafnode; returns it when it is in.
+    """Start another server in `cluster` (default: the first) or as a leafnode, and return it.
 
-    Raises LabError when it has no place, ServerError when it does not start; then all is as it was.
+    Raises LabError if it cannot be added, and ServerError if it does not start; the lab is then unchanged.
     """
     old = fleet.topology
     if not old.clusters and not old.hubs:
@@ -39,14 +39,14 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
         raise LabError(f"This lab has {len(old.names)} servers, and holds no more.", "Remove one first.")
     if cluster is not None and cluster not in old.clusters:
         raise LabError(f"There is no cluster {cluster!r}.", available(old.clusters))
-    # A name in a lab with leafnodes is a leafnode's, unless the cluster is said.
-    into = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
-    name = name or fleet.fresh_name(into)
+    # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
+    target = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
+    name = name or fleet.fresh_name(target)
     if name in old.names:
         raise LabError(f"There is a server {name!r} already.", "Choose another name, or give none.")
-    if into:
+    if target:
         await _decided(fleet, _no_leader(name, "join", "take it in"))
-    new = old.with_server(name, into)
+    new = old.with_server(name, target)
     fleet.topology = new
     try:
         links = fleet.wiring.lay(new.links)
@@ -62,6 +62,7 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
 
 
 async def _undo(fleet: ServerGroup, name: str) -> None:
+    """Kill a server that failed to join, and remove it and its links from the fleet."""
     server = fleet.servers.pop(name, None)
     if server is not None and server.pid:
         with contextlib.suppress(LabError):
@@ -70,10 +71,10 @@ async def _undo(fleet: ServerGroup, name: str) -> None:
 
 
 async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[str]:
-    """Take a server away for good; returns the streams that have fewer replicas than they should.
+    """Remove a server permanently, and return the names of the streams left with too few replicas.
 
-    Its group of JetStream servers forgets it first, so that it is no vote that is missing. Raises LabError
-    when the lab could not be without it, or, unless `force`, when a stream would be lost with it.
+    It is peer-removed from the meta group first, so that it does not count as a missing vote. Raises LabError
+    if the lab needs it or, unless `force`, if a stream would be lost with it.
     """
     server = fleet.server(name)
     old = fleet.topology
@@ -84,7 +85,7 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     cluster = old.cluster_of(name)
     if cluster and len(old.clusters[cluster]) == 1:
         raise LabError(f"{name} is the last server of {cluster}.", "%natslab down ends the lab.")
-    lost, short = await _streams_of(fleet, name)
+    lost, degraded = await _streams_of(fleet, name)
     if lost and not force:
         raise LabError(
             f"Only {name} has {listed(lost)}, which would be lost.",
@@ -94,16 +95,16 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
         await _leave(fleet, server)
     await discard(fleet, name)
     if cluster:
-        await _replaced(fleet, set(short))
-    return short
+        await _replaced(fleet, set(degraded))
+    return degraded
 
 
 async def discard(fleet: ServerGroup, name: str) -> None:
-    """Take a server that the meta group has forgotten out of the lab, with its wires and its folder."""
+    """Stop a server that has left the meta group, and remove it, its links and its folder from the lab."""
     server = fleet.server(name)
     fleet.topology = fleet.topology.without(name)
     if server.state != "down":
-        await server.stop()  # politely: what it leads gets another leader at once
+        await server.stop()  # gracefully, so that its groups elect new leaders at once
     await asyncio.gather(*fleet.own.close(name), return_exceptions=True)
     await fleet.wiring.remove(name)
     del fleet.servers[name]
@@ -113,108 +114,118 @@ async def discard(fleet: ServerGroup, name: str) -> None:
 
 
 async def _leave(fleet: ServerGroup, server: Server) -> None:
-    """Take it out of JetStream's meta group. Raises LabError when that has no leader who could do it."""
+    """Peer-remove a server from the meta group, stopping it first if a majority remains without it.
+
+    Raises LabError if the group has no leader.
+    """
     await _decided(fleet, _no_leader(server.name))
-    clustered = [one for members in fleet.topology.clusters.values() for one in members]
-    left = running(fleet, [one for one in clustered if one != server.name])
-    size = max([0, *[int((await meta(fleet, one)).get("cluster_size", 0)) for one in left]])
+    clustered = [name for members in fleet.topology.clusters.values() for name in members]
+    remaining = running(fleet, [name for name in clustered if name != server.name])
+    size = max([0, *[int((await meta(fleet, name)).get("cluster_size", 0)) for name in remaining]])
     if len(running(fleet, clustered)) <= size // 2:
         raise _no_leader(server.name)
-    if server.state in ("up", "lame duck") and len(left) > size // 2:
-        # It goes politely, so that what it leads has another leader at once, and is forgotten then. Of
-        # two servers the other alone could not decide that.
+    if server.state in ("up", "lame duck") and len(remaining) > size // 2:
+        # Stop it gracefully first, so that its groups elect new leaders at once. Not with two servers: the
+        # remaining one would have no quorum for the removal.
         await server.stop()
         try:
-            await forget(fleet, server.name, left)
+            await forget(fleet, server.name, remaining)
         except BaseException:
             await asyncio.shield(asyncio.ensure_future(server.start()))
             raise
     else:
-        await forget(fleet, server.name, left)
+        await forget(fleet, server.name, remaining)
 
 
 async def _streams_of(fleet: ServerGroup, name: str) -> tuple[list[str], list[str]]:
-    """Streams that only this server has, and those that then have a replica less than they should."""
-    lost, short = set(), set()
+    """Return the names of the streams that removing this server would (lose, leave under-replicated)."""
+    lost, degraded = set(), set()
     # All replicas of a stream are in one cluster.
-    near = fleet.topology.clusters.get(fleet.topology.cluster_of(name), ())
-    others = len(running(fleet, [one for one in near if one != name]))
-    for one in running(fleet, list(fleet.servers)):
-        for stream in await _reported(fleet, one):
-            wanted = int((stream.get("config") or {}).get("num_replicas", 1))
+    members = fleet.topology.clusters.get(fleet.topology.cluster_of(name), ())
+    remaining = len(running(fleet, [member for member in members if member != name]))
+    for member in running(fleet, list(fleet.servers)):
+        for stream in await _reported(fleet, member):
+            replicas = int((stream.get("config") or {}).get("num_replicas", 1))
             group = stream.get("cluster") or {}
             peers = {group.get("leader", "")} | {r.get("name") for r in group.get("replicas") or []}
-            if name not in peers and one != name:
+            if name not in peers and member != name:
                 continue
-            if wanted == 1 and (one == name or group.get("leader") == name):
+            if replicas == 1 and (member == name or group.get("leader") == name):
                 lost.add(str(stream["name"]))
-            elif wanted > others:
-                short.add(str(stream["name"]))
-    return sorted(lost), sorted(short)
+            elif replicas > remaining:
+                degraded.add(str(stream["name"]))
+    return sorted(lost), sorted(degraded)
 
 
-async def forget(fleet: ServerGroup, name: str, left: list[str]) -> None:
-    """Peer-remove a server from the meta group, by way of those `left`. Raises LabError."""
-    end = time.monotonic() + _GONE
-    while time.monotonic() < end:
-        for one in left:
-            leader = (await meta(fleet, one)).get("leader", "")
+async def forget(fleet: ServerGroup, name: str, remaining: list[str]) -> None:
+    """Peer-remove a server from the meta group, retrying through the `remaining` servers for 10 s.
+
+    Raises LabError if no leader confirms it.
+    """
+    deadline = time.monotonic() + _GONE
+    while time.monotonic() < deadline:
+        for member in remaining:
+            leader = (await meta(fleet, member)).get("leader", "")
             if not leader:
                 continue
-            with contextlib.suppress(ServerError):  # that leader has just gone
-                # A leader that takes itself out answers nobody.
-                ask = "META.LEADER.STEPDOWN" if leader == name else "SERVER.REMOVE"
+            with contextlib.suppress(ServerError):  # that leader has just stopped
+                # A leader that removes itself sends no reply, so it steps down first.
+                endpoint = "META.LEADER.STEPDOWN" if leader == name else "SERVER.REMOVE"
                 body = b"" if leader == name else json.dumps({"peer": name}).encode()
-                connection = await fleet.system(one)
-                said = await fleet.own.request(connection, f"$JS.API.{ask}", body, one, _ANSWER)
-                if leader != name and ("error" not in said or "not a member" in str(said["error"])):
+                connection = await fleet.system(member)
+                reply = await fleet.own.request(connection, f"$JS.API.{endpoint}", body, member, _ANSWER)
+                if leader != name and ("error" not in reply or "not a member" in str(reply["error"])):
                     return
         await asyncio.sleep(0.02)
     raise _no_leader(name)
 
 
-async def _decided(fleet: ServerGroup, otherwise: LabError) -> None:
-    """Raise `otherwise` when no majority of JetStream's servers is up and joined."""
-    clustered = [one for members in fleet.topology.clusters.values() for one in members]
-    together = reached(middle(fleet), states(fleet), wires(fleet)) & set(clustered)
-    size = max([0, *[int((await meta(fleet, one)).get("cluster_size", 0)) for one in together]])
-    if len(clustered) > 1 and len(together) <= (size or len(clustered)) // 2:
-        raise otherwise
+async def _decided(fleet: ServerGroup, error: LabError) -> None:
+    """Raise `error` unless a majority of the meta group's servers are up and can reach each other."""
+    clustered = [name for members in fleet.topology.clusters.values() for name in members]
+    reachable = reached(middle(fleet), states(fleet), wires(fleet)) & set(clustered)
+    size = max([0, *[int((await meta(fleet, name)).get("cluster_size", 0)) for name in reachable]])
+    if len(clustered) > 1 and len(reachable) <= (size or len(clustered)) // 2:
+        raise error
 
 
-def _no_leader(name: str, act: str = "be removed", do: str = "do it") -> LabError:
+def _no_leader(name: str, action: str = "be removed", task: str = "do it") -> LabError:
+    """Return the error that server `name` cannot `action` because no meta leader could do `task`."""
     return LabError(
-        f"{name} cannot {act} now: JetStream's servers have no leader who could {do}.",
+        f"{name} cannot {action} now: JetStream's servers have no leader who could {task}.",
         "A majority of them must be up and joined; see: %natslab status",
     )
 
 
-async def _replaced(fleet: ServerGroup, short: set[str]) -> None:
-    """Wait until other servers have what the streams need; those in `short` get less than they want."""
-    end = time.monotonic() + _GONE
-    while time.monotonic() < end:
-        if not await _lagging(fleet, short):
+async def _replaced(fleet: ServerGroup, degraded: set[str]) -> None:
+    """Wait up to 10 s until all streams have current replicas. Those in `degraded` may have too few."""
+    deadline = time.monotonic() + _GONE
+    while time.monotonic() < deadline:
+        if not await _lagging(fleet, degraded):
             return
         await asyncio.sleep(0.05)
 
 
-async def _lagging(fleet: ServerGroup, short: set[str]) -> set[str]:
-    """Streams without a leader, or with a replica that is missing or behind."""
-    seen, whole = set(), set()
-    for one in running(fleet, list(fleet.servers)):
-        for stream in await _reported(fleet, one):
+async def _lagging(fleet: ServerGroup, degraded: set[str]) -> set[str]:
+    """Return the names of streams without a leader, or with a lagging or missing replica.
+
+    Streams in `degraded` may have missing replicas.
+    """
+    seen, healthy = set(), set()
+    for server in running(fleet, list(fleet.servers)):
+        for stream in await _reported(fleet, server):
             name, group = str(stream["name"]), stream.get("cluster") or {}
             seen.add(name)
             replicas = group.get("replicas") or []
-            wanted = int((stream.get("config") or {}).get("num_replicas", 1))
-            enough = name in short or len(replicas) + 1 >= wanted
-            if enough and group.get("leader") == one and all(r.get("current") for r in replicas):
-                whole.add(name)
-    return seen - whole
+            configured = int((stream.get("config") or {}).get("num_replicas", 1))
+            enough = name in degraded or len(replicas) + 1 >= configured
+            if enough and group.get("leader") == server and all(r.get("current") for r in replicas):
+                healthy.add(name)
+    return seen - healthy
 
 
 async def _reported(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
-    """The streams that a server reports; none when it does not answer."""
+    """Return the streams that a server reports, with their configs; [] if it does not reply."""
     try:
         return await fleet.streams(server, config=True)
     except ServerError:
@@ -222,15 +233,15 @@ async def _reported(fleet: ServerGroup, server: str) -> list[dict[str, Any]]:
 
 
 async def _tell_the_others(fleet: ServerGroup, but: str) -> None:
-    """Give every server the routes that lead to the others now; those that cannot be told have them later.
+    """Update the routes of every server except `skip`, by reload if possible, else for its next start.
 
-    A configuration that a person wrote is left alone, and so is what a running server cannot change.
+    A server that runs a user-written configuration text is not reloaded.
     """
-    new = fleet.configs()
+    configs = fleet.configs()
     for name, server in fleet.servers.items():
-        if name == but or new[name].cluster == server.config.cluster:
+        if name == but or configs[name].cluster == server.config.cluster:
             continue
-        changed = dataclasses.replace(server.config, cluster=new[name].cluster)
+        changed = dataclasses.replace(server.config, cluster=configs[name].cluster)
         if server.state == "up" and not server.own_text:
             with contextlib.suppress(ServerError):
                 await server.reload(changed)

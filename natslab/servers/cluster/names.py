@@ -1,4 +1,4 @@
-"""Names and public keys: in operator mode servers know accounts and users by key, and people by name."""
+"""Translate between names and the public keys by which servers identify accounts and users."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.operator import LabOperator
 
 _KEY = re.compile(r"[AU][A-Z2-7]{55}")
-#: The fields of monitoring's requests that name somebody, and of what kind; those of its answers.
+#: The fields of monitoring requests (with their kind) and replies that hold an account or a user.
 _ASKED = {"acc": "account", "account": "account", "account_name": "account", "user": "user"}
 _ANSWERED = {*_ASKED, "accounts", "approved_accounts", "authorized_user", "name", "system_account"}
 
 
 class Names:
-    """Translates between the two. What is neither signed by the operator nor in `nkeys` stays as it is."""
+    """Maps names to public keys and back. Values unknown to the operator and `nkeys` are unchanged."""
 
     def __init__(self, operator: LabOperator | None = None, nkeys: Mapping[str, str] | None = None) -> None:
         self._nkeys = {} if nkeys is None else nkeys  # of users: public key -> name
@@ -28,13 +28,13 @@ class Names:
         self._keys: dict[tuple[str, str], str] = {}
 
     def key(self, name: str, kind: str = "account") -> str:
-        """What the servers call that account or user."""
-        if kind == "user" or (kind, name) not in self._keys:  # a user can be removed and made anew
+        """Return the public key of an account or user (`kind`); the name itself if it has no key."""
+        if kind == "user" or (kind, name) not in self._keys:  # a user can be removed and recreated
             self._read()
         return self._keys.get((kind, name), name)
 
     def name(self, key: str) -> str:
-        """What a person calls that account or user."""
+        """Return the name of the account or user with this public key; the key itself if it is unknown."""
         if self._operator is None or not _KEY.fullmatch(key):
             return self._nkeys.get(key, key)
         if key not in self._names:
@@ -42,25 +42,26 @@ class Names:
         return self._names.setdefault(key, key)
 
     def keyed(self, request: Mapping[str, Any]) -> dict[str, Any]:
-        """The options of a monitoring request, as the servers understand them."""
+        """Return a copy of a monitoring request's options with account and user names replaced by keys."""
         return {
             field: self.key(value, _ASKED[field]) if field in _ASKED and isinstance(value, str) else value
             for field, value in request.items()
         }
 
-    def named(self, answer: Any, field: str = "") -> Any:
-        """A server's decoded JSON, with names for keys."""
+    def named(self, reply: Any, field: str = "") -> Any:
+        """Return a server's decoded JSON reply with account and user keys replaced by names."""
         if not (self._operator or self._nkeys) or field == "decoded_jwt":
-            return answer
-        if isinstance(answer, dict):
-            return {self.name(inner): self.named(value, inner) for inner, value in answer.items()}
-        if isinstance(answer, list):
-            return [self.named(one, field) for one in answer]
-        return self.name(answer) if field in _ANSWERED and isinstance(answer, str) else answer
+            return reply
+        if isinstance(reply, dict):
+            return {self.name(key): self.named(value, key) for key, value in reply.items()}
+        if isinstance(reply, list):
+            return [self.named(element, field) for element in reply]
+        return self.name(reply) if field in _ANSWERED and isinstance(reply, str) else reply
 
     def _read(self) -> None:
+        """Update the name and key tables from `nkeys` and the operator's files."""
         self._keys |= {("user", name): key for key, name in self._nkeys.items()}
-        with contextlib.suppress(CommandError):  # a damaged file costs names, not the answer
-            for one in self._operator.signed() if self._operator else ():
-                self._names[one.subject] = one.name
-                self._keys[one.kind, one.name] = one.subject
+        with contextlib.suppress(CommandError):  # a damaged file only leaves keys untranslated
+            for entity in self._operator.signed() if self._operator else ():
+                self._names[entity.subject] = entity.name
+                self._keys[entity.kind, entity.name] = entity.subject

@@ -1,4 +1,4 @@
-"""Which servers of a lab can speak with which, by their states and the wires between them."""
+"""Work out which servers of a lab can reach each other, from server and link states."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
 
-#: Servers in these states take part in nothing.
+#: Servers in these states neither send nor receive.
 ASLEEP = ("down", "frozen", "starting", "removed")
-#: Wires in these states carry nothing.
+#: Links in these states carry no traffic.
 _DEAD = ("cut", "held", "removed")
 
 
 @dataclass(frozen=True)
 class Wire:
-    """What joins two servers, and how it is."""
+    """A snapshot of the link between the servers `a` and `b`."""
 
     a: str
     b: str
@@ -26,57 +26,69 @@ class Wire:
     state: str  # open, cut, held, delayed or removed
 
 
-def reached(here: str, states: Mapping[str, str], wires: Iterable[Wire]) -> set[str]:
-    """The servers that `here` can speak with, itself among them.
+def reached(origin: str, states: Mapping[str, str], links: Iterable[Wire]) -> set[str]:
+    """Return the servers that `origin` can reach in the system account, including itself.
 
-    In a cluster only what is joined directly is reached: servers pass nothing on from one route to
-    another. A message for another cluster goes over one gateway and then over one route. A leafnode is
-    joined to its hub by an account of the learner's, not by the system account: they do not reach each
-    other. Servers without a wire of ours are joined.
+    The set is empty if `origin` is not running. Within a cluster only direct routes count, because servers do
+    not forward from one route to another. A message for another cluster crosses one gateway and then one
+    route. A leafnode connection carries only the learner's accounts, so leafnode and hub do not reach each
+    other. Servers without an entry in `links` count as connected.
     """
-    awake = {name for name, state in states.items() if state not in ASLEEP}
-    if here not in awake:
+    active = {name for name, state in states.items() if state not in ASLEEP}
+    if origin not in active:
         return set()
-    between = {frozenset((w.a, w.b)): w for w in wires}
+    by_pair = {frozenset((link.a, link.b)): link for link in links}
 
-    def alive(a: str, b: str) -> bool:
-        wire = between.get(frozenset((a, b)))
-        return wire is None or (wire.state not in _DEAD and wire.type != "leafnode")
+    def is_open(a: str, b: str) -> bool:
+        """Return whether two servers have no link, or an unblocked one that is not a leafnode connection."""
+        link = by_pair.get(frozenset((a, b)))
+        return link is None or (link.state not in _DEAD and link.type != "leafnode")
 
-    def apart(a: str, b: str) -> bool:
-        wire = between.get(frozenset((a, b)))
-        return wire is not None and wire.type == "gateway"
+    def is_gateway(a: str, b: str) -> bool:
+        link = by_pair.get(frozenset((a, b)))
+        return link is not None and link.type == "gateway"
 
-    def over(other: str) -> bool:
+    def via_gateway(target: str) -> bool:
+        """Return whether `target` is reachable over a gateway to another server, then over its route."""
         return any(
-            apart(here, way) and alive(here, way) and not apart(way, other) and alive(way, other)
-            for way in awake - {here, other}
+            is_gateway(origin, relay)
+            and is_open(origin, relay)
+            and not is_gateway(relay, target)
+            and is_open(relay, target)
+            for relay in active - {origin, target}
         )
 
     return {
-        other
-        for other in awake
-        if other == here or alive(here, other) or (apart(here, other) and over(other))
+        target
+        for target in active
+        if target == origin or is_open(origin, target) or (is_gateway(origin, target) and via_gateway(target))
     }
 
 
 def wires(fleet: ServerGroup) -> list[Wire]:
-    """The lab's wires; in a lab of leafnodes between all that are no cluster, because each is apart."""
-    found = [Wire(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
+    """Return a snapshot of the lab's links.
+
+    With leafnodes, unlinked servers of different domains get a "leafnode" entry, which marks them as unable
+    to reach each other.
+    """
+    links = [Wire(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
     if fleet.topology.hubs:
-        laid = {frozenset((w.a, w.b)) for w in found}
+        linked = {frozenset((link.a, link.b)) for link in links}
         domain = fleet.topology.domain_of
-        apart = [(a, b) for a, b in itertools.combinations(fleet.servers, 2) if domain(a) != domain(b)]
-        found += [Wire(a, b, "leafnode", "open") for a, b in apart if frozenset((a, b)) not in laid]
-    return found
+        pairs = [(a, b) for a, b in itertools.combinations(fleet.servers, 2) if domain(a) != domain(b)]
+        links += [Wire(a, b, "leafnode", "open") for a, b in pairs if frozenset((a, b)) not in linked]
+    return links
 
 
 def states(fleet: ServerGroup) -> dict[str, str]:
-    """The lab's servers in their order, but for those that were taken away, and their states."""
+    """Return the state of each server that has not been removed, by name, in the lab's order."""
     return {name: server.state for name, server in fleet.servers.items() if server.state != "removed"}
 
 
 def middle(fleet: ServerGroup) -> str:
-    """The server that reaches most others: of a partition one on the larger side; the first of equals."""
-    known, between = states(fleet), wires(fleet)
-    return max(known, key=lambda name: len(reached(name, known, between)), default="")
+    """Return the name of the first server that reaches the most others; "" if there is no server.
+
+    During a partition it is on the larger side.
+    """
+    servers, links = states(fleet), wires(fleet)
+    return max(servers, key=lambda name: len(reached(name, servers, links)), default="")

@@ -1,4 +1,4 @@
-"""Waiting until servers that belong together work together: before, JetStream refuses to create anything."""
+"""Wait until a lab's servers have joined up. Until then JetStream refuses to create anything."""
 
 from __future__ import annotations
 
@@ -19,81 +19,80 @@ from natslab.servers.cluster.reachability import middle, reached, states, wires
 if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
 
-STEP = 0.01  # seconds between two looks, while nobody else has anything to do
+STEP = 0.01  # seconds; short, because nothing else runs during startup
 _INTRODUCED = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
-_ROUTED = 3.0  # seconds; a server dials a lost route again after one
+_ROUTED = 3.0  # seconds; a server redials a lost route after 1 s
 _REPEAT = 0.2  # seconds
 PATIENCE = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
 
 
-async def ready(fleet: ServerGroup, waits: Callable[[str], None], patience: float = PATIENCE) -> None:
-    """Wait until JetStream's meta group has every server of the clusters, and every leafnode its hub.
+async def ready(fleet: ServerGroup, on_wait: Callable[[str], None], timeout: float = PATIENCE) -> None:
+    """Wait until all cluster members are in JetStream's meta group and all leafnodes are connected.
 
-    Servers that are down, or cut off from most others, are not waited for. `waits` is told what
-    is waited for whenever that changes.
-
-    Raises ServerError after `patience` seconds.
+    Ignores servers that are down or cut off from the majority. Calls `on_wait` with a description of what is
+    missing whenever that changes. Raises ServerError after `timeout` seconds.
     """
-    end = time.monotonic() + patience
-    told = ""
+    deadline = time.monotonic() + timeout
+    reported = ""
     while True:
         missing = await _missing_of_meta(fleet) or await _missing_of_leafs(fleet)
         if not missing:
             await _wait_for_routes(fleet)
             await _introduced(fleet)
             return
-        if missing != told:
-            told = missing
-            waits(missing)
-        if time.monotonic() > end:
+        if missing != reported:
+            reported = missing
+            on_wait(missing)
+        if time.monotonic() > deadline:
             raise ServerError(
-                f"The servers did not get together within {patience:.0f} s: {missing}.",
+                f"The servers did not get together within {timeout:.0f} s: {missing}.",
                 "`%natslab status` shows them, `%natslab log` what they say.",
             )
         await asyncio.sleep(STEP)
 
 
 def running(fleet: ServerGroup, names: list[str]) -> list[str]:
-    """Those of the servers that can answer."""
+    """Return those of the server `names` that are up or in lame duck mode."""
     return [name for name in names if fleet.servers[name].state in ("up", "lame duck")]
 
 
 async def meta(fleet: ServerGroup, name: str) -> dict[str, Any]:
-    """What a server says of JetStream's meta group (its jsz); empty when it says nothing."""
+    """Return the `meta_cluster` part of a server's jsz; {} if it has none or does not reply."""
     with contextlib.suppress(ServerError):
-        said: dict[str, Any] = (await fleet.ask(name, "jsz")).get("meta_cluster") or {}
-        return said
+        report: dict[str, Any] = (await fleet.ask(name, "jsz")).get("meta_cluster") or {}
+        return report
     return {}
 
 
 def _reachable_members(fleet: ServerGroup) -> list[str]:
-    """The running cluster members that are not cut off from most others."""
+    """Return the names of the running cluster members that are not cut off from the majority."""
     clustered = [name for names in fleet.topology.clusters.values() for name in names]
-    together = reached(middle(fleet), states(fleet), wires(fleet))
-    return [name for name in running(fleet, clustered) if name in together]
+    reachable = reached(middle(fleet), states(fleet), wires(fleet))
+    return [name for name in running(fleet, clustered) if name in reachable]
 
 
 async def _missing_of_meta(fleet: ServerGroup) -> str:
+    """Return a phrase that says why JetStream's meta group is not ready; "" if it is."""
     names = _reachable_members(fleet)
     if sum(map(len, fleet.topology.clusters.values())) < 2 or not names:
-        return ""  # one alone waits for a second in vain
+        return ""  # a one-server cluster never elects a meta leader
     leader = (await meta(fleet, names[0])).get("leader", "")
     if leader not in fleet.servers:
         return _NO_LEADER
-    said = await meta(fleet, leader)
-    if said.get("leader") != leader:
+    report = await meta(fleet, leader)
+    if report.get("leader") != leader:
         return _NO_LEADER
-    # Only the leader knows who follows it, and each server itself whether it has caught up: what it is
-    # asked before that is lost (measured).
-    replicas = said.get("replicas") or []
-    current = {one["name"] for one in replicas if one.get("current") and not one.get("offline")}
+    # Only the leader knows its followers, and only each server knows whether it has caught up. Requests sent
+    # to it before that are lost (measured).
+    replicas = report.get("replicas") or []
+    current = {peer["name"] for peer in replicas if peer.get("current") and not peer.get("offline")}
     healthy = await asyncio.gather(*(_is_healthy(fleet, name) for name in names))
-    late = [
-        name for name, well in zip(names, healthy, strict=True) if not well or name not in current | {leader}
+    pending = [
+        name for name, ok in zip(names, healthy, strict=True) if not ok or name not in current | {leader}
     ]
-    if late:
-        return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not in JetStream's meta group yet"
-    if said.get("cluster_size", 0) < len(names):
+    if pending:
+        return f"{listed(pending)} {'is' if len(pending) == 1 else 'are'} not in JetStream's meta group yet"
+    if report.get("cluster_size", 0) < len(names):
         return "JetStream's meta group is not complete yet"
     return ""
 
@@ -105,19 +104,19 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
     both connections as duplicates, and exchange no messages until they have dialled again.
     """
     up = [name for name in _reachable_members(fleet) if fleet.servers[name].state == "up"]
-    end = time.monotonic() + _ROUTED
+    deadline = time.monotonic() + _ROUTED
     for members in fleet.topology.clusters.values():
         for a, b in itertools.combinations([name for name in members if name in up], 2):
-            while time.monotonic() < end and await _lacks_route(fleet, a, b):
+            while time.monotonic() < deadline and await _lacks_route(fleet, a, b):
                 await asyncio.sleep(STEP)
 
 
 async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
-    """Whether one of two servers reports no route to the other, although no fault is set on their link."""
+    """Return whether either server reports no route to the other, although their link has no fault."""
     link = fleet.wiring.find(a, b)
     if link is not None and link.state != "open":
         return False
-    with contextlib.suppress(LabError):  # one of them has gone meanwhile
+    with contextlib.suppress(LabError):  # one of them has stopped in the meantime
         for name, other in ((a, b), (b, a)):
             routes = (await fleet.ask(name, "routez")).get("routes") or []
             if all(route.get("remote_name") != other for route in routes):
@@ -126,34 +125,36 @@ async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
 
 
 async def _introduced(fleet: ServerGroup) -> None:
-    """Let every server tell the others how much room it has, and wait until the meta leader has heard it.
+    """Make all servers broadcast their statistics, and wait up to 5 s until the meta leader has them.
 
-    They do by themselves, now and then; until then the leader gives a server that has just come nothing
-    to keep ("peer offline", measured).
+    Servers do this periodically anyway, but until then the leader places nothing on a server that has just
+    joined ("peer offline", measured).
     """
     names = _reachable_members(fleet)
     if len(names) < 2:
         return
     leader = (await meta(fleet, names[0])).get("leader", names[0])
     missing = {fleet.servers[name].id for name in names}
-    heard = asyncio.Event()
+    complete = asyncio.Event()
 
-    async def hear(msg: Msg) -> None:
+    async def on_stats(msg: Msg) -> None:
+        """Remove the sender from `missing`, and set `complete` when no server is left."""
         missing.discard(msg.subject.split(".")[2])
         if not missing:
-            heard.set()
+            complete.set()
 
     with contextlib.suppress(ServerError, TimeoutError, nats.errors.Error):
         system = await fleet.system(leader)
-        sub = await system.subscribe("$SYS.SERVER.*.STATSZ", cb=hear)
+        sub = await system.subscribe("$SYS.SERVER.*.STATSZ", cb=on_stats)
         try:
             async with asyncio.timeout(_INTRODUCED):
                 while missing:  # the request is lost while a route reconnects
-                    await system.publish("$SYS.REQ.SERVER.PING.STATSZ", b"")  # no reply: tell everybody
+                    # no reply subject: broadcast
+                    await system.publish("$SYS.REQ.SERVER.PING.STATSZ", b"")
                     with contextlib.suppress(TimeoutError):
                         async with asyncio.timeout(_REPEAT):
-                            await heard.wait()
-                await asyncio.sleep(STEP)  # the leader reads it when we do
+                            await complete.wait()
+                await asyncio.sleep(STEP)  # the leader gets the statistics when we do
         finally:
             await sub.unsubscribe()
 
@@ -162,25 +163,31 @@ _NO_LEADER = "no server leads JetStream's meta group yet"
 
 
 async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
+    """Return whether a server's healthz status is "ok"; False if it does not reply."""
     with contextlib.suppress(ServerError):
         return bool((await fleet.ask(name, "healthz")).get("status") == "ok")
     return False
 
 
 async def _missing_of_leafs(fleet: ServerGroup) -> str:
+    """Return a phrase naming the running leafnodes that are not connected to their hub; "" if none."""
     leafs = running(fleet, list(fleet.topology.hubs))
-    late = []
+    pending = []
     for name in leafs:
         hubs = running(fleet, list(fleet.topology.hubs[name]))
         if hubs and not await _exchanged_interest(fleet, name, hubs):
-            late.append(name)
-    return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
+            pending.append(name)
+    return (
+        f"{listed(pending)} {'is' if len(pending) == 1 else 'are'} not connected to the hub yet"
+        if pending
+        else ""
+    )
 
 
 async def _exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:
-    """Whether a leafnode is connected, and both ends have the other's subscriptions.
+    """Return whether a leafnode is connected, and both ends have the other's subscriptions.
 
-    These follow the connection by a round trip; until then a request across it finds no responders.
+    These arrive one round trip after the connection; until then a request across it gets no responders.
     """
     links = (await fleet.ask(leaf, "leafz")).get("leafs") or []
     for hub in {link["name"] for link in links}.intersection(hubs):

@@ -1,4 +1,4 @@
-"""Rollout: how changed accounts reach the servers. By a reload, or in operator mode by a push."""
+"""Send changed accounts to the servers: by a reload, or in operator mode by pushing JWTs."""
 
 from __future__ import annotations
 
@@ -18,16 +18,19 @@ if TYPE_CHECKING:
     from natslab.servers.cluster.server_group import ServerGroup
     from natslab.servers.process.server import Server
 
-_JOINED = 3.0  # seconds in which a leafnode has connected a new account
+_JOINED = 3.0  # seconds for a leafnode to connect a new account
 
 
 def running(fleet: ServerGroup) -> list[Server]:
-    """The servers that can be told now."""
+    """Return the servers that are up, and so can take a change now."""
     return [server for server in fleet.servers.values() if server.state == "up"]
 
 
 def check(fleet: ServerGroup, operator: LabOperator | None) -> None:
-    """Raise ServerError when a server would miss a change. One that is down gets it when it starts."""
+    """Raise ServerError if a server would miss an account change, or lose a user-written configuration.
+
+    A server that is down is acceptable: it gets the change when it starts.
+    """
     for server in fleet.servers.values():
         if server.state not in ("up", "down") or (operator and not running(fleet)):
             verb = "thaw" if server.state == "frozen" else "restart"
@@ -43,68 +46,75 @@ def check(fleet: ServerGroup, operator: LabOperator | None) -> None:
 
 
 async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
-    """Raise ServerError for more than a server outside a cluster has.
+    """Raise ServerError if the accounts' JetStream quotas exceed the capacity of an unclustered server.
 
-    It would take the reload without an error, and leave accounts without JetStream (measured).
+    It would accept the reload without an error, and leave accounts without JetStream (measured).
     """
-    for server in (one for one in fleet.servers.values() if not one.config.cluster):
-        said = (await fleet.ask(server.name, "jsz")).get("config", {}) if server.state == "up" else {}
-        for what, has in (
-            ("disk", said.get("max_storage", server.config.max_file)),
-            ("memory", said.get("max_memory", server.config.max_mem)),
+    for server in (candidate for candidate in fleet.servers.values() if not candidate.config.cluster):
+        limits = (await fleet.ask(server.name, "jsz")).get("config", {}) if server.state == "up" else {}
+        for kind, capacity in (
+            ("disk", limits.get("max_storage", server.config.max_file)),
+            ("memory", limits.get("max_memory", server.config.max_mem)),
         ):
-            wanted = sum(max(0, getattr(one.limits, f"js_{what}")) for one in accounts if one.jetstream)
-            if wanted > has:
+            total = sum(
+                max(0, getattr(account.limits, f"js_{kind}")) for account in accounts if account.jetstream
+            )
+            if total > capacity:
                 raise ServerError(
-                    f"The quotas add up to {size(wanted)} of {what}, and {server.name} has {size(has)}.",
-                    f"Give a smaller --js-{what}.",
+                    f"The quotas add up to {size(total)} of {kind}, and {server.name} has {size(capacity)}.",
+                    f"Give a smaller --js-{kind}.",
                 )
 
 
 async def push(
-    fleet: ServerGroup, operator: LabOperator, before: Sequence[Account], now: Sequence[Account]
+    fleet: ServerGroup, operator: LabOperator, before: Sequence[Account], after: Sequence[Account]
 ) -> None:
     """Sign the changed accounts, push them, and disconnect changed users. Raises ServerError."""
-    for subject, token in operator.update(before, now):
+    for subject, token in operator.update(before, after):
         for server in running(fleet):
             await _request(fleet, server, subject, token)
-    # Permissions are in the user's JWT, which a client shows when it connects.
-    had = {user.name: user for account in before for user in account.users}
-    for user in (user for account in now for user in account.users if had.get(user.name, user) != user):
+    # Permissions are in the user's JWT, which a client presents only when it connects.
+    old_users = {user.name: user for account in before for user in account.users}
+    for user in (
+        user for account in after for user in account.users if old_users.get(user.name, user) != user
+    ):
         for server in running(fleet):
             await _kick(fleet, server, user.name)
 
 
 async def reload(fleet: ServerGroup, account_count: int) -> None:
     """Reload each server whose accounts differ, and wait until leafnodes have a connection per account."""
-    for name, wanted in fleet.configs().items():
+    for name, target in fleet.configs().items():
         server = fleet.servers[name]
-        config = dataclasses.replace(server.config, accounts=wanted.accounts, remote=wanted.remote)
+        config = dataclasses.replace(server.config, accounts=target.accounts, remote=target.remote)
         if server.state != "up":
             server.config = config
         elif config != server.config:
-            joined = config.remote != server.config.remote and await _leafs(fleet, name)
+            reconnects = config.remote != server.config.remote and await _leafs(fleet, name)
             await server.reload(config)
-            with contextlib.suppress(TimeoutError):  # it goes on trying
+            with contextlib.suppress(TimeoutError):  # the leafnode keeps trying
                 async with asyncio.timeout(_JOINED):
-                    while joined and await _leafs(fleet, name) < account_count:
+                    while reconnects and await _leafs(fleet, name) < account_count:
                         await asyncio.sleep(0.01)
 
 
 async def _leafs(fleet: ServerGroup, name: str) -> int:
+    """Return the number of leafnode connections that a server reports."""
     return len((await fleet.ask(name, "leafz")).get("leafs") or [])
 
 
 async def _kick(fleet: ServerGroup, server: Server, user: str) -> None:
-    for one in (await fleet.ask(server.name, "connz", auth=True)).get("connections") or []:
-        if one.get("authorized_user") == user:
-            with contextlib.suppress(ServerError):  # it has gone by itself
-                body = json.dumps({"cid": one["cid"]})
+    """Close all of a user's connections to a server."""
+    for connection in (await fleet.ask(server.name, "connz", auth=True)).get("connections") or []:
+        if connection.get("authorized_user") == user:
+            with contextlib.suppress(ServerError):  # it has already disconnected
+                body = json.dumps({"cid": connection["cid"]})
                 await _request(fleet, server, f"$SYS.REQ.SERVER.{server.id}.KICK", body)
 
 
 async def _request(fleet: ServerGroup, server: Server, subject: str, body: str) -> None:
-    answer = await fleet.own.request(await fleet.system(server.name), subject, body.encode(), server.name)
-    if error := answer.get("error"):
-        said = error.get("description", error)
-        raise ServerError(f"Server {server.name} refused the change: {said}.", "Nothing has changed.")
+    """Send a system-account request through a server. Raises ServerError if the reply is an error."""
+    reply = await fleet.own.request(await fleet.system(server.name), subject, body.encode(), server.name)
+    if error := reply.get("error"):
+        reason = error.get("description", error)
+        raise ServerError(f"Server {server.name} refused the change: {reason}.", "Nothing has changed.")

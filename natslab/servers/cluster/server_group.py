@@ -49,7 +49,7 @@ class ServerGroup(abc.ABC):
         self._program = program
         self._supervisor = supervisor
         self._hearers: Listeners[[Change]] = Listeners()
-        self._used = set(topology.names)  # names that were ever given
+        self._used = set(topology.names)  # every server name ever used
 
     @abc.abstractmethod
     def configs(self) -> dict[str, Config]:
@@ -60,113 +60,123 @@ class ServerGroup(abc.ABC):
         """Return the `nats.connect` options with which the user `role` connects to these servers."""
 
     def server(self, name: str) -> Server:
-        """The server of that name. Raises LabError when there is none."""
+        """Return the server of that name. Raises LabError if there is none."""
         if name not in self.servers:
             raise LabError(f"There is no server {name!r}.", f"The servers are {', '.join(self.servers)}.")
         return self.servers[name]
 
-    async def streams(self, server: str, **body: Any) -> list[dict[str, Any]]:
-        """The streams that a server has a part in, of all accounts or of `account=`: its own report (jsz).
+    async def streams(self, server: str, **options: Any) -> list[dict[str, Any]]:
+        """Return the jsz details of the streams on a server, of all accounts or of `account=`.
 
-        `body` asks for more of each, e.g. config=True. Raises ServerError as `ask` does.
+        `options` are further jsz options, such as config=True. Raises ServerError as `query` does.
         """
-        said = await self.ask(server, "jsz", accounts=True, streams=True, **body)
-        accounts = said.get("account_details") or []
+        report = await self.ask(server, "jsz", accounts=True, streams=True, **options)
+        accounts = report.get("account_details") or []
         return [stream for account in accounts for stream in account.get("stream_detail") or []]
 
-    async def ask(self, server: str, what: str, **body: Any) -> dict[str, Any]:
-        """What a monitoring endpoint (varz connz subsz accountz jsz ...) says, over the system account.
+    async def ask(self, server: str, what: str, **options: Any) -> dict[str, Any]:
+        """Return a server's reply from the monitoring endpoint `what` (varz, connz, jsz, ...).
 
-        The body's keys are the JSON names of the server's options (account=, subscriptions=True,
-        limit= ...; a boolean is no number). The server ignores names that it does not know.
-        Accounts and users go by name, in operator mode too.
-        Raises ServerError when the server is down, does not answer (frozen?) or refuses.
+        The request goes through the system account. `options` use the server's JSON names (account=,
+        subscriptions=True, limit=; booleans must not be given as numbers), and it ignores unknown ones.
+        Accounts and users are identified by name, in operator mode too.
+        Raises ServerError if the server is down or frozen, does not reply, or refuses.
         """
-        it = self.server(server)
-        if it.state in ("down", "starting"):
-            raise ServerError(f"Server {server} is {it.state}.", f"`%natslab restart {server}` starts it.")
-        if it.state == "frozen":
+        target = self.server(server)
+        if target.state in ("down", "starting"):
+            raise ServerError(
+                f"Server {server} is {target.state}.", f"`%natslab restart {server}` starts it."
+            )
+        if target.state == "frozen":
             raise ServerError(
                 f"Server {server} is frozen: it does not answer.", f"`%natslab thaw {server}` ends that."
             )
-        # One option with two names in the server's source: a wrong one would silently mean all accounts.
-        account = "acc" if what.lower() == "connz" else "account"
-        body = {account if key in ("acc", "account") else key: value for key, value in body.items()}
-        subject = f"$SYS.REQ.SERVER.{it.id}.{what.upper()}"
-        answer = await self._request(
-            server, subject, json.dumps(self.names.keyed(body)).encode() if body else b""
+        # The endpoints name this option differently, and the wrong name would silently select all accounts.
+        account_option = "acc" if what.lower() == "connz" else "account"
+        options = {
+            account_option if key in ("acc", "account") else key: value for key, value in options.items()
+        }
+        subject = f"$SYS.REQ.SERVER.{target.id}.{what.upper()}"
+        reply = await self._request(
+            server, subject, json.dumps(self.names.keyed(options)).encode() if options else b""
         )
-        if error := answer.get("error"):
+        if error := reply.get("error"):
             raise ServerError(
                 f"Server {server} refused {what}: {error.get('description', error)}.",
                 "Look at the names of the options.",
             )
-        data: dict[str, Any] = self.names.named(answer.get("data") or answer.get("statsz") or answer)
+        data: dict[str, Any] = self.names.named(reply.get("data") or reply.get("statsz") or reply)
         return data
 
     async def system(self, name: str | None = None) -> Client:
-        """The connection to the system account: made on first use, kept, reconnects for ever.
+        """Return natslab's cached connection to the system account, connecting on first use.
 
-        With a `name` it stays with that server: its own side, when wires are cut. Without, it goes to
-        another when its server ends. Raises ServerError when no server answers, LabError for no server.
+        With `name` it stays on that server, and so on its side of a partition; without, it fails over. It
+        reconnects forever. Raises ServerError if no server responds, and LabError for an unknown `name`.
         """
         return await self._connection("sys", name)
 
     async def watcher(self, name: str | None = None) -> Client:
-        """The connection to the account LAB, which sees A.$JS.EVENT.>, A.$JS.ACK.> and _NATSLAB.>.
+        """Return natslab's cached connection to the account LAB, connecting on first use.
 
-        Made on first use, kept, reconnects for ever; `name` as in `system`. Raises ServerError when no
-        server answers.
+        It can receive A.$JS.EVENT.>, A.$JS.ACK.> and _NATSLAB.>, and reconnects forever. With `name` it stays
+        on that server. Raises ServerError if no server responds.
         """
         return await self._connection("watcher", name)
 
     def make(self, name: str) -> Server:
-        """A new server of the description, with the oldest version that the others run; not started."""
+        """Create the topology's server `name`, add it to `servers` and return it, not yet started.
+
+        It uses the oldest nats-server version among the other servers.
+        """
         self._used.add(name)
         request = functools.partial(self._request, name)
-        oldest = min(self.servers.values(), key=lambda one: release(one.version), default=None)
+        oldest = min(self.servers.values(), key=lambda peer: release(peer.version), default=None)
         program = oldest.program if oldest else self._program
-        made = Server(self.configs()[name], program, self._supervisor, self.store, request, self._changed)
-        self.servers[name] = made
-        return made
+        server = Server(self.configs()[name], program, self._supervisor, self.store, request, self._changed)
+        self.servers[name] = server
+        return server
 
     def fresh_name(self, cluster: str) -> str:
-        """A name that no server of this lab ever had: n4, WEST-n4, edge2."""
+        """Return a server name that this lab has never used: n4, WEST-n4, or edge2 if `cluster` is ""."""
         stem = "edge" if not cluster else f"{cluster}-n" if len(self.topology.clusters) > 1 else "n"
         return next(name for name in (f"{stem}{i}" for i in itertools.count(1)) if name not in self._used)
 
     @property
     def links(self) -> dict[tuple[str, str], Link]:
-        """The wires by the names of the servers that they join, in the order of the lab."""
+        """The proxy links, keyed by the names of their two servers, in the lab's order."""
         return self.wiring.links
 
     def link(self, a: str, b: str) -> Link:
-        """The wire between two servers, in any order. Raises LabError when there is none."""
+        """Return the link between two servers, given in either order. Raises LabError if there is none."""
         for name in (a, b):
             self.server(name)
         return self.wiring.link(a, b)
 
     def end(self, name: str) -> End:
-        """A server, or where none is called so a cluster, as the end of wires. Raises LabError."""
+        """Return the LinkEnd for a server name, or else for a cluster name. Raises LabError if unknown."""
         cluster = self.topology.clusters.get(name, ())
         if name not in self.servers and cluster:
             return End(name, frozenset(cluster), cluster=True)
         return End.server(self.server(name).name)
 
-    def listen_links(self, heard: Callable[[Link], None]) -> Callable[[], None]:
-        """Call `heard` on the loop at each change of a wire: state, delay, whether it connects."""
-        return self.wiring.listen(heard)
+    def listen_links(self, listener: Callable[[Link], None]) -> Callable[[], None]:
+        """Call `listener` on the loop when a link's state, delay or connectedness changes.
+
+        Returns a function that removes the listener.
+        """
+        return self.wiring.listen(listener)
 
     async def caught_up(self) -> None:
-        """Wait until whoever listens to wires has heard all that has crossed them so far."""
+        """Wait until link listeners have received every message that has crossed a link so far."""
         await self.wiring.carrier.sync()
 
-    def listen(self, heard: Callable[[Change], None]) -> Callable[[], None]:
-        """Call `heard` on the loop at each change of a server's state; returns what ends that."""
-        return self._hearers.add(heard)
+    def listen(self, listener: Callable[[Change], None]) -> Callable[[], None]:
+        """Call `listener` on the loop when a server's state changes; return a function that removes it."""
+        return self._hearers.add(listener)
 
     async def _where(self, name: str, type: WireType) -> int | None:
-        """Where a server listens for others; waits while it starts."""
+        """Return a server's port for links of `type`, waiting while it starts; None if it has none."""
         server = self.servers.get(name)
         if server is None:
             return None
@@ -174,19 +184,22 @@ class ServerGroup(abc.ABC):
         return server.inner.get(type) if server.pid else None
 
     async def _connection(self, role: str, name: str | None) -> Client:
+        """Return the cached connection of user `role` to the server `name`, or to any server if None."""
         if name is not None:
             self.server(name)
         return await self.own.connection(role, self.servers, name)
 
     async def _request(self, server: str, subject: str, body: bytes) -> dict[str, Any]:
+        """Send a system-account request through a server, and return the decoded JSON reply."""
         connection = await self._connection("sys", server)
         async with self.own.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext():
             return await self.own.request(connection, subject, body, server)
 
     def _changed(self, change: Change) -> None:
-        for heard in self._hearers:
+        """Pass a server's state change to each listener; exceptions go to the loop's exception handler."""
+        for listener in self._hearers:
             try:
-                heard(change)
+                listener(change)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": "a listener of server changes raised", "exception": e}

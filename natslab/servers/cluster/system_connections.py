@@ -1,4 +1,4 @@
-"""natslab's own connections to the servers of a lab: by role, to one server or to any of them."""
+"""natslab's own connections to a lab's servers: one per user, to a given server or to any."""
 
 from __future__ import annotations
 
@@ -17,23 +17,24 @@ from natslab.clients.tls import limit_shutdown
 from natslab.errors import ServerError
 from natslab.servers.process.server import Server
 
-ANSWER = 2.0  # seconds; monitoring answers take 1 ms, 26 ms with 1000 consumers
+ANSWER = 2.0  # seconds; a monitoring reply takes 1 ms, or 26 ms with 1000 consumers
 
 
 class _Own(Client):
-    """nats-py's client, whose flush may be given up."""
+    """A nats-py client whose `flush` and `request` can be cancelled safely."""
 
-    gate: asyncio.Lock | None = None  # while somebody holds it, subscribing waits
+    gate: asyncio.Lock | None = None  # `subscribe` waits while this is held
 
     async def subscribe(self, *args: Any, **options: Any) -> Subscription:
-        """As nats-py's."""
+        """Subscribe as nats-py does, after waiting for `subscribe_lock` if that is set."""
         async with self.gate or contextlib.nullcontext():
             return await super().subscribe(*args, **options)
 
     async def request(self, *args: Any, **options: Any) -> Msg:
-        """As nats-py's, whose wait_for swallows a cancellation that comes with the answer (Python 3.11).
+        """Send a request and return the reply, but never lose a cancellation that arrives with it.
 
-        A loop that asks until its `asyncio.timeout` would then ask for ever.
+        On Python 3.11, nats-py's `wait_for` swallows it, so a retry loop under `asyncio.timeout` would never
+        end.
         """
         task = asyncio.current_task()
         assert task is not None
@@ -45,28 +46,31 @@ class _Own(Client):
                 raise asyncio.CancelledError
 
     async def _process_connect_init(self) -> None:
+        """Do the connect handshake, then shorten the transport's TLS shutdown timeout."""
         await super()._process_connect_init()
         limit_shutdown(self._transport)
 
     async def _process_pong(self) -> None:
-        # As in `Connection`: a waiter that gave up would end nats-py's reading for ever (measured).
+        """Handle a PONG, first replacing the oldest waiting future if it was cancelled."""
+        # As in `BaseClient`: a cancelled flush would end nats-py's read loop permanently (measured).
         if self._pongs and self._pongs[0].done():
             self._pongs[0] = asyncio.get_running_loop().create_future()
         await super()._process_pong()
 
 
 class _Pinned(_Own):
-    """A client that stays with the servers it was given, whatever they say of others."""
+    """A client that connects only to the servers it was given, and ignores advertised ones."""
 
     async def _process_info(self, info: dict[str, Any], initial_connection: bool = False) -> None:
+        """Handle an INFO after removing its `connect_urls`."""
         info.pop("connect_urls", None)
         await super()._process_info(info, initial_connection)
 
 
 class SystemConnections:
-    """Made on first use and kept; each reconnects for ever. One that waits does not keep others waiting.
+    """A cache of connections that are opened on first use, independently, and reconnect forever.
 
-    `login` is what `nats.connect` needs for a role and some servers.
+    `login(role, servers)` returns the `nats.connect` options.
     """
 
     def __init__(self, login: Callable[[str, Iterable[Server]], dict[str, Any]]) -> None:
@@ -78,33 +82,37 @@ class SystemConnections:
 
     @property
     def clients(self) -> list[Client]:
-        """The connections that have been made."""
+        """The cached connections."""
         return list(self._made.values())
 
     async def connection(self, role: str, servers: dict[str, Server], name: str | None = None) -> Client:
-        """The connection of that role to the server `name`, or to any. Raises ServerError."""
+        """Return the connection of user `role` to server `name` (None: any), opening it if necessary.
+
+        Raises ServerError if the servers are down or do not respond.
+        """
         if len(servers) == 1:
-            name = None  # and should others join, it goes to them when this one ends
+            name = None  # unpinned, so that it can fail over to servers that join later
         key = (role, name or "")
-        async with self._locks.setdefault(key, asyncio.Lock()):  # two at once would make two
-            known = self._made.get(key)
-            if known is not None and not known.is_closed:
-                return known
-            wanted = [servers[name]] if name else list(servers.values())
-            if self._closed or all(server.state in ("down", "removed") for server in wanted):
-                raise _down(wanted, len(servers))
-            made = self._made[key] = await self._connect(role, wanted, pinned=len(wanted) < len(servers))
-            return made
+        async with self._locks.setdefault(key, asyncio.Lock()):  # concurrent calls must share one
+            cached = self._made.get(key)
+            if cached is not None and not cached.is_closed:
+                return cached
+            targets = [servers[name]] if name else list(servers.values())
+            if self._closed or all(server.state in ("down", "removed") for server in targets):
+                raise _down(targets, len(servers))
+            client = self._made[key] = await self._connect(role, targets, pinned=len(targets) < len(servers))
+            return client
 
     async def _connect(self, role: str, servers: list[Server], *, pinned: bool) -> Client:
-        # Those that can answer first: nats-py tries one after the other.
-        ready = sorted(servers, key=lambda server: server.state not in ("up", "lame duck"))
-        made = _Pinned() if pinned else _Own()
-        made.gate = self._gate if role == "watcher" else None
+        """Open and return a new connection as `role`; if `pinned`, to `servers` only. Raises ServerError."""
+        # Running servers first: nats-py tries them in order.
+        ordered = sorted(servers, key=lambda server: server.state not in ("up", "lame duck"))
+        client = _Pinned() if pinned else _Own()
+        client.gate = self._gate if role == "watcher" else None
         try:
             async with asyncio.timeout(ANSWER):
-                await made.connect(
-                    **self._login(role, ready),
+                await client.connect(
+                    **self._login(role, ordered),
                     name=f"natslab {role}",
                     error_cb=_quiet,  # without one nats-py prints tracebacks
                     dont_randomize=True,
@@ -114,29 +122,32 @@ class SystemConnections:
                 )
         except (TimeoutError, OSError, nats.errors.Error) as e:
             raise _silent(servers[0].name if pinned else "", str(e) or "timeout") from None
-        return made
+        return client
 
     @contextlib.asynccontextmanager
     async def reloading(self, server: str) -> AsyncIterator[None]:
-        """Meanwhile no subscription of the watcher is on its way to that server.
+        """Flush the watcher's subscriptions to a server, and block new ones until the block exits.
 
-        nats-server 2.15.1 can crash when a client subscribes to an imported stream during a reload.
+        nats-server 2.15.1 can crash if a client subscribes to an imported stream during a reload.
         """
         async with self._gate:
             for (role, _), client in list(self._made.items()):
                 if role == "watcher" and client._server_info.get("server_name") == server:
                     with contextlib.suppress(TimeoutError, nats.errors.Error):
                         async with asyncio.timeout(ANSWER):
-                            while client.is_reconnecting or client.is_connecting:  # it subscribes anew
+                            while client.is_reconnecting or client.is_connecting:  # it resubscribes
                                 await asyncio.sleep(0.01)
-                            for _round in range(2):  # the first PING overtakes what is buffered
+                            for _round in range(2):  # the first PING overtakes buffered data
                                 await client.flush()
             yield
 
     async def request(
         self, connection: Client, subject: str, body: bytes, who: str, timeout: float = ANSWER
     ) -> dict[str, Any]:
-        """The decoded answer to a request in the system account. Raises ServerError with `who` in it."""
+        """Send a request on `connection` and return the decoded JSON reply.
+
+        Raises ServerError, naming the server `who`, if there is none within `timeout` seconds.
+        """
         try:
             reply = await connection.request(subject, body, timeout=timeout)
         except nats.errors.NoRespondersError:
@@ -148,27 +159,29 @@ class SystemConnections:
                 f"Server {who} does not answer ({str(e) or type(e).__name__}).",
                 "Is it frozen? `%natslab thaw` ends that.",
             ) from None
-        answer: dict[str, Any] = json.loads(reply.data)
-        return answer
+        decoded: dict[str, Any] = json.loads(reply.data)
+        return decoded
 
     def close(self, name: str | None = None) -> list[asyncio.Task[None]]:
-        """Begin to close those to the server `name`, or all for good; the tasks end when it is done."""
+        """Start closing the connections to server `name`, or all permanently; return the closing tasks."""
         if name is None:
             self._closed = True
-        gone = [key for key in self._made if name is None or key[1] == name]
-        return [asyncio.ensure_future(self._made.pop(key).close()) for key in gone]
+        keys = [key for key in self._made if name is None or key[1] == name]
+        return [asyncio.ensure_future(self._made.pop(key).close()) for key in keys]
 
 
-def _down(wanted: list[Server], of: int) -> ServerError:
-    if len(wanted) == 1 and of > 1:
-        name = wanted[0].name
-        return ServerError(f"Server {name} is {wanted[0].state}.", f"`%natslab restart {name}` starts it.")
+def _down(targets: list[Server], total: int) -> ServerError:
+    """Return the error for when all `targets` are down; `total` is the lab's server count."""
+    if len(targets) == 1 and total > 1:
+        name = targets[0].name
+        return ServerError(f"Server {name} is {targets[0].state}.", f"`%natslab restart {name}` starts it.")
     return ServerError("No server of this lab is up.", "`%natslab restart` starts them.")
 
 
-def _silent(name: str, why: str) -> ServerError:
-    said = f"Server {name} does not answer" if name else "No server of this lab answers"
-    return ServerError(f"{said}: {why}.", "Is one frozen? `%natslab thaw` ends that.")
+def _silent(name: str, reason: str) -> ServerError:
+    """Return the error that server `name` ("": any server) does not respond."""
+    problem = f"Server {name} does not answer" if name else "No server of this lab answers"
+    return ServerError(f"{problem}: {reason}.", "Is one frozen? `%natslab thaw` ends that.")
 
 
 async def _quiet(_: Exception) -> None:

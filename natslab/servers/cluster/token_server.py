@@ -1,4 +1,4 @@
-"""Token authentication: nats-server takes a token or users, never both, so it needs a server of its own."""
+"""A separate server for token authentication, since nats-server takes a token or users, not both."""
 
 from __future__ import annotations
 
@@ -19,14 +19,30 @@ NAME = "gate"
 
 @dataclass(frozen=True)
 class _TokenConfig(Config):
+    """A server configuration with a single token instead of accounts."""
+
     token: str = field(default="", repr=False)
 
     def _accounts(self) -> list[str]:
+        """Return the `authorization` block with the token, as configuration lines."""
         return [f"authorization {{ token: {quote(self.token)} }}"]
 
 
 class TokenServer:
-    """A server beside a lab, joined to none: `token` logs in at `url`. Only its logins are on the tape."""
+    """A standalone server with token authentication; get it from `lab.token_server()`.
+
+    It is not connected to the lab's servers, and stops with the lab. The tape records only its logins.
+
+    Attributes
+    ----------
+    token: the token that the server accepts.
+    server: the server process.
+
+    Examples
+    --------
+    >>> gate = lab.token_server()
+    >>> client = await nats.connect(gate.url, token=gate.token)
+    """
 
     def __init__(self, program: Path, supervisor: Supervisor, folder: Path) -> None:
         self.token = redaction.keep(secrets.token_hex(16))
@@ -35,7 +51,7 @@ class TokenServer:
 
     @property
     def url(self) -> str:
-        """Its address, without the token."""
+        """The server's URL, without the token."""
         return f"nats://127.0.0.1:{self.server.port}"
 
     def __repr__(self) -> str:
@@ -43,4 +59,5 @@ class TokenServer:
 
 
 async def _no_system_account(subject: str, body: bytes) -> dict[str, Any]:
+    """Always raise ServerError: the token server has no system account to send requests to."""
     raise ServerError(f"{NAME} has no system account.", "Ask a server of the lab.")

@@ -1,4 +1,4 @@
-"""One step of a rolling upgrade: checks, lame duck mode, another program on the same store, health."""
+"""One step of a rolling upgrade: check, enter lame duck mode, restart with another binary, wait."""
 
 from __future__ import annotations
 
@@ -25,51 +25,58 @@ _HEALTHY = 30.0  # seconds; two elections
 
 @dataclass
 class Upgraded:
-    """What a change of version did. The lists are empty for a server that was down or leaving."""
+    """The result of changing a server's version from `before` to `version`.
+
+    The lists are empty if the server was down or in lame duck mode.
+    """
 
     server: str
     before: str
     version: str
     api_level: int = 0
     interrupted: list[str] = field(default_factory=list)  # streams whose only replica is here, on disk
-    lost: list[str] = field(default_factory=list)  # the same in memory
+    lost: list[str] = field(default_factory=list)  # streams whose only replica is here, in memory
     unsupported: list[str] = field(default_factory=list)  # streams and consumers above `api_level`
 
 
 async def upgrade(
-    fleet: Fleet, name: str, to: str | None, force: bool, waits: Callable[[str], None]
+    fleet: Fleet, name: str, version: str | None, force: bool, on_wait: Callable[[str], None]
 ) -> Upgraded:
-    """As `LabServer.upgrade`."""
+    """Restart a server on nats-server `version` (None: the installed one), and return the result.
+
+    Implements `LabServer.upgrade`. Unless `force`, raises LabError if data or availability would be lost.
+    `on_wait` receives progress messages.
+    """
     server = fleet.server(name)
-    version = await asyncio.to_thread(releases.resolve, to)
-    if fleet.topology.hubs and not fleet.topology.version and release(version) < (2, 15):
+    resolved = await asyncio.to_thread(releases.resolve, version)
+    if fleet.topology.hubs and not fleet.topology.version and release(resolved) < (2, 15):
         raise LabError(
-            f"The hub of this lab advertises no address, and nats-server {version} needs one.",
+            f"The hub of this lab advertises no address, and nats-server {resolved} needs one.",
             "Start the lab with --version, which sets that up.",
         )
-    done = Upgraded(name, server.version, version)
-    if version != server.version or server.state != "up":
-        waits(f"nats-server {version} is fetched")
-        program = await asyncio.to_thread(releases.program, version)
+    result = Upgraded(name, server.version, resolved)
+    if resolved != server.version or server.state != "up":
+        on_wait(f"nats-server {resolved} is fetched")
+        program = await asyncio.to_thread(releases.program, resolved)
         async with fleet.changing:
             if server.state not in ("down", "lame duck"):
                 absent = _absent(fleet, server)
                 if not (force or absent):
-                    await _caught_up(fleet, waits)
-                await _assess(fleet, done)
+                    await _caught_up(fleet, on_wait)
+                await _assess(fleet, result)
                 if not force:
-                    _refuse_harm(done, absent)
-            waits(f"{name} sends its clients away")
+                    _refuse_harm(result, absent)
+            on_wait(f"{name} sends its clients away")
             await server.replace(program)
             if not _absent(fleet, server):
-                await fleet.ready(waits)
+                await fleet.ready(on_wait)
     with contextlib.suppress(ServerError):
-        done.api_level = (await fleet.ask(name, "jsz")).get("api", {}).get("level", 0)
-    return done
+        result.api_level = (await fleet.ask(name, "jsz")).get("api", {}).get("level", 0)
+    return result
 
 
 def required_level(asset: dict[str, Any]) -> int:
-    """The API level that a stream or a consumer needs, from its metadata."""
+    """Return the API level that a stream or consumer needs according to its metadata; 0 if unknown."""
     metadata = (asset.get("config") or {}).get("metadata") or {}
     try:
         return int(metadata.get("_nats.req.level") or 0)
@@ -77,22 +84,25 @@ def required_level(asset: dict[str, Any]) -> int:
         return 0
 
 
-async def _assess(fleet: Fleet, done: Upgraded) -> None:
-    level = API_LEVELS.get(release(done.version))
-    streams = await fleet.streams(done.server, config=True, consumer=True)
-    for stream in sorted(streams, key=lambda one: str(one["name"])):
+async def _assess(fleet: Fleet, result: Upgraded) -> None:
+    """Add to `result` the streams and consumers that would be lost, interrupted or unsupported."""
+    level = API_LEVELS.get(release(result.version))
+    streams = await fleet.streams(result.server, config=True, consumer=True)
+    for stream in sorted(streams, key=lambda info: str(info["name"])):
         name, config = stream["name"], stream["config"]
         if config["num_replicas"] == 1:
-            (done.lost if config["storage"] == "memory" else done.interrupted).append(name)
+            (result.lost if config["storage"] == "memory" else result.interrupted).append(name)
         assets = {name: stream} | {f"{name} > {c['name']}": c for c in stream.get("consumer_detail") or []}
         if level is not None:
-            done.unsupported += sorted(key for key, one in assets.items() if required_level(one) > level)
+            result.unsupported += sorted(
+                key for key, asset in assets.items() if required_level(asset) > level
+            )
 
 
-async def _caught_up(fleet: Fleet, waits: Callable[[str], None]) -> None:
-    """A replica that was just added has no messages yet."""
+async def _caught_up(fleet: Fleet, on_wait: Callable[[str], None]) -> None:
+    """Wait up to 30 s for all servers to catch up, since a new replica is empty. Raises LabError."""
     try:
-        await ready(fleet, waits, _HEALTHY)
+        await ready(fleet, on_wait, _HEALTHY)
     except ServerError:
         raise LabError(
             "Not every server is healthy, so none is taken out.",
@@ -101,27 +111,28 @@ async def _caught_up(fleet: Fleet, waits: Callable[[str], None]) -> None:
 
 
 def _absent(fleet: Fleet, server: Server) -> list[str]:
-    """The other servers of its cluster that cannot stand in for it."""
+    """Return the names of the other servers in a server's cluster that are not up or not reachable."""
     members = fleet.topology.clusters.get(fleet.topology.cluster_of(server.name), ())
-    near = reached(server.name, states(fleet), wires(fleet))
-    others = (name for name in members if name != server.name)
-    return [name for name in others if name not in near or fleet.servers[name].state != "up"]
+    reachable = reached(server.name, states(fleet), wires(fleet))
+    peers = (name for name in members if name != server.name)
+    return [name for name in peers if name not in reachable or fleet.servers[name].state != "up"]
 
 
-def _refuse_harm(done: Upgraded, absent: list[str]) -> None:
-    if done.unsupported:
-        level = API_LEVELS[release(done.version)]
+def _refuse_harm(plan: Upgraded, absent: list[str]) -> None:
+    """Raise LabError if the upgrade would lose or disable assets, or any peers are `absent`."""
+    if plan.unsupported:
+        level = API_LEVELS[release(plan.version)]
         raise LabError(
-            f"nats-server {done.version} has API level {level}, too low for {listed(done.unsupported)}.",
+            f"nats-server {plan.version} has API level {level}, too low for {listed(plan.unsupported)}.",
             f"`%nats server report downgrade {level}` lists what would go offline; --force goes ahead.",
         )
-    if done.lost:
+    if plan.lost:
         raise LabError(
-            f"{done.server} has the only replica of {listed(done.lost)}, in memory.",
+            f"{plan.server} has the only replica of {listed(plan.lost)}, in memory.",
             "Add replicas first, or --force to lose the messages.",
         )
     if absent:
         raise LabError(
-            f"{done.server} cannot count on {listed(absent)}: a rolling upgrade takes one server at a time.",
+            f"{plan.server} cannot count on {listed(absent)}: a rolling upgrade takes one server at a time.",
             "Make the cluster whole first (%natslab status), or add --force.",
         )

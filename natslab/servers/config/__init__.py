@@ -1,1 +1,1 @@
-"""What a nats-server is started with."""
+"""Write, parse and check nats-server configurations."""

@@ -1,4 +1,4 @@
-"""An auth callout in nats-server's syntax."""
+"""The auth callout part of a nats-server configuration."""
 
 from __future__ import annotations
 
@@ -8,30 +8,30 @@ from natslab._util.times import (
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.syntax import Settings
 
-#: The service has an account to itself: whoever is in it can read every login's secret.
+#: The service has a dedicated account, because any user in it can read every login's secret.
 ACCOUNT, USER = "AUTH", "auth"
 SUBJECT = "$SYS.REQ.USER.AUTH"
 _DEFAULT_TIMEOUT = 2.0  # seconds; nats-server's own
 
 
 def timeout(settings: Settings) -> float:
-    """The seconds for which a server waits for an answer: 1.5, "500ms", "1m30s"."""
+    """Return the authorization timeout in seconds (set as 1.5, "500ms" or "1m30s"); 2 by default."""
     value = str(settings["authorization"].get("timeout"))
     return parse_duration(value.removeprefix("+")) or _DEFAULT_TIMEOUT
 
 
 def callout_text(issuer: str) -> list[str]:
-    """The block `authorization`, if there is an `issuer`: the public key that signs the answers."""
+    """Return the lines of the `authorization` block; [] without `issuer`, the replies' signing key."""
     if not issuer:
         return []
     return [
         "authorization {",
-        "  timeout: 1.5",  # with the usual 2 s, chance decides whether client or server gives up first
+        "  timeout: 1.5",  # with the default 2 s, client and server would race to time out
         "  auth_callout {",
         f"    issuer: {quote(issuer)}",
         f"    account: {ACCOUNT}",
         f"    auth_users: [{USER}]",
-        # Spares the configured users of all other accounts. Listing them would take a restart for each.
+        # Exempts the configured users of all other accounts. Listing them would need a restart per user.
         f"    allowed_accounts: [{ACCOUNT}]",
         "  }",
         "}",

@@ -1,4 +1,4 @@
-"""Fits a user's configuration into a lab, and records each setting that is set aside or changed for that."""
+"""Fit a user's configuration into a lab, and record each setting that is ignored or changed."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from natslab.servers.config.links import RANDOM
 from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES
 from natslab.servers.config.syntax import Settings
 
-#: By these natslab finds a server, reads its log and removes what it wrote.
+#: natslab needs its own values for these to find a server, read its log and remove its files.
 _THE_LABS = (
     "listen port host client_advertise server_name system_account no_system_account store_dir "
     "log_file log_size_limit log_max_num logtime logtime_utc syslog remote_syslog pid_file ports_file_dir "
     "prof_port resolver"
 ).split()
 _ADDRESS = ("listen", "port", "host", "advertise")
-#: By these the servers of a lab find and admit each other, over one wire for each pair.
+#: The keys by which a lab's servers find and authenticate each other, over one link per pair.
 _LINKS = {
     "cluster": ("name", "routes", "authorization", "pool_size", "accounts"),
     "gateway": ("name", "gateways", "authorization"),
@@ -30,7 +30,7 @@ _LINKS = {
 }
 _STARTED_BY = {"cluster": "%natslab up --servers 3", "gateway": "%natslab super EAST=3 WEST=3"}
 _LOOPBACK = ("127.0.0.1", "localhost", "::1", "[::1]")
-#: Settings that do nothing unless the configuration has one of some others.
+#: Setting -> the settings of which it needs at least one to have an effect.
 _NEEDS = {
     "http_base_path": ("http", "https"),
     "allow_non_tls": ("tls",),
@@ -41,11 +41,11 @@ _NEEDS = {
 
 
 class Confined:
-    """Return the part of the canonical settings `wanted` that a server configured with `base` takes.
+    """The part of the canonical settings `wanted` that a lab server configured with `base` can take.
 
-    `settings` is the result, `kept` has the keys that stay the lab's, and `notes` a sentence for each other
-    change. A port can be opened once, so only the `first` server gets it.
-    Raises LabError for what no lab can take, such as an address on another machine.
+    `settings` is the result, `kept` lists the keys that keep the lab's values, and `notes` has a sentence for
+    each other change. A port can be opened only once, so only the `first` server gets it.
+    Raises LabError for settings that no lab allows, such as an address on another machine.
     """
 
     def __init__(self, wanted: Settings, base: Settings, *, first: bool) -> None:
@@ -67,23 +67,24 @@ class Confined:
         _refuse_other_machines(self.settings)
 
     def _keep(self, block: str, names: Iterable[str]) -> None:
-        """Remove these keys of a block, and record those whose value is not the lab's anyway."""
-        wanted, own = (part.get(block, {}) if block else part for part in (self.settings, self._base))
+        """Remove these keys from a block ("": top level); add those that differ from `base` to `kept`."""
+        wanted, base = (part.get(block, {}) if block else part for part in (self.settings, self._base))
         for name in names:
-            if name in wanted and wanted.pop(name) != own.get(name):
+            if name in wanted and wanted.pop(name) != base.get(name):
                 self.kept.append(f"{block}.{name}".lstrip("."))
 
     def _fit_operator(self) -> None:
-        foreign = [name for name in ("operator", "trusted_keys") if name in self.settings]
+        """Drop the user's operator settings. Raises LabError for settings of the other auth mode."""
+        trust_keys = [name for name in ("operator", "trusted_keys") if name in self.settings]
         if "operator" not in self._base:
-            if foreign:
+            if trust_keys:
                 raise LabError(
-                    f"{foreign[0]} needs operator mode, and this lab has configured users.",
+                    f"{trust_keys[0]} needs operator mode, and this lab has configured users.",
                     "For operator mode: %natslab up --auth jwt",
                 )
             return
-        if foreign:
-            self._keep("", [*foreign, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"])
+        if trust_keys:
+            self._keep("", [*trust_keys, "resolver_preload", "resolver_pinned_accounts", "default_sentinel"])
         for name in ("accounts", "mappings"):
             if self.settings.get(name):
                 raise LabError(
@@ -92,11 +93,14 @@ class Confined:
                 )
 
     def _fit_accounts(self) -> None:
+        """Normalize `accounts`, rename the system account to SYS, and copy top-level mappings to A."""
         settings = self.settings
         accounts = settings.get("accounts", {})
         if isinstance(accounts, list) and all(isinstance(name, str) for name in accounts):
             accounts = settings["accounts"] = {name: {} for name in accounts}
-        if not isinstance(accounts, dict) or not all(isinstance(one, dict) for one in accounts.values()):
+        if not isinstance(accounts, dict) or not all(
+            isinstance(account, dict) for account in accounts.values()
+        ):
             raise LabError(
                 "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
             )
@@ -118,9 +122,13 @@ class Confined:
             self.notes.append(f"mappings at the top level apply to the lab's account {LEARNER} too.")
 
     def _fit_users(self) -> None:
+        """Move a lone `authorization` user into a list, and let leaf users pass traces. Adds to `notes`.
+
+        Raises LabError if a user's name clashes with one that the lab needs.
+        """
         block = self.settings.get("authorization")
         if isinstance(block, dict):
-            if "user" in block and "users" not in block:  # beside the lab's users it must be in a list
+            if "user" in block and "users" not in block:  # next to the lab's users it must be in a list
                 block["users"] = [{name: block.pop(name) for name in ("user", "password") if name in block}]
             if "users" in block:
                 self.notes.append(
@@ -130,7 +138,7 @@ class Confined:
         listeners = [self.settings, self.settings.get("websocket"), self.settings.get("mqtt")]
         if any(isinstance(listener, dict) and listener.get("no_auth_user") for listener in listeners):
             self.notes.append("With no_auth_user every program on this machine gets in.")
-        own = {overlay.login_name(user): account for account, user in overlay.users(self._base)}
+        builtin = {overlay.login_name(user): account for account, user in overlay.users(self._base)}
         for account, user in overlay.users(self.settings):
             name = overlay.login_name(user)
             if name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
@@ -138,28 +146,35 @@ class Confined:
             leaf = name.partition("-")[0] == "leaf"
             if leaf:
                 _let_traces_pass(user)
-            if name in own and (leaf or (name, own[name]) == (callout.USER, callout.ACCOUNT)):
-                fact = f"The lab's {'leafnodes log' if leaf else 'auth callout logs'} in as {name}"
-                if account != own[name]:
-                    raise LabError(f"{fact}.", "Give your user another name.")
+            if name in builtin and (leaf or (name, builtin[name]) == (callout.USER, callout.ACCOUNT)):
+                message = f"The lab's {'leafnodes log' if leaf else 'auth callout logs'} in as {name}"
+                if account != builtin[name]:
+                    raise LabError(f"{message}.", "Give your user another name.")
                 if "password" in user:
-                    self.notes.append(f"{fact}, with the old password: the next such login will be refused.")
+                    self.notes.append(
+                        f"{message}, with the old password: the next such login will be refused."
+                    )
 
     def _fit_jetstream(self) -> None:
+        """Drop the settings that enable, disable or relocate JetStream, and note a changed domain."""
         block = self.settings.get("jetstream")
         if isinstance(block, dict):
             if block.get("enabled") is True:
                 del block["enabled"]
             self._keep("jetstream", ["store_dir", "enabled"])
-            own = self._base.get("jetstream", {}).get("domain")
-            if own and block.get("domain", own) != own:
-                self.notes.append(f"The domain {own} is now {block['domain']}; views keep the old name.")
+            domain = self._base.get("jetstream", {}).get("domain")
+            if domain and block.get("domain", domain) != domain:
+                self.notes.append(f"The domain {domain} is now {block['domain']}; views keep the old name.")
         elif str(block).lower() in ("true", "enabled", "enable"):
             del self.settings["jetstream"]
         else:
             self._keep("", ["jetstream"])
 
     def _fit_listener(self, name: str) -> None:
+        """Fit a listener block: keep the lab's address and links, or move a new listener to loopback.
+
+        Drops a cluster or gateway block if the server has none.
+        """
         block = self.settings[name]
         if "listen" in self._base.get(name, {}):
             login = block.get("authorization")
@@ -167,7 +182,7 @@ class Confined:
             if login == {}:
                 del block["authorization"]
             self._keep(name, [*_ADDRESS, *_LINKS[name]])
-            if timeout is not None:  # it locks no server out
+            if timeout is not None:  # a timeout cannot lock a server out
                 block["authorization"] = {"timeout": timeout}
         elif name in _STARTED_BY:  # JetStream would wait for servers that never come
             del self.settings[name]
@@ -182,6 +197,7 @@ class Confined:
                 self.kept.append(f"{name}.host")
 
     def _on_loopback(self, name: str, address: object) -> str:
+        """Return `address` as 127.0.0.1:PORT, with port -1 unless this is the first server; note changes."""
         host, _, port = str(address).rpartition(":")
         if host and host not in _LOOPBACK:
             self.notes.append(f"{name} listens on 127.0.0.1, not on {host}: a lab stays on this machine.")
@@ -214,9 +230,10 @@ def caveats(wanted: Settings, result: Settings) -> Iterator[str]:
 
 
 def _rename_account(settings: Settings, old: str, new: str) -> None:
-    """Rename an account, and every reference to it."""
+    """Rename an account and every reference to it in `settings`, in place."""
 
     def renamed(value: Any, key: str) -> Any:
+        """Return a copy of `value`, found under `key`, with references to the account renamed."""
         if isinstance(value, dict):
             return {name: renamed(item, name) for name, item in value.items()}
         if isinstance(value, list):
@@ -229,7 +246,10 @@ def _rename_account(settings: Settings, old: str, new: str) -> None:
 
 
 def _let_traces_pass(user: Settings) -> None:
-    """A server drops an allowed message from a leafnode that may not publish to its trace's subject."""
+    """Add the trace subjects to a leaf user's allow lists, in place.
+
+    A server drops an allowed message from a leafnode that may not publish to the trace destination.
+    """
     permissions = user.get("permissions")
     if not isinstance(permissions, dict):
         return
@@ -241,6 +261,7 @@ def _let_traces_pass(user: Settings) -> None:
 
 
 def _refuse_other_machines(settings: Settings) -> None:
+    """Raise LabError if the settings make the server connect to a host other than loopback."""
     for path, url in _dialled(settings, keys.TOP):
         if _host(url) not in _LOOPBACK:
             raise LabError(
@@ -250,7 +271,7 @@ def _refuse_other_machines(settings: Settings) -> None:
 
 
 def _dialled(value: Any, block: keys.Block, *path: str) -> Iterator[tuple[str, str]]:
-    """Yield the key and the value of each address that a server would connect to."""
+    """Yield (dotted key path, URL) for each address that a server would connect to."""
     if isinstance(value, dict):
         if block.spellings or path == ("ocsp",):  # in other maps the keys are names
             for name, item in value.items():
@@ -263,6 +284,7 @@ def _dialled(value: Any, block: keys.Block, *path: str) -> Iterator[tuple[str, s
 
 
 def _host(url: str) -> str:
+    """Return the host name of a URL, whose scheme is optional; "" if it is malformed."""
     try:
         return urlsplit(url if "//" in url else f"//{url}").hostname or ""
     except ValueError:

@@ -1,4 +1,4 @@
-"""The listeners for WebSocket and MQTT clients, in nats-server's syntax."""
+"""The WebSocket and MQTT listeners in a nats-server configuration."""
 
 from __future__ import annotations
 
@@ -16,35 +16,36 @@ _ORIGIN = re.compile(r"https?://([\w.-]+|\[[0-9a-f:]+\])(:\d{1,5})?/?", re.ASCII
 
 @dataclass(frozen=True)
 class Endpoints:
-    """Ports on 127.0.0.1 (None: closed), and the origins whose pages may connect (none named: all)."""
+    """WebSocket and MQTT ports on 127.0.0.1 (None: disabled), and allowed origins (empty: all)."""
 
     websocket: int | None = None
     mqtt: int | None = None
     origins: tuple[str, ...] = ()
 
     def lines(self, tls: Tls | None) -> list[str]:
-        """The blocks `websocket` and `mqtt`."""
-        secure = tls_text(tls and dataclasses.replace(tls, first=False), "  ")  # here it always is first
+        """Return the `websocket` and `mqtt` blocks of the enabled listeners, as configuration lines."""
+        # these listeners always do TLS first
+        tls_lines = tls_text(tls and dataclasses.replace(tls, first=False), "  ")
         lines = []
         if self.websocket:
             lines += [
                 "websocket {",
                 f'  listen: "127.0.0.1:{self.websocket}"',
-                *(secure or ["  no_tls: true"]),
+                *(tls_lines or ["  no_tls: true"]),
             ]
             lines += [f"  allowed_origins: {listed(self.origins)}", "}"] if self.origins else ["}"]
         if self.mqtt:
-            lines += ["mqtt {", f'  listen: "127.0.0.1:{self.mqtt}"', *secure, "}"]
+            lines += ["mqtt {", f'  listen: "127.0.0.1:{self.mqtt}"', *tls_lines, "}"]
         return lines
 
 
-def origins(said: str | Iterable[str]) -> tuple[str, ...]:
-    """One or several origins. Raises LabError for what is none."""
-    found = (said,) if isinstance(said, str) else tuple(said)
-    for origin in found:
+def origins(value: str | Iterable[str]) -> tuple[str, ...]:
+    """Return one or several origins as a tuple. Raises LabError for an invalid one."""
+    entries = (value,) if isinstance(value, str) else tuple(value)
+    for origin in entries:
         if not _ORIGIN.fullmatch(origin):
             raise LabError(
                 f"{origin[:80]!r} is no origin.",
                 "Write scheme, host and port, without path or wildcard: http://localhost:8888",
             )
-    return found
+    return entries

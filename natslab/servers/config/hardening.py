@@ -16,7 +16,7 @@ _LOOPBACK = re.compile(r"localhost|127(\.\d+){3}|\[?::1\]?", re.IGNORECASE)
 
 @dataclass(frozen=True)
 class Finding:
-    """One check, what it wants, who falls short of it (nobody: it is passed), and the setting for it."""
+    """One check's result: its requirement (`wants`), the `failing` items (empty: passed), and the `fix`."""
 
     check: str
     wants: str
@@ -25,75 +25,80 @@ class Finding:
 
 
 class _Audited:
-    """One configuration, without the users and accounts that are `spared`."""
+    """The listeners, accounts and users of one configuration, except those named in `exempt`."""
 
-    def __init__(self, settings: Settings, spared: Collection[str]) -> None:
+    def __init__(self, settings: Settings, exempt: Collection[str]) -> None:
         self.settings = settings
         self.authorization = _block(settings, "authorization")
         self.callout = _block(self.authorization, "auth_callout")
-        named = settings.get("accounts", {})
-        accounts = {name: _block(named, name) for name in named}  # a list of names has no blocks
-        self.accounts = {name: account for name, account in accounts.items() if name not in spared}
+        declared = settings.get("accounts", {})
+        accounts = {name: _block(declared, name) for name in declared}  # a list of names has no blocks
+        self.accounts = {name: account for name, account in accounts.items() if name not in exempt}
         self.system = settings.get("system_account") or "$SYS"
-        others = {
+        blocks = {
             name: _block(settings, name) for name in ("websocket", "mqtt", "cluster", "gateway", "leafnodes")
         }
         self.listeners = {"clients": settings} | {
-            name: block for name, block in others.items() if _opens(block.get("listen") or block.get("port"))
+            name: block for name, block in blocks.items() if _opens(block.get("listen") or block.get("port"))
         }
 
         entries = [
-            {"permissions": home.get("default_permissions"), **user, "account": name}
-            for name, home in (accounts | {GLOBAL: self.authorization}).items()
-            for user in home.get("users", [])
+            {"permissions": owner.get("default_permissions"), **user, "account": name}
+            for name, owner in (accounts | {GLOBAL: self.authorization}).items()
+            for user in owner.get("users", [])
         ]
         entries += _single_login(self.authorization)
         operator = bool(settings.get("operator") or settings.get("trusted_keys"))
-        # So that a password for the system account alone locks nobody out, the server then adds a
-        # no_auth_user of its own.
+        # In this case the server adds its own no_auth_user, so that a password for the system account alone
+        # locks no client out.
         only_system = list(accounts) == [self.system] and "authorization" not in settings and not operator
-        #: Whether a connection without credentials gets in, unless its listener has a login of its own.
+        #: Whether a connection without credentials is admitted, unless its listener has its own login.
         self.admits_anybody = only_system or not (entries or operator) or bool(settings.get("no_auth_user"))
 
         for name in ("websocket", "mqtt", "leafnodes"):
-            own = _block(self.listeners.get(name), "authorization")
-            logins = [*_single_login(own), *own.get("users", [])]
+            authorization = _block(self.listeners.get(name), "authorization")
+            logins = [*_single_login(authorization), *authorization.get("users", [])]
             entries += [{"account": GLOBAL, **login, "listener": name} for login in logins]
-        #: By name, each with its account and the permissions that hold for it.
+        #: User entries by name, each with its account and effective permissions.
         self.users = {
             f"{name} of {user['listener']}" if "listener" in user else name: user
             for user in entries
-            if (name := str(user.get("user") or user.get("nkey") or "the token")) not in spared
+            if (name := str(user.get("user") or user.get("nkey") or "the token")) not in exempt
         }
 
 
-#: Gives each thing that it applies to, and whether that passes.
+#: A check yields (item, whether it passes) for each listener, user or account that it applies to.
 _Judged = Iterator[tuple[str, object]]
 _Check = Callable[[_Audited], _Judged]
 _CHECKS: list[tuple[str, str, str, _Check]] = []
 
 
-def audit(settings: Settings, spared: Collection[str] = ()) -> list[Finding]:
-    """The checks that apply to canonical `settings`, the gravest first."""
-    audited = _Audited(settings, spared)
+def audit(settings: Settings, exempt: Collection[str] = ()) -> list[Finding]:
+    """Run the checks on canonical `settings`; return a Finding for each that applies, most severe first.
+
+    Users and accounts named in `exempt` are skipped.
+    """
+    target = _Audited(settings, exempt)
     return [
-        Finding(name, wants, [who for who, passes in judged if not passes], fix)
-        for name, wants, fix, check in _CHECKS
-        if (judged := list(check(audited)))
+        Finding(name, requirement, [entity for entity, passes in results if not passes], fix)
+        for name, requirement, fix, check in _CHECKS
+        if (results := list(check(target)))
     ]
 
 
-def _check(name: str, wants: str, fix: str) -> Callable[[_Check], None]:
-    return lambda check: _CHECKS.append((name, wants, fix, check))
+def _check(name: str, requirement: str, fix: str) -> Callable[[_Check], None]:
+    """Return a decorator that registers a check in `_CHECKS`."""
+    return lambda check: _CHECKS.append((name, requirement, fix, check))
 
 
 def _block(settings: Any, name: str) -> Settings:
-    found = settings.get(name) if isinstance(settings, dict) else None
-    return found if isinstance(found, dict) else {}
+    """Return `settings[name]` if both are maps, else {}."""
+    block = settings.get(name) if isinstance(settings, dict) else None
+    return block if isinstance(block, dict) else {}
 
 
 def _single_login(authorization: Settings) -> list[Settings]:
-    """Return the login of a block that has no list of users, if it has one. An empty name is none."""
+    """Return a block's inline user, token or nkey as a list of one user entry; [] if it has none."""
     login = {
         key: authorization[key] for key in ("user", "password", "token", "nkey") if authorization.get(key)
     }
@@ -101,16 +106,17 @@ def _single_login(authorization: Settings) -> list[Settings]:
 
 
 def _opens(address: object) -> bool:
-    """Whether a port or a `host:port` opens a listener."""
+    """Return whether a port or `host:port` is set and not 0, and so opens a listener."""
     return bool(address) and str(address).rpartition(":")[2] != "0"
 
 
 def _limited(limit: object) -> bool:
-    """A limit of 0 allows nothing; only a negative one allows all."""
+    """Return whether a limit is set and not negative. A limit of 0 counts: it allows nothing."""
     return limit is not None and not str(limit).startswith("-")
 
 
 def _maps_certificates(listener: Settings) -> bool:
+    """Return whether a listener's TLS block sets `verify_and_map`."""
     return bool(_block(listener, "tls").get("verify_and_map"))
 
 
@@ -118,15 +124,15 @@ def _maps_certificates(listener: Settings) -> bool:
 def _login(it: _Audited) -> _Judged:
     for name, block in it.listeners.items():
         tls = _block(block, "tls")
-        own = _block(block, "authorization") if name != "clients" else {}
+        authorization = _block(block, "authorization") if name != "clients" else {}
         if name in ("cluster", "gateway"):
-            yield name, own.get("user") or tls.get("ca_file")  # servers always verify each other
+            yield name, authorization.get("user") or tls.get("ca_file")  # servers always verify each other
         elif (tls.get("verify") or tls.get("verify_and_map")) and not block.get("allow_non_tls"):
             yield name, True
         elif block.get("no_auth_user"):
             yield name, False
         else:
-            yield name, _single_login(own) or own.get("users") or not it.admits_anybody
+            yield name, _single_login(authorization) or authorization.get("users") or not it.admits_anybody
 
 
 @_check("tls", "every listener demands TLS", "Give each a tls block, and no allow_non_tls; a lab: --tls")
@@ -139,9 +145,9 @@ def _tls(it: _Audited) -> _Judged:
 @_check("monitoring", "ports without a login stay on loopback", 'Write http: "127.0.0.1:8222"; no prof_port.')
 def _monitoring(it: _Audited) -> _Judged:
     settings = it.settings
-    usual = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host", "")
+    default_host = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host", "")
     for name in ("http", "https", "prof_port"):
-        host = str(settings.get(name, "")).rpartition(":")[0] or usual
+        host = str(settings.get(name, "")).rpartition(":")[0] or default_host
         yield name, not _opens(settings.get(name)) or _LOOPBACK.fullmatch(host)
 
 
@@ -149,8 +155,8 @@ def _monitoring(it: _Audited) -> _Judged:
 def _passwords(it: _Audited) -> _Judged:
     for name, user in it.users.items():
         secret = str(user.get("password") or user.get("token") or "")
-        otherwise = "nkey" in user or any(map(_maps_certificates, it.listeners.values()))
-        yield name, _BCRYPT.match(secret) if secret else otherwise
+        uses_key = "nkey" in user or any(map(_maps_certificates, it.listeners.values()))
+        yield name, _BCRYPT.match(secret) if secret else uses_key
 
 
 @_check("permissions", "users have allow lists", "List subjects under publish and subscribe, and not >.")
@@ -167,8 +173,12 @@ def _permissions(it: _Audited) -> _Judged:
 
 
 def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
+    """Return whether a permission rule denies `>`, or has an allow list that is not a catch-all.
+
+    Without an allow list, return `closed_by_default`.
+    """
     lists = (rule.get("allow"), rule.get("deny")) if isinstance(rule, dict) else (rule, None)
-    allow, deny = ([one] if isinstance(one, str) else one or [] for one in lists)
+    allow, deny = ([subjects] if isinstance(subjects, str) else subjects or [] for subjects in lists)
     everything = any(subject.partition(" ")[0] in (">", "*.>") for subject in allow)  # a queue may follow
     return ">" in deny or (not everything if allow else closed_by_default)
 
@@ -176,7 +186,7 @@ def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
 @_check("callout", "the auth callout has an account to itself", "Move them: they can read every login.")
 def _callout(it: _Audited) -> _Judged:
     if it.callout:
-        yield GLOBAL, it.callout.get("account", GLOBAL) != GLOBAL  # the account of all who are given none
+        yield GLOBAL, it.callout.get("account", GLOBAL) != GLOBAL  # the default account of users
         for name, user in it.users.items():
             yield (
                 name,
@@ -194,7 +204,7 @@ def _origins(it: _Audited) -> _Judged:
 def _exports(it: _Audited) -> _Judged:
     for name, account in it.accounts.items():
         if exports := account.get("exports"):
-            yield name, all(one.get("accounts") or one.get("account_token_position") for one in exports)
+            yield name, all(e.get("accounts") or e.get("account_token_position") for e in exports)
 
 
 @_check("connections", "accounts have a connection limit", "In the account: limits {max_connections: 100}")
@@ -216,4 +226,5 @@ def _storage(it: _Audited) -> _Judged:
 @_check("trace", "payloads stay out of the log", "Set trace and trace_verbose to false.")
 def _trace(it: _Audited) -> _Judged:
     traces = it.settings.get("trace") or it.settings.get("trace_verbose")
-    yield "the server", not traces or it.settings.get("trace_headers")  # which leaves the payloads out
+    # trace_headers omits the payloads
+    yield "the server", not traces or it.settings.get("trace_headers")

@@ -9,7 +9,7 @@ from typing import Any
 
 @dataclass(frozen=True)
 class Block:
-    """A kind of map in a configuration. Without `spellings`, its keys are names and their case counts."""
+    """The schema of a map in a configuration. Without `spellings`, its keys are case-sensitive names."""
 
     spellings: dict[str, str] = field(default_factory=dict)  # lower case -> the spelling that natslab uses
     children: dict[str, Block] = field(default_factory=dict)
@@ -23,11 +23,11 @@ class Block:
         return self.spellings.get(key.lower(), key)
 
     def child(self, key: str) -> Block:
-        """Return the kind of the map, or of the maps in the list, under `key`."""
+        """Return the schema of the map, or of the maps in the list, under `key`."""
         return self.entries or self.children.get(self.spelling(key), _NAMES)
 
     def ignores_variable(self, key: str) -> bool:
-        """Whether the server ignores `key` in this block once it has been used as `$key`."""
+        """Return whether the server ignores `key` in this block once it has been used as `$key`."""
         return self.allows_variables and key.lower() not in self.spellings
 
 
@@ -38,7 +38,7 @@ def _block(keys: str, *, allows_variables: bool = True, **children: Block) -> Bl
     return Block(spellings, children, allows_variables=allows_variables)
 
 
-#: In any other case the server accepts these and ignores them.
+#: Unless these are in lower case, the server accepts and ignores them.
 _CASE_SENSITIVE = ("system_account", "system")
 _NAMES = Block()
 _ADDRESS = "listen port host|net"

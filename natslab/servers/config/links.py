@@ -1,4 +1,4 @@
-"""What a server's configuration says of other servers: routes, gateways, leafnodes."""
+"""The routes, gateways and leafnodes in a nats-server configuration."""
 
 from __future__ import annotations
 
@@ -8,15 +8,15 @@ from dataclasses import dataclass, field
 from natslab.servers.config.quoting import quote
 from natslab.servers.config.tls import Tls, tls_text
 
-RANDOM = -1  # a port that the system picks
+RANDOM = -1  # lets the system pick a port
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """The cluster that a server is in: `routes` lead to the other servers, never to itself.
+    """A server's cluster settings. `port` is its own listener; `routes` are the other servers' ports.
 
-    `port` is where it listens itself. `hidden`: no server finds another but by its routes. Without
-    routes it has one that leads nowhere: JetStream does not start in a cluster without any.
+    With `hidden`, servers find each other only through `routes`. An empty `routes` is written as one dead
+    route, because JetStream does not start in a cluster without any.
     """
 
     name: str
@@ -28,7 +28,7 @@ class Cluster:
 
 @dataclass(frozen=True)
 class Gateway:
-    """The way from a cluster to others: `remotes` are ports on 127.0.0.1 of each other cluster."""
+    """A server's gateway settings. `remotes` maps each other cluster to its ports on 127.0.0.1."""
 
     password: str = field(repr=False)
     remotes: Mapping[str, tuple[int, ...]] = field(default_factory=dict)
@@ -38,27 +38,28 @@ class Gateway:
 
 @dataclass(frozen=True)
 class Leafs:
-    """Where leafnodes may connect, as the user `leaf` of the learner's account."""
+    """A hub's leafnode listener. Leafnodes log in as the user `leaf` of the learner's account."""
 
     port: int = RANDOM
-    advertised: bool = False  # before 2.15 a leafnode takes a hub that names no address for a wrong port
+    # before 2.15, a leafnode treats a hub that advertises nothing as a wrong port
+    advertised: bool = False
 
 
 @dataclass(frozen=True)
 class Remote:
-    """A leafnode's connection to its hub: to one of these ports on 127.0.0.1, in the learner's account."""
+    """A leafnode's connection to one of its hub's `ports` on 127.0.0.1, for the learner's account."""
 
     ports: tuple[int, ...]
     password: str = field(repr=False)
-    added: tuple[str, ...] = ()  # further accounts, each with a connection of its own
+    added: tuple[str, ...] = ()  # further accounts, each with its own connection
 
 
-# Nobody listens there: what a server says of where it is leads nowhere, so that no other finds it so.
+# Nothing listens on this address, so servers cannot discover each other and bypass the proxy.
 _NOWHERE = 'advertise: "127.0.0.1:1"'
 
 
 def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
-    """The block `cluster` in a server's configuration."""
+    """Return the lines of the `cluster` block; [] if `cluster` is None."""
     if cluster is None:
         return []
     routes = ", ".join(
@@ -68,7 +69,7 @@ def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
         "cluster {",
         f"  name: {quote(cluster.name)}",
         f'  listen: "127.0.0.1:{cluster.port}"',
-        # Not no_advertise: with it clients never hear of the other servers (measured).
+        # Not no_advertise: with it, clients never learn of the other servers (measured).
         *([f"  {_NOWHERE}"] if cluster.hidden else []),
         "  pool_size: -1",  # one connection for each pair of servers
         "  compression: off",
@@ -80,7 +81,7 @@ def cluster_text(cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
 
 
 def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | None = None) -> list[str]:
-    """The block `gateway`; its name is the cluster's."""
+    """Return the lines of the `gateway` block, named after the cluster; [] if either is None."""
     if gateway is None or cluster is None:
         return []
     lines = [
@@ -98,33 +99,36 @@ def gateway_text(gateway: Gateway | None, cluster: Cluster | None, tls: Tls | No
     return [*lines, "  ]", "}"]
 
 
-def leaf_user(account: str, first: str) -> str:
-    """Who a leafnode logs in as for that account; `first` is the account that every lab has."""
-    return "leaf" if account == first else f"leaf-{account}"
+def leaf_user(account: str, default_account: str) -> str:
+    """Return a leafnode's user name for `account`: "leaf" for the default account, else "leaf-NAME"."""
+    return "leaf" if account == default_account else f"leaf-{account}"
 
 
 def leafnodes_text(
-    leafs: Leafs | None, remote: Remote | None, account: str, tls: Tls | None = None
+    listener: Leafs | None, remote: Remote | None, account: str, tls: Tls | None = None
 ) -> list[str]:
-    """The block `leafnodes`; `account` is the one that a connection to the hub belongs to."""
-    if leafs is None and remote is None:
+    """Return the lines of the `leafnodes` block; [] if there is neither a listener nor a remote.
+
+    `account` is the default account, which always has a connection to the hub.
+    """
+    if listener is None and remote is None:
         return []
     lines = ["leafnodes {"]
-    if leafs is not None:
-        address = _NOWHERE if leafs.advertised else "no_advertise: true"
-        lines += [f'  listen: "127.0.0.1:{leafs.port}"', f"  {address}", "  compression: off"]
+    if listener is not None:
+        address = _NOWHERE if listener.advertised else "no_advertise: true"
+        lines += [f'  listen: "127.0.0.1:{listener.port}"', f"  {address}", "  compression: off"]
         lines += tls_text(tls, "  ")
     if remote is not None:
-        secure = "".join(f"\n{line}" for line in tls_text(tls, "    "))
+        tls_block = "".join(f"\n{line}" for line in tls_text(tls, "    "))
         remotes = []
         for name in (account, *remote.added):
             login = f"{leaf_user(name, account)}:{remote.password}"
             urls = ", ".join(quote(f"nats-leaf://{login}@127.0.0.1:{port}") for port in remote.ports)
-            remotes.append(f"{{urls: [{urls}], account: {quote(name)}, compression: off{secure}}}")
+            remotes.append(f"{{urls: [{urls}], account: {quote(name)}, compression: off{tls_block}}}")
         lines += [
             '  reconnect: "0.2s"',
-            # Traces cross too and are told once: where they are denied, by a permission or by deny_imports,
-            # servers drop the messages that carry the wish for one (measured).
+            # Traces must cross the link too, and are reported once. If a permission or deny_imports blocks
+            # them, servers drop the messages that request a trace (measured).
             f"  remotes: [{', '.join(remotes)}]",
         ]
     return [*lines, "}"]

@@ -1,4 +1,4 @@
-"""An overlay: a user's settings, laid over the lab's own."""
+"""Overlays: a user's settings that are merged over a lab server's own."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from natslab.servers.config.server import LEARNER
 from natslab.servers.config.syntax import Settings
 
 GLOBAL = "$G"  # the account of users that are in no other
-#: Put before the name of one of the lab's own users while an overlay has a user of that name.
+#: Prefixed to a built-in user's name while an overlay defines a user of that name.
 ALIAS_PREFIX = "natslab-"
 ALIASABLE = ("app", "sys", "watcher")
 
 
 def applied(base: Settings, overlay: Settings) -> Settings:
-    """Return `base` with the overlay merged in, and without the lab's users whose names it takes."""
+    """Return `base` with the overlay merged in, and without the built-in users that it redefines."""
     taken = taken_names(overlay)
     accounts = {
         name: account | {"users": [user for user in account["users"] if login_name(user) not in taken]}
@@ -29,21 +29,22 @@ def applied(base: Settings, overlay: Settings) -> Settings:
 
 
 def merged(under: Any, over: Any, block: str = "", *, revising: bool = False) -> Any:
-    """`over` laid over `under`: maps merge, users go by name; imports, exports and remotes are added.
+    """Return `over` merged over `under`, without changing either. `block` is the key that holds them.
 
-    A remote replaces one for the same account and address, and an empty list of remotes removes all.
-    `revising`: both are overlays, so a user, or a list of imports, exports or remotes, is replaced.
+    Maps are merged, and users by name. Imports, exports and remotes are appended; other values are replaced.
+    A remote replaces one with the same account and address, and an empty list removes all.
+    With `revising`, both are overlays, so a user or a list of imports, exports or remotes is replaced.
     """
     if isinstance(under, dict) and isinstance(over, dict):
         return under | {
-            name: merged(under.get(name), one, name, revising=revising) for name, one in over.items()
+            name: merged(under.get(name), value, name, revising=revising) for name, value in over.items()
         }
     if isinstance(under, list) and isinstance(over, list):
         if block == "users":
-            old, new = ({login_name(one): one for one in entries} for entries in (under, over))
+            old, new = ({login_name(user): user for user in entries} for entries in (under, over))
             return list((old | new if revising else merged(old, new)).values())
         if block in ("imports", "exports") and not revising:
-            return [*under, *(one for one in over if one not in under)]
+            return [*under, *(entry for entry in over if entry not in under)]
         if block == "remotes" and over and not revising:
             replaced = set().union(*map(_remote_links, over))
             return [*(remote for remote in under if not _remote_links(remote) & replaced), *over]
@@ -67,7 +68,7 @@ def login_name(user: Any) -> str:
 
 
 def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
-    """Yield the account and the entry of each user. Malformed entries are left for the server to refuse."""
+    """Yield (account name, entry) for each user. Malformed entries are left for the server to refuse."""
     for name, account in {GLOBAL: settings.get("authorization"), **settings.get("accounts", {})}.items():
         entries = account.get("users") if isinstance(account, dict) else None
         if isinstance(entries, list):
@@ -75,9 +76,9 @@ def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
 
 
 def taken_names(overlay: Settings) -> set[str]:
-    """Return the names of the lab's own users that the overlay gives to users of its own.
+    """Return the names of the built-in users (app, sys, watcher) that the overlay redefines.
 
-    An entry for `app` in the learner's account that has no password only adds to the lab's user.
+    An entry for `app` in the learner's account without a password only extends the built-in user.
     """
     return {
         name

@@ -60,7 +60,7 @@ _QUOTE_IT = "If it is text, put it in quotation marks."
 
 
 class LimitError(LabError):
-    """A configuration is too large or too deep, however it is read."""
+    """A configuration exceeds a size or depth limit, so the tolerant parser is not tried."""
 
 
 class Map(dict[str, Any]):
@@ -74,8 +74,8 @@ class Map(dict[str, Any]):
 class Reader:
     """Reads one configuration with its includes and environment variables, within shared limits.
 
-    `warnings` collects sentences about text that nats-server does not read as its author meant it. `slip`
-    describes the first text that parses but is most likely a typing mistake, such as the key `accounts{`.
+    `warnings` collects sentences about text that nats-server does not read as its author meant it. `typo` is
+    an error for the first text that parses but is probably a mistake, such as the key `accounts{`.
     """
 
     def __init__(self, parser: type[Parser] | None = None) -> None:
@@ -119,7 +119,7 @@ class Reader:
 
 
 class Parser:
-    """Recursive descent over one text: a cell, a file or an environment variable."""
+    """A recursive-descent parser for one text: a cell, a file or an environment variable."""
 
     gap = _GAP  # skipped before a key or a list item
     item_separators = ",/"  # a list item cannot begin with one
@@ -131,7 +131,7 @@ class Parser:
         self._scopes = [Map()]
 
     def document(self) -> Map:
-        """Parse the whole text. Braces at the top level, as in JSON, group nothing."""
+        """Parse the whole text and return its top-level map. Top-level braces, as in JSON, are ignored."""
         self._check_text()
         braces = 0
         while self._take(_GAP) and self._at < len(self._text):
@@ -153,6 +153,7 @@ class Parser:
         return self._scopes[0]
 
     def _check_text(self) -> None:
+        """Add the text's size to the reader's total. Raises LabError if that is too large or it has a NUL."""
         self._reader.text_size += len(self._text)
         if self._reader.text_size > MAX_TEXT:
             raise self._error("brings the text to more than 4 MiB", _NO_MORE, LimitError)
@@ -161,7 +162,10 @@ class Parser:
             self._fail("has a NUL character, so it is no text file", "Save it as UTF-8.")
 
     def _entry(self, *, top: bool) -> bool:
-        """Parse a key with its value, or an include. Returns False for a stray `}` that ends the text."""
+        """Parse a key and its value, or an include, into the current map, and return True.
+
+        Returns False for a stray `}` that ends the text.
+        """
         quoted = self._text[self._at] in "\"'"
         start = self._at
         key = self._key(top)
@@ -185,10 +189,12 @@ class Parser:
         return True
 
     def _assign(self, key: str, value: Any) -> None:
+        """Set `key` in the current map, and unmark it as a used variable."""
         self._scopes[-1][key] = value
         self._scopes[-1].variables.discard(key)
 
     def _key(self, top: bool) -> str:
+        """Consume a quoted or bare key, and return it without quotes."""
         first = self._text[self._at]
         if first in ":=" or (first == "]" and not top):
             self._fail(f"has {first} where a key belongs", "Write key: value.")
@@ -205,12 +211,14 @@ class Parser:
         return self._text[start : self._at]
 
     def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+        """Consume the separator `pattern` after a value and return the match, or raise LabError."""
         end = self._take(pattern)
         if end is None:
             self._fail_after_value()
         return end
 
     def _fail_after_value(self) -> NoReturn:
+        """Raise LabError for unexpected text after a value."""
         line = self._text[self._text.rfind("\n", 0, self._at) + 1 : self._at]
         if re.search(f"[{_CURLY}]", line):
             self._fail("has curly quotation marks", 'Write key: "value".')
@@ -220,6 +228,7 @@ class Parser:
         )
 
     def _value(self) -> Any:
+        """Consume and return a map, list or scalar."""
         self._count_value()
         first = self._text[self._at : self._at + 1]
         if first in ("{", "["):
@@ -231,6 +240,7 @@ class Parser:
         return self._scalar()
 
     def _scalar(self) -> Any:
+        """Consume and return a quoted string, text block, number or bare word."""
         first = self._text[self._at : self._at + 1]
         if first in ('"', "'", "("):
             pattern = {'"': _DOUBLE_QUOTED, "'": _SINGLE_QUOTED, "(": _TEXT_BLOCK}[first]
@@ -242,6 +252,7 @@ class Parser:
         return self._word()
 
     def _map(self) -> Map:
+        """Consume the rest of a map after its `{`, and return it."""
         opened = self._at
         self._scopes.append(Map())
         while not self._closes("}", opened):
@@ -250,6 +261,7 @@ class Parser:
         return self._scopes.pop()
 
     def _list(self) -> list[Any]:
+        """Consume the rest of a list after its `[`, and return it."""
         opened, items = self._at, []
         while not self._closes("]", opened):
             if self._text[self._at] in self.item_separators:
@@ -259,6 +271,10 @@ class Parser:
         return items
 
     def _closes(self, bracket: str, opened: int) -> bool:
+        """Skip whitespace and comments, then consume `bracket` if it is next and return whether it was.
+
+        At the end of the text, raise LabError at the position `opened`.
+        """
         self._take(self.gap)
         if self._at == len(self._text):
             self._at = opened
@@ -268,7 +284,7 @@ class Parser:
         return self._skip(bracket)
 
     def _number(self) -> Any:
-        """Parse a value that begins like a number: an integer, a float, a date, an address or a word."""
+        """Consume and return a value that begins like a number: integer, float, date, address or word."""
         if date := self._take(_DATE):
             self._note_slip("has a date, which no setting takes", _QUOTE_IT)
             try:
@@ -301,6 +317,7 @@ class Parser:
         return (number * UNITS[unit.lower()] + 2**63) % 2**64 - 2**63  # the server's 64 bits wrap around
 
     def _word(self, prefix: str = "") -> Any:
+        """Consume an unquoted word and return its value. `prefix` is the part already consumed."""
         match = self._take(_WORD)
         assert match is not None  # the pattern matches the empty string too
         word, apostrophe = match.groups()
@@ -311,7 +328,7 @@ class Parser:
         return self._meaning(word)
 
     def _meaning(self, word: str) -> Any:
-        """Return the value of an unquoted word that is no number: a variable's, a boolean or the text."""
+        """Return the value of an unquoted, non-numeric word: a variable's value, a boolean or the text."""
         if word.startswith("$") and not word.startswith("$2a$"):  # that is a bcrypt hash
             return self._variable(word[1:])
         if word.startswith(tuple(_CURLY)):
@@ -321,6 +338,7 @@ class Parser:
         return _BOOLEANS.get(word.lower(), word)
 
     def _unescape(self, text: str) -> str:
+        """Return `text` with its backslash escapes decoded. Raises LabError for an invalid escape."""
         if "\\" not in text:
             return text
         if not _VALID_ESCAPES.fullmatch(text):
@@ -332,6 +350,7 @@ class Parser:
         return content.decode(errors="surrogateescape")
 
     def _variable(self, name: str) -> Any:
+        """Return the value of `$name` from the enclosing maps (marking it as used) or the environment."""
         for scope in reversed(self._scopes):
             if name in scope:
                 scope.variables.add(name)
@@ -345,6 +364,7 @@ class Parser:
         return self._count_expansion(self._reader.environment[name])
 
     def _fail_undefined(self, name: str) -> NoReturn:
+        """Raise LabError for the undefined variable `$name`."""
         if name.startswith("{"):
             self._fail("has a variable in braces, which nats-server does not know", "Write $NAME.")
         if re.match(r"2[bxy]\$", name):
@@ -355,6 +375,7 @@ class Parser:
         )
 
     def _include(self) -> None:
+        """Consume the file name after `include`, and merge that file into the current map."""
         self._take(_BLANKS)
         if not (match := self._take(_INCLUDED_NAME)):
             self._fail("has an include without a file name", 'Write include "FILE".')
@@ -364,6 +385,7 @@ class Parser:
         self._merge_file(name, Path(path))
 
     def _merge_file(self, name: str, path: Path) -> None:
+        """Parse the file at `path` into the current map; `name` is for errors. Raises LabError."""
         text = self._reader.load(path)
         if text is None:
             self._fail(
@@ -377,7 +399,10 @@ class Parser:
         scope.variables.update(included.variables)
 
     def _nested(self, text: str, folder: Path, source: str, identity: str) -> Map:
-        """Parse an included file or an environment variable; neither sees the variables around it."""
+        """Parse an included file or environment variable and return its map; it sees no outer variables.
+
+        `identity` is used to detect cycles, and `source` names it in errors.
+        """
         reader = self._reader
         if identity in reader.open_sources:
             self._fail(f"leads back to {source}, in a cycle", "Take that reference out.")
@@ -392,11 +417,13 @@ class Parser:
         return parsed
 
     def _descend(self) -> None:
+        """Increase the nesting depth by one. Raises LimitError beyond MAX_DEPTH."""
         self._depth += 1
         if self._depth > MAX_DEPTH:
             self._fail_depth()
 
     def _count_value(self) -> None:
+        """Add one to the reader's value count. Raises LimitError beyond MAX_VALUES."""
         self._reader.values += 1
         if self._reader.values > MAX_VALUES:
             self._fail_limit(MAX_VALUES, "values")
@@ -425,28 +452,35 @@ class Parser:
         return value
 
     def _take(self, pattern: re.Pattern[str]) -> re.Match[str] | None:
+        """Match `pattern` at the current position and advance past it; return the match, or None."""
         if match := pattern.match(self._text, self._at):
             self._at = match.end()
         return match
 
     def _skip(self, character: str) -> bool:
+        """Advance past `character` if it is next, and return whether it was."""
         present = self._text.startswith(character, self._at)
         self._at += present
         return present
 
     def _fail_depth(self) -> NoReturn:
+        """Raise LimitError for nesting deeper than MAX_DEPTH."""
         raise self._error(f"is nested more than {MAX_DEPTH} deep", _NO_MORE, LimitError)
 
-    def _fail_limit(self, limit: int, what: str) -> NoReturn:
-        raise self._error(f"passes the limit of {limit:,} {what}", _NO_MORE, LimitError)
+    def _fail_limit(self, limit: int, items: str) -> NoReturn:
+        """Raise LimitError for more than `limit` of these `items`."""
+        raise self._error(f"passes the limit of {limit:,} {items}", _NO_MORE, LimitError)
 
     def _fail(self, problem: str, hint: str) -> NoReturn:
+        """Raise LabError for `problem` at the current line."""
         raise self._error(problem, hint) from None
 
     def _note_slip(self, problem: str, hint: str) -> None:
+        """Store an error for the current line as the reader's `typo`, unless it has one already."""
         self._reader.slip = self._reader.slip or self._error(problem, hint)
 
     def _error(self, problem: str, hint: str, kind: type[LabError] = LabError) -> LabError:
+        """Return an error of class `kind` that reads "Line N of SOURCE `problem`." """
         before = self._text[: self._at]
         line = before.count("\n") + before.count("\r") - before.count("\r\n") + 1
         return kind(f"Line {line} of {self._source} {problem}.", hint)

@@ -1,4 +1,4 @@
-"""Foreign text in nats-server's own syntax: quoted, it can never become configuration."""
+"""Quote untrusted text for a nats-server configuration, so that it cannot inject settings."""
 
 from __future__ import annotations
 
@@ -9,14 +9,14 @@ from natslab.errors import LabError
 
 
 def quote(text: str) -> str:
-    """`text` as a quoted value; anything can be said. Raises LabError for half a character."""
+    """Return `text` as a quoted, escaped value. Raises LabError if it has a lone surrogate."""
     quoted = config_string(text)
     _encodable(quoted)
     return quoted
 
 
 def key(text: str) -> str:
-    """`text` as a quoted key. nats-server has no escapes in keys: raises LabError for what none can say."""
+    """Return `text` as a quoted key. Raises LabError if that is impossible, since keys have no escapes."""
     _encodable(text)
     if not text or any(ord(c) < 0x20 for c in text) or ('"' in text and "'" in text):
         raise LabError(
@@ -27,6 +27,7 @@ def key(text: str) -> str:
 
 
 def _encodable(text: str) -> None:
+    """Raise LabError if `text` cannot be encoded as UTF-8."""
     try:
         text.encode("utf-8")
     except UnicodeEncodeError:
@@ -34,5 +35,5 @@ def _encodable(text: str) -> None:
 
 
 def listed(texts: Sequence[str]) -> str:
-    """`texts` as a list of quoted values."""
+    """Return `texts` as a configuration list of quoted values: ["a", "b"]."""
     return "[" + ", ".join(quote(text) for text in texts) + "]"

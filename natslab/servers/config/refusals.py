@@ -1,4 +1,4 @@
-"""What to do about a configuration that nats-server refuses, by its own words."""
+"""Suggest a fix for a configuration that nats-server refuses, from its error message."""
 
 from __future__ import annotations
 
@@ -27,15 +27,17 @@ _ADVICE = {
 }
 
 
-def advice(said: str, now: str = "nothing has changed") -> str:
-    """One sentence; it ends with how things are `now`."""
-    if unknown := re.search(r'(?i)unknown field (?:name )?"([^"]+)"', said):
-        near = closest(unknown[1].lower(), sorted(keys.all_spellings()), 0.75)
-        do = (
-            f"Perhaps you mean {near}"
-            if near and near != unknown[1].lower()
+def advice(message: str, outcome: str = "nothing has changed") -> str:
+    """Return one sentence with a fix for the server's error `message`, if known, ending with `outcome`."""
+    if unknown := re.search(r'(?i)unknown field (?:name )?"([^"]+)"', message):
+        suggestion = closest(unknown[1].lower(), sorted(keys.all_spellings()), 0.75)
+        fix = (
+            f"Perhaps you mean {suggestion}"
+            if suggestion and suggestion != unknown[1].lower()
             else "No such key belongs in that block"
         )
     else:
-        do = next((do for words, do in _ADVICE.items() if re.search(words, said, re.IGNORECASE)), "")
-    return f"{do}; {now}." if do else f"{now.capitalize()}."
+        fix = next(
+            (hint for pattern, hint in _ADVICE.items() if re.search(pattern, message, re.IGNORECASE)), ""
+        )
+    return f"{fix}; {outcome}." if fix else f"{outcome.capitalize()}."

@@ -1,6 +1,6 @@
-"""Typed configuration of one nats-server, and its text in nats-server's own syntax.
+"""The typed configuration of one nats-server, and its text in nats-server's syntax.
 
-Every string of ours is quoted, so no foreign text (a subject, a path) can become configuration.
+Every string is quoted, so untrusted input (a subject, a path) cannot inject settings.
 """
 
 from __future__ import annotations
@@ -25,18 +25,18 @@ from natslab.servers.config.trust import Trust
 
 MB = 1024 * 1024
 
-# What the accounts of every lab are called: the system's, the learner's, and natslab's own.
+# The accounts of every lab: the system account, the learner's, and natslab's own.
 SYS, LEARNER, LAB = "SYS", "A", "LAB"
 OWN = (SYS, LEARNER, LAB)
-# Where natslab's clients ask the servers to send message traces.
+# The subjects to which natslab's clients have message traces sent.
 TRACES = "_NATSLAB.>"
-# What the learner's account exports to natslab's.
+# The subjects that the learner's account exports to LAB.
 WATCHED = ("$JS.EVENT.>", "$JS.ACK.>", TRACES)
 
 
 @dataclass(frozen=True)
 class Logins:
-    """The passwords of one lab, by user; `peer` is what servers show each other."""
+    """The passwords of a lab's built-in users. Servers use `peer` to authenticate to each other."""
 
     app: str = field(repr=False)
     sys: str = field(repr=False)
@@ -45,13 +45,13 @@ class Logins:
 
     @classmethod
     def fresh(cls) -> Logins:
-        """New random ones."""
+        """Return new random passwords, registered for redaction."""
         return cls(*(redaction.keep(secrets.token_hex(16)) for _ in range(4)))
 
 
 @dataclass(frozen=True)
 class User:
-    """A user of an account; a list of subjects that is empty says nothing about them."""
+    """A user of an account. An empty allow or deny list imposes no restriction."""
 
     name: str
     password: str = field(repr=False)
@@ -60,15 +60,15 @@ class User:
     subscribe_allow: tuple[str, ...] = ()
     subscribe_deny: tuple[str, ...] = ()
     allow_responses: bool = False
-    nkey: str = ""  # its public key, in place of name and password
+    nkey: str = ""  # its public key, instead of name and password
 
 
 @dataclass(frozen=True)
 class Target:
-    """Where a subject mapping leads: `weight` percent of the messages go to `subject`.
+    """A destination of a subject mapping: `weight` percent of the messages go to `subject`.
 
-    `cluster` limits it to messages published in that cluster. Under 100 percent in all, the rest
-    stays on the original subject, unless that is itself a target: then it is lost (server).
+    `cluster` limits it to messages published in that cluster. If the weights total less than 100, the server
+    leaves the rest on the original subject, or drops them if that subject is itself a target.
     """
 
     subject: str
@@ -81,7 +81,7 @@ Mappings = Mapping[str, Sequence[Target]]
 
 @dataclass(frozen=True)
 class Export:
-    """A subject that an account offers to the accounts `to` (none named: to all)."""
+    """A subject that an account exports to the accounts `to` (empty: to all)."""
 
     kind: Literal["stream", "service"]
     subject: str
@@ -92,7 +92,7 @@ class Export:
 
 @dataclass(frozen=True)
 class Import:
-    """A subject taken from another account; a stream's subjects get the `prefix`, or it is called `to`."""
+    """A subject imported from `account`, optionally under a `prefix` (streams only) or renamed `to`."""
 
     kind: Literal["stream", "service"]
     account: str
@@ -103,13 +103,13 @@ class Import:
 
     @property
     def local_subject(self) -> str:
-        """What the importer calls it."""
+        """The subject as the importing account sees it."""
         return self.to or (f"{self.prefix}.{self.subject}" if self.prefix else self.subject)
 
 
 @dataclass(frozen=True)
 class Limits:
-    """The most that an account may use, as counts and bytes; -1 is no limit."""
+    """An account's limits, as counts or bytes; -1 is unlimited."""
 
     connections: int = -1
     subscriptions: int = -1
@@ -122,7 +122,7 @@ class Limits:
 
 @dataclass(frozen=True)
 class Account:
-    """An account: its users see only each other's messages, exports and imports apart."""
+    """An account. Its users see only each other's messages, apart from exports and imports."""
 
     name: str
     users: tuple[User, ...] = ()
@@ -135,10 +135,10 @@ class Account:
 
 @dataclass(frozen=True)
 class Config:
-    """One nats-server.
+    """The configuration of one nats-server.
 
-    `port` and `http` are TCP ports on 127.0.0.1 (RANDOM: the system picks; http None: no
-    monitoring port). `max_payload`, `max_mem` and `max_file` are bytes.
+    `port` and `http` are TCP ports on 127.0.0.1 (RANDOM_PORT: the system picks; `http` None: no monitoring
+    port). `max_payload`, `max_mem` and `max_file` are bytes.
     """
 
     name: str
@@ -156,33 +156,36 @@ class Config:
     remote: Remote | None = None
     tls: Tls | None = None  # for clients
     peer_tls: Tls | None = None  # for routes, gateways and leafnodes
-    domain: str = ""  # JetStream's, in a lab with leafnodes
+    domain: str = ""  # the JetStream domain, in a lab with leafnodes
     trust: Trust | None = None  # operator mode: the accounts are JWTs, and not in the file
     callout: str = ""  # the public key of an auth callout service
     endpoints: Endpoints = field(default_factory=Endpoints)
 
     def account(self, name: str) -> Account:
-        """The account of that name. Raises LabError when there is none."""
+        """Return the account of that name. Raises LabError if there is none."""
         for account in self.accounts:
             if account.name == name:
                 return account
-        names = ", ".join(one.name for one in self.accounts)
+        names = ", ".join(a.name for a in self.accounts)
         raise LabError(f"There is no account {name!r}.", f"The accounts are {names}.")
 
     def with_account(self, account: Account) -> Config:
-        """The same with the account of that name replaced, or added. Raises LabError in operator mode."""
+        """Return a copy with `account` added, or replacing the one of its name.
+
+        Raises LabError in operator mode.
+        """
         if self.trust:
             raise LabError(
                 "In operator mode accounts are JWTs, and not in a server's configuration.",
                 "Change one with %nats auth account, and push it.",
             )
-        kept = [account if one.name == account.name else one for one in self.accounts]
-        if account not in kept:
-            kept.append(account)
-        return dataclasses.replace(self, accounts=tuple(kept))
+        accounts = [account if old.name == account.name else old for old in self.accounts]
+        if account not in accounts:
+            accounts.append(account)
+        return dataclasses.replace(self, accounts=tuple(accounts))
 
     def text(self) -> str:
-        """The file for nats-server, passwords included. Raises LabError for text it cannot say."""
+        """Return the configuration file's text, including passwords. Raises LabError for unquotable text."""
         lines = [
             f"server_name: {quote(self.name)}",
             f'listen: "127.0.0.1:{self.port}"',
@@ -194,7 +197,7 @@ class Config:
             f"log_file: {quote(str(self.log))}",
             "logtime_utc: true",  # a clock that never jumps
             "log_size_limit: 64MB",
-            "lame_duck_duration: 30s",  # the least that nats-server accepts
+            "lame_duck_duration: 30s",  # nats-server's minimum
             "lame_duck_grace_period: 1s",
         ]
         lines += [
@@ -216,8 +219,9 @@ class Config:
         return "\n".join(lines) + "\n"
 
     def _accounts(self) -> list[str]:
+        """Return the configuration lines for the accounts, or in operator mode for the resolver."""
         if self.trust:
-            # Often, so that a server that was away soon has what was pushed meanwhile.
+            # Sync often, so that a server that was down soon gets the accounts pushed in the meantime.
             return self.trust.lines(self.log.parent / "accounts", "2s")
         return [
             f"system_account: {quote(SYS)}",
@@ -227,26 +231,26 @@ class Config:
         ]
 
 
-def lab_accounts(logins: Logins, mappings: Mappings | None = None) -> tuple[Account, ...]:
-    """The accounts of every lab: SYS, A (the learner's) and LAB, which watches A from outside.
+def lab_accounts(passwords: Logins, mappings: Mappings | None = None) -> tuple[Account, ...]:
+    """Return the accounts of every lab: SYS, A (the learner's) and LAB, which observes A from outside.
 
-    A watcher inside A would change what a learner sees (a subscription to `>` answers every
-    request, so that nobody ever gets "no responders"); an import of these three subjects does not
-    (measured). Learners may not subscribe to the traces, or their own `>` would be full of them.
+    An observer inside A would change what a learner sees: with a subscription to `>`, no request would ever
+    get "no responders". Importing three subjects does not (measured). Learners may not subscribe to the
+    traces, which would flood their own `>`.
     """
     return (
-        # RAFT's messages may be heard by who looks, never sent.
-        Account(SYS, users=(User("sys", logins.sys, publish_deny=("$NRG.>",)),)),
+        # Observers may subscribe to RAFT messages, but never publish them.
+        Account(SYS, users=(User("sys", passwords.sys, publish_deny=("$NRG.>",)),)),
         Account(
             LEARNER,
-            users=(User("app", logins.app, subscribe_deny=(TRACES,)),),
+            users=(User("app", passwords.app, subscribe_deny=(TRACES,)),),
             exports=tuple(Export("stream", subject, (LAB,)) for subject in WATCHED),
             mappings=dict(mappings or {}),
             jetstream=True,
         ),
         Account(
             LAB,
-            users=(User("watcher", logins.watcher),),
+            users=(User("watcher", passwords.watcher),),
             imports=(
                 Import("stream", LEARNER, "$JS.EVENT.>", prefix=LEARNER),
                 Import("stream", LEARNER, "$JS.ACK.>", prefix=LEARNER),
@@ -256,29 +260,31 @@ def lab_accounts(logins: Logins, mappings: Mappings | None = None) -> tuple[Acco
     )
 
 
-def mask(text: str, known: dict[str, str] | None = None) -> tuple[str, dict[str, str]]:
-    """`text` (a configuration) with its passwords hidden, and what stands for what in it.
+def mask(text: str, cache: dict[str, str] | None = None) -> tuple[str, dict[str, str]]:
+    """Return (a configuration `text` with placeholders for passwords, placeholder -> password).
 
-    `known`: password -> what stands for it, filled here, so that it is the same in every text.
+    `cache` maps passwords to placeholders. It is updated, so that they stay the same across texts.
     """
-    hidden = {} if known is None else known
+    placeholders = {} if cache is None else cache
 
-    def hide(found: re.Match[str]) -> str:
-        value = found["value"]
-        return found["key"] + hidden.setdefault(value, f'"(password {len(hidden) + 1})"')
+    def hide(match: re.Match[str]) -> str:
+        """Return a matched password setting with a placeholder for its value."""
+        value = match["value"]
+        return match["key"] + placeholders.setdefault(value, f'"(password {len(placeholders) + 1})"')
 
-    def hide_in_url(found: re.Match[str]) -> str:
-        value = found["value"]
-        return found["key"] + hidden.setdefault(value, f"(password-{len(hidden) + 1})")
+    def hide_in_url(match: re.Match[str]) -> str:
+        """Return a matched URL login with a placeholder for its password."""
+        value = match["value"]
+        return match["key"] + placeholders.setdefault(value, f"(password-{len(placeholders) + 1})")
 
     masked = _IN_URL.sub(hide_in_url, _PASSWORD.sub(hide, text))
-    return masked, {stands: value for value, stands in hidden.items()}
+    return masked, {placeholder: value for value, placeholder in placeholders.items()}
 
 
-def unmask(text: str, hidden: Mapping[str, str]) -> str:
-    """Put back what `mask` hid."""
-    for stands, value in hidden.items():
-        text = text.replace(stands, value)
+def unmask(text: str, passwords: Mapping[str, str]) -> str:
+    """Return `text` with each placeholder of `mask_passwords` replaced by its entry in `passwords`."""
+    for placeholder, value in passwords.items():
+        text = text.replace(placeholder, value)
     return text
 
 
@@ -291,26 +297,27 @@ _PASSWORD = re.compile(
 
 
 def _account(account: Account) -> list[str]:
+    """Return an account's block as configuration lines."""
     lines = [f"{key(account.name)}: {{"]
-    most = account.limits
+    limits = account.limits
     if account.jetstream:
         quota = _limits(
-            max_file=most.js_disk,
-            max_mem=most.js_memory,
-            max_streams=most.js_streams,
-            max_consumers=most.js_consumers,
+            max_file=limits.js_disk,
+            max_mem=limits.js_memory,
+            max_streams=limits.js_streams,
+            max_consumers=limits.js_consumers,
         )
         lines.append(f"  jetstream: {quota or 'enabled'}")
-    if limits := _limits(
-        max_connections=most.connections, max_subscriptions=most.subscriptions, max_payload=most.payload
+    if block := _limits(
+        max_connections=limits.connections, max_subscriptions=limits.subscriptions, max_payload=limits.payload
     ):
-        lines.append(f"  limits: {limits}")
+        lines.append(f"  limits: {block}")
     if account.users:
         lines += ["  users: [", *(f"    {_user(user)}" for user in account.users), "  ]"]
     if account.exports:
-        lines += ["  exports: [", *(f"    {_export(one)}" for one in account.exports), "  ]"]
+        lines += ["  exports: [", *(f"    {_export(entry)}" for entry in account.exports), "  ]"]
     if account.imports:
-        lines += ["  imports: [", *(f"    {_import(one)}" for one in account.imports), "  ]"]
+        lines += ["  imports: [", *(f"    {_import(entry)}" for entry in account.imports), "  ]"]
     if account.mappings:
         lines += ["  mappings: {"]
         lines += [f"    {key(source)}: {_targets(targets)}" for source, targets in account.mappings.items()]
@@ -319,21 +326,23 @@ def _account(account: Account) -> list[str]:
 
 
 def _limits(**limits: int) -> str:
-    said = ", ".join(f"{name}: {most}" for name, most in limits.items() if most >= 0)
-    return f"{{{said}}}" if said else ""
+    """Return the non-negative limits as an inline configuration map; "" if there are none."""
+    entries = ", ".join(f"{name}: {limit}" for name, limit in limits.items() if limit >= 0)
+    return f"{{{entries}}}" if entries else ""
 
 
 def _user(user: User) -> str:
-    named = f"user: {quote(user.name)}, password: {quote(user.password)}"
-    parts = [f"nkey: {quote(user.nkey)}" if user.nkey else named]
+    """Return a user's credentials and permissions as an inline configuration map."""
+    login = f"user: {quote(user.name)}, password: {quote(user.password)}"
+    parts = [f"nkey: {quote(user.nkey)}" if user.nkey else login]
     rules = []
-    for way in ("publish", "subscribe"):
-        allow, deny = getattr(user, f"{way}_allow"), getattr(user, f"{way}_deny")
+    for direction in ("publish", "subscribe"):
+        allow, deny = getattr(user, f"{direction}_allow"), getattr(user, f"{direction}_deny")
         rule = [
-            f"{word}: {listed(subjects)}" for word, subjects in (("allow", allow), ("deny", deny)) if subjects
+            f"{kind}: {listed(subjects)}" for kind, subjects in (("allow", allow), ("deny", deny)) if subjects
         ]
         if rule:
-            rules.append(f"{way}: {{{', '.join(rule)}}}")
+            rules.append(f"{direction}: {{{', '.join(rule)}}}")
     if user.allow_responses:
         rules.append("allow_responses: true")
     if rules:
@@ -342,6 +351,7 @@ def _user(user: User) -> str:
 
 
 def _export(export: Export) -> str:
+    """Return an export as an inline configuration map."""
     parts = [f"{export.kind}: {quote(export.subject)}"]
     if export.to:
         parts.append(f"accounts: {listed(export.to)}")
@@ -352,19 +362,23 @@ def _export(export: Export) -> str:
     return "{" + ", ".join(parts) + "}"
 
 
-def _import(one: Import) -> str:
-    parts = [f"{one.kind}: {{account: {quote(one.account)}, subject: {quote(one.subject)}}}"]
-    parts += [f"{name}: {quote(value)}" for name, value in (("prefix", one.prefix), ("to", one.to)) if value]
-    if one.traced and one.kind == "stream":
+def _import(spec: Import) -> str:
+    """Return an import as an inline configuration map."""
+    parts = [f"{spec.kind}: {{account: {quote(spec.account)}, subject: {quote(spec.subject)}}}"]
+    parts += [
+        f"{name}: {quote(value)}" for name, value in (("prefix", spec.prefix), ("to", spec.to)) if value
+    ]
+    if spec.traced and spec.kind == "stream":
         parts.append("allow_trace: true")
     return "{" + ", ".join(parts) + "}"
 
 
 def _targets(targets: Sequence[Target]) -> str:
+    """Return a mapping's destinations as configuration text: one quoted subject, or a weighted list."""
     if len(targets) == 1 and targets[0].weight == 100 and not targets[0].cluster:
         return quote(targets[0].subject)
     rows = []
     for target in targets:
-        where = f", cluster: {quote(target.cluster)}" if target.cluster else ""
-        rows.append(f"{{destination: {quote(target.subject)}, weight: {target.weight}%{where}}}")
+        cluster = f", cluster: {quote(target.cluster)}" if target.cluster else ""
+        rows.append(f"{{destination: {quote(target.subject)}, weight: {target.weight}%{cluster}}}")
     return "[" + ", ".join(rows) + "]"

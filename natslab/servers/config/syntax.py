@@ -1,4 +1,4 @@
-"""nats-server's configuration format: text to plain values, and back."""
+"""Convert between nats-server's configuration format and plain Python values."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def load(source: str | Path) -> Configuration:
 
 
 def _read(source: str | Path) -> tuple[Map, list[str]]:
-    """Parse as the server does, and again tolerantly if that fails or finds a slip. Returns warnings too."""
+    """Parse as the server does, and tolerantly if that fails or finds a typo; return (map, warnings)."""
     exact = Reader()
     parsed = _attempt(exact, source)
     objection = exact.slip or parsed
@@ -60,11 +60,12 @@ def _read(source: str | Path) -> tuple[Map, list[str]]:
         return intended, [f"{warning} {objection.hint}", *tolerant.warnings]
     if isinstance(parsed, Map):
         return parsed, exact.warnings
-    # After a slip, the exact parser's error may be a mere consequence of it.
+    # After a typo, the exact parser's error may be a mere consequence of it.
     raise intended if exact.slip and isinstance(intended, LabError) else parsed
 
 
 def _attempt(reader: Reader, source: str | Path) -> Map | LabError:
+    """Parse a text or file and return its map, or return the LabError. A LimitError is raised."""
     try:
         return reader.read_file(source) if isinstance(source, Path) else reader.read_text(source)
     except LimitError:
@@ -79,6 +80,7 @@ def dumps(settings: Settings) -> str:
 
 
 def _without_variables(value: Any, block: keys.Block) -> Any:
+    """Return a copy of a parsed value without the keys that serve only as variables."""
     if isinstance(value, list):
         return [_without_variables(item, block) for item in value]
     if not isinstance(value, Map):
@@ -91,27 +93,29 @@ def _without_variables(value: Any, block: keys.Block) -> Any:
 
 
 def _key(name: str) -> str:
+    """Return a configuration key, quoted unless it has only lower-case letters and underscores."""
     return name if re.fullmatch(r"[a-z_]+", name) else key(name)
 
 
 def _value(value: Any, indent: str | None) -> str:
-    """Without `indent` on one line, as each user, import and export is."""
+    """Return a value as configuration text, on one line if `indent` is None (as for list items)."""
     inner = None if indent is None else f"{indent}  "
     if isinstance(value, dict):
-        ends, parts = "{}", [f"{_key(name)}: {_value(one, inner)}" for name, one in value.items()]
+        brackets, parts = "{}", [f"{_key(name)}: {_value(child, inner)}" for name, child in value.items()]
     elif isinstance(value, list):
-        ends, parts = "[]", [_value(one, None) for one in value]
-        inner = inner if any(isinstance(one, dict) for one in value) else None
+        brackets, parts = "[]", [_value(child, None) for child in value]
+        inner = inner if any(isinstance(child, dict) for child in value) else None
         if value and type(value[-1]) is int:
             parts[-1] += " "  # an integer that touches the ] would swallow it
     else:
         return _scalar(value)
     if inner is None or not parts:
-        return ends[0] + ", ".join(parts) + ends[1]
-    return "\n".join([ends[0], *(inner + part for part in parts), f"{indent}{ends[1]}"])
+        return brackets[0] + ", ".join(parts) + brackets[1]
+    return "\n".join([brackets[0], *(inner + part for part in parts), f"{indent}{brackets[1]}"])
 
 
 def _scalar(value: Any) -> str:
+    """Return a string, date, number or boolean as configuration text."""
     if isinstance(value, str):
         return quote(value)
     if isinstance(value, datetime):

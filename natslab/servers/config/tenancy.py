@@ -1,4 +1,4 @@
-"""Multi-tenancy: which accounts can stand together in a lab, and what natslab adds to watch them."""
+"""Validate a lab's accounts, and add what natslab needs to observe them."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _OWN_USER = re.compile(rf"({ALIAS_PREFIX})?(app|sys|watcher)|peer|leaf(-.*)?")
 
 
 def check_name(name: str, kind: str) -> None:
-    """Raise LabError unless a person may give an account or a user that name."""
+    """Raise LabError if `name` is invalid or reserved for an account or a user (`kind`)."""
     example = "SHOP" if kind == "account" else "ann"
     if not _NAME.fullmatch(name):
         raise LabError(
@@ -36,20 +36,22 @@ def check_name(name: str, kind: str) -> None:
 
 
 def export_for(exporter: Account, subject: str, importer: str, kind: str = "") -> Export:
-    """The export that lets `importer` have `subject`. Raises LabError when there is none."""
-    offered = [one for one in exporter.exports if one.to != (LAB,) and kind in ("", one.kind)]
-    fitting = [one for one in offered if covers(one.subject, subject)]
-    for one in fitting:
-        if not one.to or importer in one.to:
-            return one
-    if fitting:
-        one = fitting[0]
-        flags = " --service" * (one.kind == "service") + "".join(f" --to {to}" for to in (*one.to, importer))
-        raise LabError(
-            f"{exporter.name} exports {one.subject} only to {listed(one.to)}, not to {importer}.",
-            f"The exporter decides: %natslab account export {exporter.name} '{one.subject}'{flags}",
+    """Return the export that lets `importer` import `subject`. Raises LabError if there is none."""
+    offered = [export for export in exporter.exports if export.to != (LAB,) and kind in ("", export.kind)]
+    matching = [export for export in offered if covers(export.subject, subject)]
+    for export in matching:
+        if not export.to or importer in export.to:
+            return export
+    if matching:
+        export = matching[0]
+        flags = " --service" * (export.kind == "service") + "".join(
+            f" --to {to}" for to in (*export.to, importer)
         )
-    only = f", only {listed(one.subject for one in offered)}" if offered else ""
+        raise LabError(
+            f"{exporter.name} exports {export.subject} only to {listed(export.to)}, not to {importer}.",
+            f"The exporter decides: %natslab account export {exporter.name} '{export.subject}'{flags}",
+        )
+    only = f", only {listed(export.subject for export in offered)}" if offered else ""
     raise LabError(
         f"{exporter.name} does not export {subject}{only}.",
         f"Export it first: %natslab account export {exporter.name} '{subject}'",
@@ -57,39 +59,40 @@ def export_for(exporter: Account, subject: str, importer: str, kind: str = "") -
 
 
 def check_imports(accounts: Mapping[str, Account]) -> None:
-    """Raise LabError for an import that has lost its export, and for an import cycle.
+    """Raise LabError for an import without a matching export, or for an import cycle.
 
-    A server refuses both in its file; in operator mode it takes the JWT and leaves the import out.
+    A server refuses both in its configuration; in operator mode it accepts the JWT and skips the import.
     """
     for account in accounts.values():
-        for one in account.imports if account.name != LAB else ():
+        for imp in account.imports if account.name != LAB else ():
             try:
-                export_for(accounts[one.account], one.subject, account.name, one.kind)
+                export_for(accounts[imp.account], imp.subject, account.name, imp.kind)
             except (KeyError, LabError):
                 raise LabError(
-                    f"{account.name} still imports {one.subject} from {one.account}.",
-                    f"Run: %natslab account import {account.name} '{one.subject}' --from {one.account} --rm",
+                    f"{account.name} still imports {imp.subject} from {imp.account}.",
+                    f"Run: %natslab account import {account.name} '{imp.subject}' --from {imp.account} --rm",
                 ) from None
     for account in accounts.values():
-        for one in account.imports:
-            for cycle in _cycles(accounts, (account.name,), one):
+        for imp in account.imports:
+            for cycle in _cycles(accounts, (account.name,), imp):
                 raise LabError(
-                    f"The imports of {one.subject} would form a cycle: {' from '.join(cycle)}.",
+                    f"The imports of {imp.subject} would form a cycle: {' from '.join(cycle)}.",
                     "Give each direction subjects of its own.",
                 )
 
 
 def _cycles(accounts: Mapping[str, Account], path: tuple[str, ...], last: Import) -> Iterator[Sequence[str]]:
+    """Yield the account names of each import cycle that continues `path` with the import `last`."""
     if last.account in path:
         yield (*path, last.account)
         return
-    for one in accounts[last.account].imports:
-        if one.kind == last.kind and overlaps(one.local_subject, last.subject):
-            yield from _cycles(accounts, (*path, last.account), one)
+    for spec in accounts[last.account].imports:
+        if spec.kind == last.kind and overlaps(spec.local_subject, last.subject):
+            yield from _cycles(accounts, (*path, last.account), spec)
 
 
 def may_trace(user: User) -> bool:
-    """Whether it may publish where traces go; a server drops the traced message of one who may not."""
+    """Return whether a user may publish to the trace subjects. If not, its traced messages are dropped."""
     if any(overlaps(denied, TRACES) for denied in user.publish_deny):
         return False
     limited = user.publish_allow or user.allow_responses
@@ -97,19 +100,22 @@ def may_trace(user: User) -> bool:
 
 
 def watched(accounts: Mapping[str, Account]) -> tuple[Account, ...]:
-    """The accounts as the servers get them: the traces of added ones reach LAB, and no user's `>`."""
-    made = dict(accounts)
+    """Return the accounts with the traces of added ones exported to LAB, and hidden from tenant users."""
+    result = dict(accounts)
     for name in (name for name in accounts if name not in (SYS, LAB)):
-        made[name] = replace(made[name], users=tuple(map(_without_traces, made[name].users)))
+        result[name] = replace(result[name], users=tuple(map(_without_traces, result[name].users)))
         if name != LEARNER:
-            made[name] = replace(made[name], exports=(*made[name].exports, Export("stream", TRACES, (LAB,))))
-            made[LAB] = replace(made[LAB], imports=(*made[LAB].imports, Import("stream", name, TRACES)))
-    return tuple(made.values())
+            result[name] = replace(
+                result[name], exports=(*result[name].exports, Export("stream", TRACES, (LAB,)))
+            )
+            result[LAB] = replace(result[LAB], imports=(*result[LAB].imports, Import("stream", name, TRACES)))
+    return tuple(result.values())
 
 
 def _without_traces(user: User) -> User:
-    hears = any(overlaps(allowed, TRACES) for allowed in user.subscribe_allow or (">",))
-    if hears and TRACES not in user.subscribe_deny:
+    """Return the user with a subscribe-deny for the trace subjects, if it could otherwise receive them."""
+    can_subscribe = any(overlaps(allowed, TRACES) for allowed in user.subscribe_allow or (">",))
+    if can_subscribe and TRACES not in user.subscribe_deny:
         return replace(user, subscribe_deny=(*user.subscribe_deny, TRACES))
     return user
 
@@ -121,15 +127,21 @@ def with_aliases(account: Account, roles: set[str]) -> Account:
 
 
 def at_hub(accounts: Sequence[Account], password: str) -> tuple[Account, ...]:
-    """With the users that leafnodes log in as: a leafnode connection carries one account."""
+    """Return the accounts with a leafnode user added to each but SYS and LAB.
+
+    Each needs one, because a leafnode connection carries a single account.
+    """
     return tuple(
-        one
-        if one.name in (SYS, LAB)
-        else replace(one, users=(*one.users, User(leaf_user(one.name, LEARNER), password)))
-        for one in accounts
+        account
+        if account.name in (SYS, LAB)
+        else replace(account, users=(*account.users, User(leaf_user(account.name, LEARNER), password)))
+        for account in accounts
     )
 
 
 def at_edge(accounts: Sequence[Account]) -> tuple[Account, ...]:
-    """Without imports: messages change accounts at the hub. Here as well, they would arrive twice."""
-    return tuple(one if one.name == LAB else replace(one, imports=()) for one in accounts)
+    """Return the accounts without their imports, except LAB's.
+
+    The hub already moves messages between accounts, so they would arrive twice.
+    """
+    return tuple(account if account.name == LAB else replace(account, imports=()) for account in accounts)

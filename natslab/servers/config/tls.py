@@ -1,4 +1,4 @@
-"""TLS in nats-server's syntax."""
+"""The `tls` block of a nats-server configuration."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from natslab.servers.config.quoting import quote
 
 @dataclass(frozen=True)
 class Tls:
-    """One `tls` block. `verify`: the other side needs a certificate too; `first`: TLS before INFO."""
+    """One `tls` block. `verify` requires a certificate from the peer; `first` does TLS before INFO."""
 
     cert: Path
     key: Path
@@ -20,7 +20,7 @@ class Tls:
 
 
 def tls_text(tls: Tls | None, indent: str = "") -> list[str]:
-    """The block `tls`."""
+    """Return the lines of the `tls` block, each prefixed with `indent`; [] if `tls` is None."""
     if tls is None:
         return []
     lines = [
@@ -30,7 +30,7 @@ def tls_text(tls: Tls | None, indent: str = "") -> list[str]:
         f"  ca_file: {quote(str(tls.ca))}",
         *(["  verify: true"] if tls.verify else []),
         *(["  handshake_first: true"] if tls.first else []),
-        "  timeout: 5",  # a cell that computes holds up the handshakes of its clients
+        "  timeout: 5",  # a busy cell delays its clients' handshakes
         "}",
     ]
     return [indent + line for line in lines]

@@ -28,7 +28,7 @@ class TolerantParser(Parser):
     item_separators = ""
 
     def document(self) -> Map:
-        """Parse the whole text, which may be inside braces as in JSON."""
+        """Parse the whole text, which may be inside braces as in JSON, and return its top-level map."""
         self._check_text()
         self._take(_GAP)
         if self._skip("{"):
@@ -40,6 +40,7 @@ class TolerantParser(Parser):
         return self._scopes[0]
 
     def _entry(self, *, top: bool) -> bool:
+        """Parse a key and its value, or an include, into the current map. Always returns True."""
         if not (match := self._take(_KEY)):
             self._fail(f"has {self._text[self._at]} where a key belongs", "Write key: value.")
         value = self._value()
@@ -51,9 +52,11 @@ class TolerantParser(Parser):
         return True
 
     def _end_of_value(self, pattern: re.Pattern[str]) -> re.Match[str]:
+        """Check for the end of a value with the tolerant pattern, ignoring `pattern`; return the match."""
         return super()._end_of_value(_END_OF_VALUE)
 
     def _scalar(self) -> Any:
+        """Consume and return a quoted string, text block, number or bare word."""
         if self._text.startswith(("'", '"'), self._at):
             return super()._scalar()
         if self._at < self._end_of_last_block and (block := self._take(_TEXT_BLOCK)):
@@ -67,5 +70,8 @@ class TolerantParser(Parser):
 
     @cached_property
     def _end_of_last_block(self) -> int:
-        """After this position a ( begins a word, which saves searching the rest of the text for each."""
+        """The position where the last text block ends, or -1. After it, a `(` begins a plain word.
+
+        This avoids searching the rest of the text for each `(`.
+        """
         return f"{self._text}\n".rfind("\n)\n")

@@ -1,4 +1,4 @@
-"""Which servers a lab has: a pure description, turned into configurations and the wires between them."""
+"""Describe a lab's servers, and derive their configurations and the links between them."""
 
 from __future__ import annotations
 
@@ -20,8 +20,8 @@ from natslab.servers.config.trust import Trust
 WireType: TypeAlias = Literal["route", "gateway", "leafnode"]
 Ports: TypeAlias = Callable[[WireType, str, str], int]
 
-CLUSTER = "C1"  # what a lab's only cluster is called
-MOST = 9  # servers in one lab
+CLUSTER = "C1"  # the name of a lab's only cluster
+MOST = 9  # per lab
 AuthMode: TypeAlias = Literal["users", "nkeys", "jwt", "callout"]  # besides plain passwords
 AUTH: tuple[str, ...] = get_args(AuthMode)
 Mappings: TypeAlias = Mapping[str, str | Sequence[Target]]
@@ -47,7 +47,7 @@ class LabOptions(TypedDict, total=False):
 
 @dataclass(frozen=True)
 class Wire:
-    """What joins two servers: routes and gateways in the order of the lab, a leafnode (a) to its hub (b)."""
+    """A pair of servers to connect: in the lab's order, or a leafnode (`a`) and its hub (`b`)."""
 
     a: str
     b: str
@@ -56,11 +56,11 @@ class Wire:
 
 @dataclass(frozen=True)
 class Topology:
-    """Servers by name, in order, and what they have in common. Equal descriptions are equal labs.
+    """The names of a lab's servers, in order, and their shared options. Compared by value.
 
-    `port` is the first server's on 127.0.0.1 (None: the system picks). `store` is a folder that
-    outlives the lab, with one folder per server in it (None: a temporary one). `http` opens the
-    unauthenticated monitoring port. `max_payload` is bytes. `auth` is one of AUTH (None: passwords).
+    `port` is the first server's on 127.0.0.1 (None: the system picks). `store` is a folder that outlives the
+    lab, with a subfolder per server (None: a temporary one). `http` opens the unauthenticated monitoring
+    port. `max_payload` is bytes. `auth` is one of AUTH_MODES (None: passwords).
     """
 
     names: tuple[str, ...]
@@ -71,17 +71,19 @@ class Topology:
     http: bool = False
     clusters: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # name -> its servers
     hubs: Mapping[str, tuple[str, ...]] = field(default_factory=dict)  # leafnode -> servers of its hub
-    wires: bool = True  # what joins two servers goes through a Link of ours
+    wires: bool = True  # connections between servers pass through the proxy
     auth: str | None = None
-    tls: bool = False  # clients must speak TLS; each of the next two implies it
-    mutual: bool = False  # and show a certificate
+    tls: bool = False  # clients must use TLS; each of the next two implies it
+    mutual: bool = False  # clients must present a certificate
     tls_first: bool = False  # the handshake comes before the server's INFO
     websocket: bool = False  # a listener at each server; `origins` implies it
-    origins: tuple[str, ...] = ()  # of the only pages that may connect there
+    origins: tuple[str, ...] = ()  # the only origins that may connect to it
     mqtt: bool = False
-    version: str | None = None  # of nats-server at the start, "2.14"; None: the installed one
+    # the initial nats-server version, such as "2.14"; None: the installed one
+    version: str | None = None
 
     def __post_init__(self) -> None:
+        """Turn on implied options (`tls`, `websocket`). Raises LabError for invalid or conflicting ones."""
         object.__setattr__(self, "tls", self.tls or self.mutual or self.tls_first)
         object.__setattr__(self, "origins", endpoints.origins(self.origins))
         object.__setattr__(self, "websocket", self.websocket or bool(self.origins))
@@ -101,96 +103,99 @@ class Topology:
 
     @property
     def pairs(self) -> tuple[Wire, ...]:
-        """What joins two servers: in a cluster, between clusters, from a leafnode to its hub."""
+        """All directly connected pairs of servers: routes, then gateways, then leafnode connections."""
         routes = [Wire(a, b) for names in self.clusters.values() for a, b in itertools.combinations(names, 2)]
         gateways = [
             Wire(a, b, "gateway")
-            for one, other in itertools.combinations(self.clusters.values(), 2)
-            for a, b in itertools.product(one, other)
+            for first, second in itertools.combinations(self.clusters.values(), 2)
+            for a, b in itertools.product(first, second)
         ]
         leafs = [Wire(leaf, hub, "leafnode") for leaf, hubs in self.hubs.items() for hub in hubs]
         return (*routes, *gateways, *leafs)
 
     @property
     def links(self) -> tuple[Wire, ...]:
-        """The pairs that a Link joins: all of them, or with `wires` off none."""
+        """The pairs that are connected through the proxy: all of them, or none if `wires` is off."""
         return self.pairs if self.wires else ()
 
     @property
     def home(self) -> tuple[str, ...]:
-        """The servers that clients connect to when nobody says otherwise: one cluster, no leafnodes."""
+        """The names of the servers that clients use by default: the first cluster, and no leafnodes."""
         first = next(iter(self.clusters.values()), self.names)
         return tuple(name for name in first if name not in self.hubs)
 
     def cluster_of(self, name: str) -> str:
-        """The cluster of a server; "" for a server alone."""
+        """Return the name of a server's cluster; "" if it is in none."""
         return next((cluster for cluster, names in self.clusters.items() if name in names), "")
 
     def domain_of(self, name: str) -> str:
-        """The JetStream domain of a server: where there are leafnodes its cluster's or its own name."""
+        """Return a server's JetStream domain: its cluster's name or its own; "" without leafnodes."""
         return (self.cluster_of(name) or name) if self.hubs and name in self.names else ""
 
     def types_of(self, name: str) -> tuple[WireType, ...]:
-        """What other servers may connect to that server as."""
+        """Return the link types (route, gateway, leafnode) for which a server listens."""
         cluster = self.cluster_of(name)
-        found: list[WireType] = []
+        types: list[WireType] = []
         if cluster:
-            found.append("route")
+            types.append("route")
         if cluster and len(self.clusters) > 1:
-            found.append("gateway")
+            types.append("gateway")
         if any(name in hubs for hubs in self.hubs.values()):
-            found.append("leafnode")
-        return tuple(found)
+            types.append("leafnode")
+        return tuple(types)
 
     def with_server(self, name: str, cluster: str = "") -> Topology:
-        """The same with a server more: in that cluster, or another leafnode of the hub."""
+        """Return a copy with another server: in `cluster`, or if that is "" as a leafnode of the hub."""
         names = (*self.names, name)
         if not cluster:
             return dataclasses.replace(self, names=names, hubs={**self.hubs, name: self.home})
         clusters = {
-            one: (*members, name) if one == cluster else members for one, members in self.clusters.items()
+            group: (*members, name) if group == cluster else members
+            for group, members in self.clusters.items()
         }
         hubs = {
-            leaf: (*to, name) if set(to) == set(self.clusters[cluster]) else to
-            for leaf, to in self.hubs.items()
+            leaf: (*targets, name) if set(targets) == set(self.clusters[cluster]) else targets
+            for leaf, targets in self.hubs.items()
         }
         return dataclasses.replace(self, names=names, clusters=clusters, hubs=hubs)
 
     def without(self, name: str) -> Topology:
-        """The same with a server less."""
+        """Return a copy without the named server."""
         clusters = {
-            one: tuple(member for member in members if member != name)
-            for one, members in self.clusters.items()
+            group: tuple(member for member in members if member != name)
+            for group, members in self.clusters.items()
         }
         hubs = {
-            leaf: tuple(hub for hub in to if hub != name) for leaf, to in self.hubs.items() if leaf != name
+            leaf: tuple(hub for hub in targets if hub != name)
+            for leaf, targets in self.hubs.items()
+            if leaf != name
         }
-        names = tuple(one for one in self.names if one != name)
+        names = tuple(server for server in self.names if server != name)
         return dataclasses.replace(self, names=names, clusters=clusters, hubs=hubs)
 
     def configs(
         self,
-        logins: Logins,
+        passwords: Logins,
         folder: Path,
         store: Path | None,
         dial: Ports | None = None,
         trust: Trust | None = None,
         accounts: tuple[Account, ...] = (),
     ) -> dict[str, Config]:
-        """The configuration of each server; its files are in `folder`/NAME, its store in `store`/NAME.
+        """Return each server's Config by name, with its files in `folder`/NAME and store in `store`/NAME.
 
-        `dial(type, a, b)` is the port at which `a` finds `b`. Without wires that is where `b` listens.
+        `dial(type, a, b)` returns the port at which `a` reaches `b`; without `wires`, `b`'s own listener.
         """
         dial = dial or _nowhere
-        accounts = accounts or server_config.lab_accounts(logins, self.mappings)
-        added = tuple(one.name for one in accounts if one.name not in OWN)
-        at_hub, at_edge = tenancy.at_hub(accounts, logins.peer), tenancy.at_edge(accounts)
-        made = {}
+        accounts = accounts or server_config.lab_accounts(passwords, self.mappings)
+        added = tuple(account.name for account in accounts if account.name not in OWN)
+        at_hub, at_edge = tenancy.at_hub(accounts, passwords.peer), tenancy.at_edge(accounts)
+        configs = {}
         for name in self.names:
             types = self.types_of(name)
-            own = {type: RANDOM if self.wires else dial(type, name, name) for type in types}
+            ports = {type: RANDOM if self.wires else dial(type, name, name) for type in types}
             hubs = tuple(dial("leafnode", name, hub) for hub in self.hubs.get(name, ()))
-            made[name] = Config(
+            configs[name] = Config(
                 name=name,
                 accounts=at_hub if "leafnode" in types else at_edge if hubs else accounts,
                 store=(store / name) if store else (folder / name / "store"),
@@ -198,43 +203,50 @@ class Topology:
                 port=self.port if self.port is not None and name == self.names[0] else RANDOM,
                 http=RANDOM if self.http else None,
                 max_payload=self.max_payload,
-                cluster=self._cluster(name, logins, dial, own["route"]) if "route" in own else None,
-                gateway=self._gateway(name, logins, dial, own["gateway"]) if "gateway" in own else None,
-                leafs=Leafs(own["leafnode"], advertised=bool(self.version)) if "leafnode" in own else None,
-                remote=Remote(hubs, logins.peer, added) if hubs else None,
+                cluster=self._cluster(name, passwords, dial, ports["route"]) if "route" in ports else None,
+                gateway=self._gateway(name, passwords, dial, ports["gateway"])
+                if "gateway" in ports
+                else None,
+                leafs=Leafs(ports["leafnode"], advertised=bool(self.version))
+                if "leafnode" in ports
+                else None,
+                remote=Remote(hubs, passwords.peer, added) if hubs else None,
                 domain=self.domain_of(name),
                 trust=trust,
             )
-        return made
+        return configs
 
-    def _cluster(self, name: str, logins: Logins, dial: Ports, port: int) -> Cluster:
+    def _cluster(self, name: str, passwords: Logins, dial: Ports, port: int) -> Cluster:
+        """Return a server's Cluster settings, listening on `port` and with a route to each peer."""
         cluster = self.cluster_of(name)
-        others = tuple(dial("route", name, other) for other in self.clusters[cluster] if other != name)
-        return Cluster(cluster, logins.peer, others, port, hidden=self.wires)
+        routes = tuple(dial("route", name, peer) for peer in self.clusters[cluster] if peer != name)
+        return Cluster(cluster, passwords.peer, routes, port, hidden=self.wires)
 
-    def _gateway(self, name: str, logins: Logins, dial: Ports, port: int) -> Gateway:
-        own = self.cluster_of(name)
+    def _gateway(self, name: str, passwords: Logins, dial: Ports, port: int) -> Gateway:
+        """Return a server's Gateway settings: its own `port`, and the ports of all other clusters."""
+        local = self.cluster_of(name)
         remotes = {
-            cluster: tuple(dial("gateway", name, other) for other in names)
+            cluster: tuple(dial("gateway", name, peer) for peer in names)
             for cluster, names in self.clusters.items()
-            if cluster != own
+            if cluster != local
         }
-        return Gateway(logins.peer, remotes, port, hidden=self.wires)
+        return Gateway(passwords.peer, remotes, port, hidden=self.wires)
 
 
 def _nowhere(type: WireType, a: str, b: str) -> int:
+    """Always raise LabError: the default `dial`, for topologies without links."""
     raise LabError(f"Nobody said where {a} finds {b}.", "Give the ports.")
 
 
-def single(**common: object) -> Topology:
-    """One server, n1. For `common` see `_made`."""
-    return _made(("n1",), common)
+def single(**options: object) -> Topology:
+    """Return the topology of one server, n1. `options` are those of LabOptions."""
+    return _made(("n1",), options)
 
 
-def cluster(servers: int = 3, *, name: str = CLUSTER, wires: bool = True, **common: object) -> Topology:
-    """One cluster of so many servers: n1, n2, ... Raises LabError for a number that makes no sense.
+def cluster(servers: int = 3, *, name: str = CLUSTER, wires: bool = True, **options: object) -> Topology:
+    """Return the topology of one cluster of `servers` servers: n1, n2, ... Raises LabError unless 1 to 9.
 
-    One server alone has no JetStream until a second comes: it expects one.
+    A cluster of one has no JetStream until a second server joins.
     """
     if not 1 <= servers <= MOST:
         raise LabError(
@@ -242,11 +254,14 @@ def cluster(servers: int = 3, *, name: str = CLUSTER, wires: bool = True, **comm
             f"Choose 1 to {MOST}; 3 is usual, and 5 where two may fail at once.",
         )
     names = tuple(f"n{i}" for i in range(1, servers + 1))
-    return _made(names, common, clusters={name: names}, wires=wires)
+    return _made(names, options, clusters={name: names}, wires=wires)
 
 
-def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **common: object) -> Topology:
-    """Clusters joined by gateways: `{"EAST": 3, "WEST": 3}` has EAST-n1, EAST-n2, ... Raises LabError."""
+def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **options: object) -> Topology:
+    """Return the topology of clusters connected by gateways. Raises LabError for bad names or sizes.
+
+    `{"EAST": 3, "WEST": 3}` gives the servers EAST-n1, EAST-n2, and so on.
+    """
     if len(sizes) < 2:
         raise LabError("A supercluster has two clusters at least.", "For example: EAST=3 WEST=3")
     for name, size in sizes.items():
@@ -259,7 +274,7 @@ def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **common: obje
         )
     clusters = {name: tuple(f"{name}-n{i}" for i in range(1, size + 1)) for name, size in sizes.items()}
     names = tuple(itertools.chain.from_iterable(clusters.values()))
-    return _made(names, common, clusters=clusters, wires=wires)
+    return _made(names, options, clusters=clusters, wires=wires)
 
 
 def leafnodes(
@@ -268,11 +283,11 @@ def leafnodes(
     *,
     servers: int = 1,
     wires: bool = True,
-    **common: object,
+    **options: object,
 ) -> Topology:
-    """A hub and leafnodes that connect to it, each with a JetStream domain of its name. Raises LabError.
+    """Return the topology of a hub and its leafnodes, each with a JetStream domain of its own name.
 
-    With more than one of `servers` the hub is a cluster of that name: n1, n2, ...
+    With `servers` above 1 the hub is a cluster of that name: n1, n2, ... Raises LabError.
     """
     names = (hub, *edges)
     if not edges:
@@ -286,25 +301,26 @@ def leafnodes(
     if len(names) > MOST:
         raise LabError(f"{len(names)} servers are more than this lab holds.", f"Choose {MOST} or fewer.")
     clusters = {hub: hubs} if servers > 1 else {}
-    return _made(names, common, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
+    return _made(names, options, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
 
 
-def _check_name(name: str, of: str) -> None:
-    plain = name.isascii() and name.replace("-", "").replace("_", "").isalnum() and len(name) <= 32
-    if not plain or not name[0].isalpha():
+def _check_name(name: str, kind: str) -> None:
+    """Raise LabError unless `name` is a valid name for a server or cluster (`kind`)."""
+    is_word = name.isascii() and name.replace("-", "").replace("_", "").isalnum() and len(name) <= 32
+    if not is_word or not name[0].isalpha():
         raise LabError(
-            f"{name!r} cannot name a {of}.", "Use a short word of letters, digits, - and _: EAST, edge1"
+            f"{name!r} cannot name a {kind}.", "Use a short word of letters, digits, - and _: EAST, edge1"
         )
 
 
-def _made(names: Iterable[str], common: Mapping[str, object], **own: object) -> Topology:
-    """Of what labs have in common: port, max_payload, store (a path), http, auth, and mappings.
+def _made(names: Iterable[str], options: Mapping[str, object], **fields: object) -> Topology:
+    """Return a Topology from server names, LabOptions `options` and further Topology `fields`.
 
-    A mapping leads to one subject, or to weighted targets.
+    Converts `store` to a Path, and each mapping (a subject or weighted targets) to a tuple of Targets.
     """
-    mappings: Mapping[str, str | tuple[Target, ...]] = common.get("mappings") or {}  # type: ignore[assignment]
+    mappings: Mapping[str, str | tuple[Target, ...]] = options.get("mappings") or {}  # type: ignore[assignment]
     targets = {source: (Target(to),) if isinstance(to, str) else tuple(to) for source, to in mappings.items()}
-    made = Topology(names=tuple(names), **own)  # type: ignore[arg-type]
-    store = common.get("store")
-    kept = Path(store) if store is not None else None  # type: ignore[arg-type]
-    return dataclasses.replace(made, **{**common, "store": kept, "mappings": targets})  # type: ignore[arg-type]
+    topology = Topology(names=tuple(names), **fields)  # type: ignore[arg-type]
+    store = options.get("store")
+    path = Path(store) if store is not None else None  # type: ignore[arg-type]
+    return dataclasses.replace(topology, **{**options, "store": path, "mappings": targets})  # type: ignore[arg-type]

@@ -1,4 +1,4 @@
-"""Operator mode in nats-server's syntax: whom a server trusts, and where it keeps account claims."""
+"""The operator mode part of a nats-server configuration: the trusted operator and the resolver."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from natslab.servers.config.quoting import key, quote
 
 @dataclass(frozen=True)
 class Trust:
-    """The operator's JWT, the system account's public key, and the accounts to begin with: key -> JWT."""
+    """The operator's JWT, the system account's public key, and the preloaded accounts (key -> JWT)."""
 
     operator: str
     system: str
     accounts: Mapping[str, str]
 
     def lines(self, folder: Path, interval: str) -> list[str]:
-        """With a full resolver in `folder`, which compares with those of other servers every `interval`.
+        """Return configuration lines with a full resolver in `folder` that syncs every `interval`.
 
         That resolver needs a system account; without one, the server knows only the preloaded accounts.
         """
-        kept = f"dir: {quote(str(folder))}, allow_delete: true, interval: {quote(interval)}"
-        full = [f"system_account: {quote(self.system)}", f"resolver {{ type: full, {kept} }}"]
+        options = f"dir: {quote(str(folder))}, allow_delete: true, interval: {quote(interval)}"
+        full = [f"system_account: {quote(self.system)}", f"resolver {{ type: full, {options} }}"]
         return [
             f"operator: {quote(self.operator)}",
             *(full if self.system else ["resolver: MEMORY"]),

@@ -1,1 +1,1 @@
-"""nats-server processes, and the supervisor that ends them with the kernel."""
+"""nats-server processes, and the supervisor that stops them when the kernel exits."""

@@ -35,29 +35,32 @@ class Verdict:
 
 
 def check_file(program: Path, path: Path) -> Verdict:
-    """Run `nats-server -t` on a file. Blocks for about 10 ms."""
-    done = subprocess.run([program, "-t", "-c", path], capture_output=True, text=True, errors="replace")
-    verdict = Verdict()
-    if done.returncode:
-        output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", done.stderr)
+    """Run `nats-server -t` on a file and return its errors and warnings. Blocks for about 10 ms."""
+    process = subprocess.run([program, "-t", "-c", path], capture_output=True, text=True, errors="replace")
+    result = Verdict()
+    if process.returncode:
+        output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", process.stderr)
         for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
-            (verdict.warnings if is_warning(line) else verdict.errors).append(redaction.hidden(line))
-    return verdict
+            (result.warnings if is_warning(line) else result.errors).append(redaction.hidden(line))
+    return result
 
 
 def check_settings(program: Path, settings: Settings) -> Verdict:
-    """Check canonical settings that are meant for another machine, without touching the files they name."""
+    """Return the `nats-server -t` result for canonical settings, without touching the files they name.
+
+    The settings may be meant for another machine.
+    """
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder, "nats-server.conf")
         text = syntax.dumps(_without_files(settings) or {"debug": False})  # an empty file gets a warning
         write_atomic(path, text)
-        verdict = check_file(program, path)
+        result = check_file(program, path)
     lines = text.split("\n")
-    return Verdict([_with_key(error, lines) for error in verdict.errors], verdict.warnings)
+    return Verdict([_with_key(error, lines) for error in result.errors], result.warnings)
 
 
 def is_warning(line: str) -> bool:
-    """Whether a line that nats-server prints about a configuration is only a warning."""
+    """Return whether a line that nats-server prints about a configuration is only a warning."""
     return bool(_WARNING.search(line))
 
 
@@ -67,7 +70,7 @@ def logged_warnings(lines: Iterable[str]) -> list[str]:
 
 
 def without_line(message: str) -> str:
-    """Remove the line number from a message about a file that the user has not written."""
+    """Return a message without its leading "line N: " and its final period."""
     return re.sub(r"^line \d+: ", "", message).rstrip(".")
 
 
@@ -81,13 +84,14 @@ def as_notes(warnings: Iterable[str]) -> list[str]:
 
 
 def _with_key(error: str, lines: list[str]) -> str:
-    """Replace the line number in an error by that line's key. The value may be a password."""
+    """Return an error with its line number replaced by that line's key; the value may be a password."""
     number = re.match(r"line (\d+): ", error)
     key = number and re.match(r"\s*(\w+):", lines[int(number[1]) - 1])
     return without_line(error) + (f" (at {key[1]})" if key and key[1] not in error else "")
 
 
 def _without_files(value: Any) -> Any:
+    """Return a copy of the settings without the keys that make `-t` read or create files."""
     if isinstance(value, list):
         return list(map(_without_files, value))
     if isinstance(value, dict):

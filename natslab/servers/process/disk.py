@@ -1,4 +1,4 @@
-"""Private files, and what is said when the disk refuses them."""
+"""Read and write private files, turning OS errors into ServerErrors with advice."""
 
 from __future__ import annotations
 
@@ -22,16 +22,16 @@ _WHY = {
 }
 
 
-def refused(path: str | Path, number: int) -> ServerError:
-    """The sentence for the OSError `number` (errno) at `path`."""
-    why, hint = _WHY.get(number, (os.strerror(number).lower(), "Give another folder."))
-    return ServerError(f"{path} cannot be written: {why}.", hint)
+def refused(path: str | Path, code: int) -> ServerError:
+    """Return the ServerError for a write to `path` that failed with the errno `code`."""
+    reason, hint = _WHY.get(code, (os.strerror(code).lower(), "Give another folder."))
+    return ServerError(f"{path} cannot be written: {reason}.", hint)
 
 
 def write(path: Path, text: str | bytes) -> None:
-    """Write `text` to `path` atomically; a new file is readable by its owner alone.
+    """Write `text` to `path` atomically; a new file is readable only by its owner.
 
-    Raises ServerError when the disk refuses; the old file is then still there.
+    Raises ServerError if that fails; the old file is then unchanged.
     """
     try:
         write_atomic(path, text, 0o600)
@@ -40,7 +40,7 @@ def write(path: Path, text: str | bytes) -> None:
 
 
 def read(path: Path) -> str:
-    """The text of the file `path`. Raises ServerError."""
+    """Return the text of a UTF-8 file. Raises ServerError if it cannot be read."""
     try:
         return path.read_text(encoding="utf-8", errors="replace")
     except OSError as e:
@@ -48,7 +48,7 @@ def read(path: Path) -> str:
 
 
 def folder(path: Path) -> None:
-    """Make the folder `path`, readable by its owner alone. Raises ServerError."""
+    """Create a folder for its owner only, with its parents, unless it exists. Raises ServerError."""
     try:
         path.mkdir(0o700, parents=True, exist_ok=True)
     except OSError as e:

@@ -1,4 +1,4 @@
-"""Ports for servers that did not ask for one."""
+"""Pick free ports for servers that have no fixed one."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ _recent: deque[int] = deque(maxlen=1000)
 
 
 def free_port() -> int:
-    """A port on 127.0.0.1 below those that the system gives to whoever asks.
+    """Return a random free port on 127.0.0.1 below the ephemeral range, not one returned recently.
 
-    One of these would soon be taken, or is promised already: a Jupyter kernel that starts has looked for its
-    ports, and listens there a second later.
+    An ephemeral port may soon be taken: a starting Jupyter kernel picks its ports there, and binds them only
+    a second later.
     """
     for port in iter(lambda: random.randrange(20_000, 32_768), 0):
         if port in _recent:

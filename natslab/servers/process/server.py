@@ -37,21 +37,21 @@ State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "rem
 _START = 30.0  # seconds; measured 0.02, and 0.2 with 100 streams of 10 consumers
 _STOP = 2.0  # seconds; a graceful stop takes up to 10 ms per consumer, and SIGKILL lost nothing acked
 _LAME_DUCK = 45.0  # seconds; the lab's lame_duck_duration is 30
-_DEAD = 5.0  # seconds until a killed process is gone
-TAKEN = "another process uses port"  # in the error of a server that cannot listen there
+_DEAD = 5.0  # seconds for a signal to take effect
+TAKEN = "another process uses port"  # part of the error of a server that cannot bind its port
 _POLL = 0.001  # seconds
 
-# What can be asked of nats-server's log, from the least to the gravest, by its three letters.
+# nats-server's log levels by their tags, from least to most severe.
 _LEVELS = {"TRC": "trace", "DBG": "debug", "INF": "info", "WRN": "warn", "ERR": "error", "FTL": "fatal"}
 _LINE = re.compile(r"\[\d+\] (\d{4}/\d\d/\d\d \d\d:\d\d:\d\d\.\d{6}) \[([A-Z]{3})\] (.*)")
 
 _BANNER = re.compile(r"\[INF\]   (Version|ID): +(\S+)")
-# Not in the file of ports, unlike the others.
+# Unlike the others, these ports are not in the ports file.
 _LISTENS = re.compile(r"\[INF\] Listening for (gateway|leafnode)s? connections on \S+:(\d+)")
 
 
 class Refused(ServerError):
-    """The server does not take a configuration."""
+    """The server rejected a configuration."""
 
 
 class NeedsRestart(Refused):
@@ -60,7 +60,7 @@ class NeedsRestart(Refused):
 
 @dataclass(frozen=True)
 class Change:
-    """A server changed state; `at` is time.time(), `why` is empty or a few words."""
+    """A server's change of state. `at` is a time.time() value; `why` is a short reason or ""."""
 
     name: str
     state: State
@@ -71,7 +71,7 @@ class Change:
 
 @dataclass(frozen=True)
 class LogLine:
-    """One line of a server's log; `time` as time.time(), `level` trace debug info warn error fatal."""
+    """One log entry. `time` is a Unix time; `level` is trace, debug, info, warn, error or fatal."""
 
     time: float
     level: str
@@ -79,10 +79,10 @@ class LogLine:
 
 
 class Server:
-    """One nats-server of a fleet, in the state it is really in. Its methods belong to natslab's loop.
+    """One nats-server process of a fleet, and its actual state. Call its methods on natslab's loop.
 
-    `request` asks in the system account: subject and body to the decoded answer; `changed` hears each
-    change of state.
+    `request(subject, body)` sends a system-account request and returns the decoded reply. `on_change` is
+    called with each change of state.
     """
 
     def __init__(
@@ -92,28 +92,28 @@ class Server:
         supervisor: Supervisor,
         store: Path | None,
         request: Callable[[str, bytes], Awaitable[dict[str, Any]]],
-        changed: Callable[[Change], None],
+        on_change: Callable[[Change], None],
     ) -> None:
         self.config = config
-        self.overlay: Settings = {}  # a person's settings, laid over `config`
+        self.overlay: Settings = {}  # the user's settings, merged over `config`
         self.state: State = "down"
         self.version = ""
         self.id = ""  # new at every start
         self.pid = 0  # 0 when there is no process
-        self.http: int | None = None  # the monitoring port, where one is open
-        self.inner: dict[WireType, int] = {}  # where other servers connect to it; new at every start
+        self.http: int | None = None  # the monitoring port, if one is open
+        self.inner: dict[WireType, int] = {}  # its ports for other servers; new at every start
         self.folder = config.log.parent
         self.program = binary
         self._supervisor = supervisor
         self._store = store
         self._request = request
-        self._changed = changed
-        self._text: str | None = None  # a configuration given as text, in place of `config`
-        self._masks: dict[str, str] = {}  # password -> what `conf()` shows in its place, now and later
+        self._changed = on_change
+        self._text: str | None = None  # a configuration given as text, instead of `config`
+        self._masks: dict[str, str] = {}  # password -> its stable placeholder in `conf()`
         self._busy = asyncio.Lock()
         self._news = asyncio.Event()
-        self._ending = ""  # why it will end, when we end it
-        self._awake: State = "up"  # what it is again after a thaw
+        self._ending = ""  # the reason to report when we stop it
+        self._awake: State = "up"  # the state to return to after a thaw
         self._log_from = 0
 
     @property
@@ -129,10 +129,10 @@ class Server:
     def __repr__(self) -> str:
         return f"<Server {self.name} {self.state}>"
 
-    # what can be done to it
+    # control
 
     async def start(self) -> None:
-        """Start it and wait until it accepts clients (about 20 ms). Raises ServerError."""
+        """Start the server and wait until it accepts clients (about 20 ms). Raises ServerError."""
         async with self._busy:
             self._refuse(
                 "starting",
@@ -144,27 +144,30 @@ class Server:
             await self._start()
 
     async def stop(self) -> None:
-        """End it politely (SIGTERM); after 2 s without mercy. Raises ServerError when it is down."""
+        """Stop the server with SIGTERM, or with SIGKILL after 2 s. Raises ServerError if it is down."""
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
             await self._stop("stopped")
 
     async def kill(self) -> None:
-        """End it at once (SIGKILL), as a crash does. Raises ServerError when it is down."""
+        """Kill the server with SIGKILL, like a crash, and wait for it. Raises ServerError if it is down."""
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
             await self._kill("killed")
 
     async def restart(self) -> None:
-        """Stop it where it runs, and start it on the same port and the same store. Raises ServerError.
+        """Stop the server if it is running, and start it with the same port and store.
 
-        An interrupt does not leave it stopped.
+        An interrupt does not leave it stopped. Raises ServerError.
         """
         async with self._busy:
             await uninterrupted(self._restart())
 
     async def freeze(self) -> None:
-        """Let it stand still (SIGSTOP): its connections stay, it answers nothing. Raises ServerError."""
+        """Suspend the server with SIGSTOP: its connections stay open, but it sends nothing.
+
+        Raises ServerError if it is down or frozen already.
+        """
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
             self._refuse("frozen", hint=f"`%natslab thaw {self.name}` lets it go on.")
@@ -172,7 +175,7 @@ class Server:
             await self._until("frozen", "down", within=_DEAD)
 
     async def thaw(self) -> None:
-        """Let it go on after `freeze` (SIGCONT). Raises ServerError when it is not frozen."""
+        """Resume a frozen server with SIGCONT. Raises ServerError if it is not frozen."""
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
             self._refuse("up", "lame duck", "starting", hint=f"`%natslab freeze {self.name}` freezes it.")
@@ -180,10 +183,10 @@ class Server:
             await self._until("up", "lame duck", "down", within=_DEAD)
 
     async def lame_duck(self) -> None:
-        """Let it say goodbye (SIGUSR2): it tells its clients, closes them one by one and ends.
+        """Enter lame duck mode (SIGUSR2): the server notifies its clients, closes them gradually and exits.
 
-        Returns at once; the server begins to close clients after 1 s and is gone after some
-        seconds (measured 4 to 11 with 6 clients). Raises ServerError when it is not up.
+        Returns at once. The server starts closing clients after 1 s and exits some seconds later (measured: 4
+        to 11 with 6 clients). Raises ServerError if it is not up.
         """
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
@@ -193,24 +196,25 @@ class Server:
             self._set("lame duck")
 
     async def replace(self, program: Path) -> None:
-        """Leave by lame duck mode, and start as another program on the same port and store.
+        """Stop through lame duck mode, and start the binary `program` with the same port and store.
 
-        Raises ServerError when that one does not start; then the old one runs. After an interrupt, one of
-        the two runs.
+        Raises ServerError if that does not start; the old binary then runs. After an interrupt, one of the
+        two runs.
         """
         await self._validate(program)
         try:
             if self.state == "up":
                 await uninterrupted(self.lame_duck())
-            with contextlib.suppress(ServerError):  # then the restart ends it
+            with contextlib.suppress(ServerError):  # then the restart stops it
                 await self._until("down", within=_LAME_DUCK)
         except asyncio.CancelledError:
-            if self.state != "up":  # nothing calls a server back from lame duck mode
+            if self.state != "up":  # lame duck mode cannot be cancelled
                 await uninterrupted(self.restart())
             raise
         await uninterrupted(self._restart_as(program))
 
     async def _restart_as(self, program: Path) -> None:
+        """Restart with the binary `program`. If that fails, restart the old one and raise ServerError."""
         old, self.program = self.program, program
         try:
             await self.restart()
@@ -220,68 +224,68 @@ class Server:
             raise ServerError(e.what, f"It runs {self.version} again; choose another version.") from None
 
     async def reload(self, new: Config | str | None = None, *, overlay: Settings | None = None) -> None:
-        """Change the configuration of the running server (1 to 3 ms); None reads its file again.
+        """Reload the running server with a new configuration (1 to 3 ms); None rereads its file.
 
-        `overlay` replaces that alone; text is the whole, and ends the overlay.
-        Text may hold the masks of `conf()` in place of passwords. The server says itself what it
-        cannot change while it runs; then nothing has changed. Raises ServerError with its reason.
+        `overlay` replaces only the overlay. Text replaces the whole configuration and clears the overlay; it
+        may contain the placeholders of `conf()` for passwords. If the server refuses, nothing is changed and
+        ServerError is raised with its reason.
         """
         async with self._busy:
             self._refuse("down", hint=self._start_hint)
             self._refuse("frozen", "lame duck", "starting", hint="Only a server that is up can reload.")
-            # Once begun, an interrupt must not leave file and server in disagreement.
+            # Once it has begun, an interrupt must not leave file and server inconsistent.
             await uninterrupted(self._reload(new, overlay))
 
     @property
     def own_text(self) -> bool:
-        """Whether it runs a configuration that was given as text."""
+        """Whether the server runs a configuration that was given as text instead of a Config."""
         return self._text is not None
 
     def removed(self) -> None:
-        """It is gone from its lab, for good."""
+        """Set the state to "removed", because the server has left its lab permanently."""
         self._set("removed", "taken out of the lab")
 
     async def started(self) -> None:
-        """Wait while it is starting."""
+        """Wait until the server's state is no longer "starting"."""
         while self.state == "starting":
             self._news.clear()
             await self._news.wait()
 
-    # what it says
+    # configuration and log
 
     def conf(self) -> str:
-        """Its configuration in nats-server's syntax; passwords hidden."""
+        """Return the server's configuration text, with placeholders for passwords."""
         return conf.mask(self._running(), self._masks)[0]
 
     @property
     def settings(self) -> Settings:
-        """Its configuration as plain values, passwords included."""
+        """The server's configuration as plain values, including its overlay and passwords."""
         return self.settings_under(self.overlay)
 
     def settings_under(self, overlay: Settings) -> Settings:
-        """What `settings` would be under that overlay."""
+        """Return the settings that the server would have with this overlay instead of its current one."""
         return self._merged(self._base(), overlay)
 
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None
     ) -> list[LogLine]:
-        """Lines of its log, oldest first.
+        """Return the entries of the server's log, oldest first, with secrets redacted.
 
         Parameters
         ----------
-        since: only lines from this time.time() on.
-        level: only this level (trace debug info warn error fatal, or TRC ...) and graver ones.
-        grep: only lines with this text in them, in any case.
+        since: only entries from this time.time() value on.
+        level: only this level (trace, debug, info, warn, error, fatal, or TRC etc.) and more severe ones.
+        grep: only entries that contain this text, ignoring case.
         """
-        least = _level(level) if level else 0
-        grave = list(_LEVELS.values())
-        want = grep.casefold() if grep else ""
+        min_level = _level(level) if level else 0
+        levels = list(_LEVELS.values())
+        needle = grep.casefold() if grep else ""
         return [
             line
             for line in parse_log(redaction.hidden(self._read_log()))
             if (since is None or line.time >= since)
-            and grave.index(line.level) >= least
-            and want in line.text.casefold()
+            and levels.index(line.level) >= min_level
+            and needle in line.text.casefold()
         ]
 
     def log_size(self) -> int:
@@ -298,7 +302,7 @@ class Server:
         verdict = await asyncio.to_thread(config_check.check_file, self.program, self._conf_path)
         return verdict.warnings
 
-    # how
+    # internals
 
     @property
     def _start_hint(self) -> str:
@@ -309,50 +313,60 @@ class Server:
         return self.folder / "nats-server.conf"
 
     def _base(self) -> str:
+        """Return the configuration text without the overlay."""
         return self._text if self._text is not None else self.config.text()
 
     def _merged(self, base: str, overlay: Settings) -> Settings:
+        """Parse the configuration text `base`, and return its settings with `overlay` applied."""
         return applied(canonical(syntax.parse(base, self.folder)), overlay)
 
     def _running(self) -> str:
+        """Return the configuration text with the overlay applied, including passwords."""
         return syntax.dumps(self.settings) if self.overlay else self._base()
 
     def _refuse(self, *states: State, hint: str) -> None:
+        """Raise ServerError with `hint` if the server is in one of these states."""
         if self.state in states:
             raise ServerError(f"Server {self.name} is {_SAID[self.state]}.", hint)
 
     async def _validate(self, program: Path) -> None:
-        """`nats-server -t`. Raises Refused."""
-        verdict = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
-        if verdict.errors:
+        """Check the configuration file with `program -t`. Raises Refused if it has errors."""
+        result = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
+        if result.errors:
             raise Refused(
-                f"That version refuses the configuration of {self.name}: {self._plain(verdict.errors[0])}.",
+                f"That version refuses the configuration of {self.name}: {self._plain(result.errors[0])}.",
                 f"Take that setting out first; `%natslab conf {self.name}` shows it.",
             )
 
     async def _restart(self) -> None:
+        """Stop the server unless it is down, then start it. The caller holds the lock."""
         if self.state != "down":
             await self._stop("restarting")
         await self._start()
 
     async def _start(self) -> None:
+        """Pick free ports where needed and launch the server; if one is taken, let the system pick."""
         if self.config.http == RANDOM and self.http is not None:
             # Kept over restarts.
             self.config = dataclasses.replace(self.config, http=self.http)
-        asked = self.config
+        requested = self.config
         if self._text is None:
-            port = free_port() if asked.port == RANDOM else asked.port
-            http = free_port() if asked.http == RANDOM else asked.http
-            self.config = dataclasses.replace(asked, port=port, http=http)
+            port = free_port() if requested.port == RANDOM else requested.port
+            http = free_port() if requested.http == RANDOM else requested.http
+            self.config = dataclasses.replace(requested, port=port, http=http)
         try:
             await self._launch()
         except ServerError as e:
-            if self.config == asked or TAKEN not in e.what:
+            if self.config == requested or TAKEN not in e.what:
                 raise
-            self.config = asked  # somebody was faster: let the system pick
+            self.config = requested  # another process took the port: let the system pick
             await self._launch()
 
     async def _launch(self) -> None:
+        """Write the configuration, start the process, and once it listens record its ports and set "up".
+
+        On failure or cancellation the process is killed.
+        """
         disk.folder(self.folder)
         disk.folder(self.config.store)
         disk.write(self._conf_path, self._running())
@@ -371,7 +385,7 @@ class Server:
             try:
                 self.pid = await asyncio.shield(starting)
             except asyncio.CancelledError:
-                self.pid = await starting  # 1 ms; so that it can be ended
+                self.pid = await starting  # takes 1 ms; the pid is needed to kill it
                 raise
             ports = await self._ports()
         except BaseException as e:  # also an interrupt
@@ -385,18 +399,21 @@ class Server:
         self._read_banner(ports)
         self._set("up")
         if self._text is None:
-            # The port stays over restarts. Written after the clients may come: nobody waits for it.
+            # Save the port for restarts. Deferred, so that clients need not wait for the write.
             asyncio.get_running_loop().call_soon(self._keep_port)
 
     async def _ports(self) -> dict[str, list[str]]:
-        """Wait for the file in which nats-server says where it listens."""
+        """Wait for the server's ports file, and return its URLs by listener.
+
+        Raises ServerError if the server exits first or takes more than 30 s.
+        """
         file = self.folder / f"nats-server_{self.pid}.ports"
-        end = time.monotonic() + _START
+        deadline = time.monotonic() + _START
         while self.state != "down":
-            with contextlib.suppress(OSError, ValueError):  # not there, or not complete
+            with contextlib.suppress(OSError, ValueError):  # missing or incomplete
                 ports: dict[str, list[str]] = json.loads(file.read_bytes())
                 return ports
-            if time.monotonic() > end:
+            if time.monotonic() > deadline:
                 raise ServerError(
                     f"Server {self.name} did not start within {_START:.0f} s.",
                     f"`%natslab log {self.name}` shows how far it came.",
@@ -405,49 +422,51 @@ class Server:
         raise self._failure()
 
     def _keep_port(self) -> None:
+        """Rewrite the configuration file, which now has the actual port; ignore write errors."""
         with contextlib.suppress(ServerError):  # a full disk; the next start writes it again
             disk.write(self._conf_path, self._running())
 
     def _failure(self) -> ServerError:
-        """Why it ended while it started, in the server's own words."""
+        """Return the error that explains, from its log or output, why the server exited during startup."""
         fatal = [line.text for line in parse_log(self._read_log(self._log_from)) if line.level == "fatal"]
-        said = fatal[-1] if fatal else ""
-        if not said:
+        reason = fatal[-1] if fatal else ""
+        if not reason:
             with contextlib.suppress(OSError):
                 text = (self.folder / "output").read_text(errors="replace").strip()
-                said = text.splitlines()[-1] if text else ""
-        said = self._plain(said.removeprefix("nats-server: "))
-        if "address already in use" in said:
-            at = re.search(r":(\d+)", said)
+                reason = text.splitlines()[-1] if text else ""
+        reason = self._plain(reason.removeprefix("nats-server: "))
+        if "address already in use" in reason:
+            port = re.search(r":(\d+)", reason)
             return ServerError(
-                f"Server {self.name} cannot start: {TAKEN} {at[1] if at else self.port}.",
+                f"Server {self.name} cannot start: {TAKEN} {port[1] if port else self.port}.",
                 "End that process, or let the system pick a port: give none.",
             )
-        if "no space left on device" in said:
+        if "no space left on device" in reason:
             return ServerError(
                 f"Server {self.name} cannot start: the disk of {self.config.store} is full.",
                 "Free some space there, or give a folder on another disk.",
             )
         return ServerError(
-            f"Server {self.name} did not start: {said or 'it said nothing'}.",
+            f"Server {self.name} did not start: {reason or 'it said nothing'}.",
             f"`%natslab conf {self.name}` shows its configuration, `%natslab log {self.name}` its log.",
         )
 
-    def _plain(self, said: str) -> str:
-        """The server's words without the folders of this lab."""
-        said = re.sub(re.escape(str(self._conf_path)) + r":(\d+)(?::\d+)?", r"line \1", said)
-        return said.replace(f"{self.folder}/", "").strip().rstrip(".")
+    def _plain(self, message: str) -> str:
+        """Return a server message without lab paths and its final period; FILE:N becomes "line N"."""
+        message = re.sub(re.escape(str(self._conf_path)) + r":(\d+)(?::\d+)?", r"line \1", message)
+        return message.replace(f"{self.folder}/", "").strip().rstrip(".")
 
     def _read_banner(self, ports: dict[str, list[str]]) -> None:
-        """Version, id and inner ports, from what it logged first: asking would need a connection."""
+        """Set `version`, `id` and the ports in `inner` from the startup log, which needs no connection."""
         log = self._read_log(self._log_from)
-        found = dict(_BANNER.findall(log))
-        self.version, self.id = found.get("Version", ""), found.get("ID", "")
+        banner = dict(_BANNER.findall(log))
+        self.version, self.id = banner.get("Version", ""), banner.get("ID", "")
         self.inner = {type: int(port) for type, port in _LISTENS.findall(log)}
         if "cluster" in ports:
             self.inner["route"] = _port(ports["cluster"])
 
     def _read_log(self, start: int = 0) -> str:
+        """Return the log file's text from byte offset `start`; "" if the file does not exist."""
         try:
             with open(self.config.log, "rb") as file:
                 file.seek(start)
@@ -455,27 +474,30 @@ class Server:
         except FileNotFoundError:
             return ""
 
-    async def _stop(self, why: str) -> None:
-        self._ending = why
+    async def _stop(self, reason: str) -> None:
+        """Send SIGTERM and wait for the exit, or kill after 2 s. `reason` goes into the StateChange."""
+        self._ending = reason
         with contextlib.suppress(ServerError):
             await self._signal(signal.SIGTERM)
             if self.state == "frozen":
                 await self._signal(signal.SIGCONT)
             await self._until("down", within=_STOP)
             return
-        await self._kill(why)
+        await self._kill(reason)
 
-    async def _kill(self, why: str) -> None:
-        self._ending = why
+    async def _kill(self, reason: str) -> None:
+        """Send SIGKILL and wait for the exit. `reason` goes into the StateChange."""
+        self._ending = reason
         await self._signal(signal.SIGKILL)
         await self._until("down", within=_DEAD)
 
     async def _signal(self, number: signal.Signals) -> None:
+        """Send a signal to the server's process, if it has one."""
         if self.pid:
             await self._supervisor.signal(self.pid, number)
 
     async def _until(self, *states: State, within: float) -> None:
-        """Wait until it is in one of these states. Raises ServerError after `within` seconds."""
+        """Wait until the server is in one of these states. Raises ServerError after `timeout` seconds."""
         try:
             async with asyncio.timeout(within):
                 while self.state not in states:
@@ -487,49 +509,54 @@ class Server:
                 f"`%natslab kill {self.name}` ends it at once.",
             ) from None
 
-    def _heard(self, what: str, code: int) -> None:
-        """The supervisor saw it exit, stop or go on."""
-        if what == "stopped":
+    def _heard(self, event: str, code: int) -> None:
+        """Update the state for a supervisor event: "stopped", "continued", "exited" or "lost"."""
+        if event == "stopped":
             if self.state != "frozen":
                 self._awake = self.state
                 self._set("frozen")
-        elif what == "continued":
+        elif event == "continued":
             if self.state == "frozen":
                 self._set(self._awake)
         else:
-            if what == "lost" and sys.platform != "linux":  # there the kernel ends it with its parent
+            if event == "lost" and sys.platform != "linux":  # Linux kills it with its parent
                 with contextlib.suppress(OSError):
                     os.kill(self.pid, signal.SIGKILL)
             self.pid = 0
-            why = "its supervisor died" if what == "lost" else self._ending or _ended(code)
-            self._set("down", why)
+            reason = "its supervisor died" if event == "lost" else self._ending or _ended(code)
+            self._set("down", reason)
 
-    def _set(self, state: State, why: str = "") -> None:
+    def _set(self, state: State, reason: str = "") -> None:
+        """Set the state, wake those waiting for it, and call `on_change`."""
         self.state = state
         self._news.set()
-        self._changed(Change(self.name, state, self.version, why, time.time()))
+        self._changed(Change(self.name, state, self.version, reason, time.time()))
 
     async def _reload(self, new: Config | str | None, overlay: Settings | None) -> None:
+        """Write the new configuration file, have the server reload it, and store the new settings.
+
+        On failure, restore the old file and raise.
+        """
         old = self._running()
-        config, own, over = self.config, self._text, self.overlay if overlay is None else overlay
+        config, custom, new_overlay = self.config, self._text, self.overlay if overlay is None else overlay
         if new is None and overlay is None and (file := disk.read(self._conf_path)) != old:
             new = file
         if isinstance(new, Config):
-            config, own = dataclasses.replace(new, port=self.port) if new.port == RANDOM else new, None
+            config, custom = dataclasses.replace(new, port=self.port) if new.port == RANDOM else new, None
         elif new is not None:
-            own, over = conf.unmask(new, conf.mask(old, self._masks)[1]), {}
-        text = config.text() if own is None else own
-        text = syntax.dumps(self._merged(text, over)) if over else text
+            custom, new_overlay = conf.unmask(new, conf.mask(old, self._masks)[1]), {}
+        text = config.text() if custom is None else custom
+        text = syntax.dumps(self._merged(text, new_overlay)) if new_overlay else text
         disk.write(self._conf_path, text)
         try:
-            answer = await self._request(f"$SYS.REQ.SERVER.{self.id}.RELOAD", b"")
-            if error := answer.get("error"):
+            reply = await self._request(f"$SYS.REQ.SERVER.{self.id}.RELOAD", b"")
+            if error := reply.get("error"):
                 raise self._refusal(
                     str(error.get("description", error)), None if isinstance(new, str) else text
                 )
         except Exception as e:
             disk.write(self._conf_path, old)
-            if not isinstance(e, Refused):  # it may have taken it, and thrown out who asked
+            if not isinstance(e, Refused):  # it may have applied it, and disconnected us
                 await self._signal(signal.SIGHUP)
                 if overlay is not None:
                     raise ServerError(
@@ -537,19 +564,23 @@ class Server:
                         "Leave room for natslab's own connections: put such limits on an account.",
                     ) from None
             raise
-        self.config, self._text, self.overlay = config, own, over
+        self.config, self._text, self.overlay = config, custom, new_overlay
 
-    def _refusal(self, said: str, unseen: str | None) -> Refused:
-        """`unseen`: the text, when the person has not written it and its lines' numbers say nothing."""
-        errors = (line for line in said.strip().split("\n") if not config_check.is_warning(line))
-        said = self._plain(next(errors, said))
-        if "not support" in said:  # old and new values follow: Go's structures, with passwords and keys
-            said = said.partition(": old=")[0]
-        if unseen and (at := re.match(r"line (\d+): (.*)", said)):
-            line = conf.mask(unseen.split("\n")[int(at[1]) - 1])[0].strip()
-            said = f"{at[2]}, in `{line[:120]}`"
-        kind = NeedsRestart if "reload" in said and "not support" in said else Refused
-        return kind(f"Server {self.name} refused the new configuration: {said}.", refusals.advice(said))
+    def _refusal(self, message: str, generated: str | None) -> Refused:
+        """Return the Refused or NeedsRestart error for the server's reload error `message`.
+
+        `generated` is the configuration text if the user did not write it; the error then quotes the line
+        instead of giving its number.
+        """
+        errors = (line for line in message.strip().split("\n") if not config_check.is_warning(line))
+        message = self._plain(next(errors, message))
+        if "not support" in message:  # old and new values follow, as Go structs with passwords and keys
+            message = message.partition(": old=")[0]
+        if generated and (match := re.match(r"line (\d+): (.*)", message)):
+            line = conf.mask(generated.split("\n")[int(match[1]) - 1])[0].strip()
+            message = f"{match[2]}, in `{line[:120]}`"
+        kind = NeedsRestart if "reload" in message and "not support" in message else Refused
+        return kind(f"Server {self.name} refused the new configuration: {message}.", refusals.advice(message))
 
 
 _SAID = {
@@ -563,34 +594,37 @@ _SAID = {
 
 
 def _ended(code: int) -> str:
+    """Return a phrase for a process's exit code; a negative code is a signal number."""
     if code < 0:
         return f"ended by {signal.Signals(-code).name}"
     return f"ended by itself, code {code}"
 
 
 def _port(urls: list[str]) -> int:
+    """Return the port of the first URL."""
     return int(urls[0].rpartition(":")[2])
 
 
-def _level(word: str) -> int:
+def _level(level: str) -> int:
+    """Return a log level's severity, from 0 (trace) to 5 (fatal). Raises ServerError if it is unknown."""
     names = list(_LEVELS.values())
-    asked = word.strip()
-    name = _LEVELS.get(asked.upper(), {"warning": "warn"}.get(asked.lower(), asked.lower()))
+    stripped = level.strip()
+    name = _LEVELS.get(stripped.upper(), {"warning": "warn"}.get(stripped.lower(), stripped.lower()))
     if name not in names:
         raise ServerError(
-            f"{word!r} is not a level of a server's log.", f"The levels are {', '.join(names)}."
+            f"{level!r} is not a level of a server's log.", f"The levels are {', '.join(names)}."
         )
     return names.index(name)
 
 
 def parse_log(text: str) -> list[LogLine]:
-    """The lines of a nats-server log file (UTC, microseconds); a line that goes on is joined to its first."""
+    """Parse a nats-server log (UTC, microseconds) into entries, joining continuation lines."""
     lines: list[LogLine] = []
     for raw in text.splitlines():
-        found = _LINE.match(raw)
-        if found:
-            at = datetime.strptime(found[1], "%Y/%m/%d %H:%M:%S.%f").replace(tzinfo=UTC).timestamp()
-            lines.append(LogLine(at, _LEVELS.get(found[2], "info"), found[3]))
+        match = _LINE.match(raw)
+        if match:
+            at = datetime.strptime(match[1], "%Y/%m/%d %H:%M:%S.%f").replace(tzinfo=UTC).timestamp()
+            lines.append(LogLine(at, _LEVELS.get(match[2], "info"), match[3]))
         elif lines:
             lines[-1] = dataclasses.replace(lines[-1], text=f"{lines[-1].text}\n{raw}")
     return lines

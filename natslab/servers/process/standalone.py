@@ -27,10 +27,10 @@ class StandaloneServer:
         self._exited = asyncio.Event()
 
     async def start(self, configuration: str | Callable[[Path], str]) -> bool:
-        """Start or restart the server; returns False if it does not get ready, as when its port is taken.
+        """Start or restart the server, and return whether it became ready (not if its port is taken).
 
-        `configuration` is the text of its configuration file, or makes that from the server's temporary
-        folder. Raises ServerError if the program or the folder is not available.
+        `configuration` is the text of its configuration file, or a function that returns it given the
+        server's temporary folder. Raises ServerError if the binary or the folder is not available.
         """
         await self.stop()
         folder = self._folder = await supervisor().make_folder()
@@ -65,7 +65,7 @@ class StandaloneServer:
     async def stop(self) -> None:
         """Kill the server and remove its folder."""
         pid, folder, self._pid, self._folder = self._pid, self._folder, 0, None
-        with contextlib.suppress(ServerError):  # without a supervisor it is gone already
+        with contextlib.suppress(ServerError):  # without a supervisor it is already dead
             if pid and not self._exited.is_set() and await supervisor().signal(pid, signal.SIGKILL):
                 await self._exited.wait()
             if folder is not None:

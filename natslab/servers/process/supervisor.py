@@ -1,6 +1,6 @@
-"""This process's hold on the supervisor, the child that ends every server when we are gone.
+"""The client of the supervisor, the child process that kills all servers when this process exits.
 
-Started without waiting (`%load_ext` does it), so that a later first server only waits for an answer.
+`%load_ext` starts the supervisor without waiting, so that the first server need not wait for its startup.
 """
 
 from __future__ import annotations
@@ -23,32 +23,32 @@ from typing import Any
 from natslab.errors import LabError, ServerError
 from natslab.servers.process import disk
 
-# Imported, not run as a script: that would be compiled each time (7 of 28 ms).
+# Imported rather than run as a script, which would be compiled each time (7 of 28 ms).
 _CHILD = """\
 import sys
 sys.path.append(sys.argv[1])
 import supervisor_child
 supervisor_child.main(int(sys.argv[2]))
 """
-_ANSWER = 5.0  # seconds; an answer takes 0.1 ms, and 30 ms while the child still starts
+_ANSWER = 5.0  # seconds; a reply takes 0.1 ms, or 30 ms while the child is starting
 
-Heard = Callable[[str, int], None]  # what happened ("exited", "stopped", "continued"), its exit code
+Heard = Callable[[str, int], None]  # event ("exited", "stopped", "continued", "lost"), exit code
 
 
 class Supervisor:
-    """One supervisor process. Everything but the constructor and `close` belongs to natslab's loop."""
+    """A handle on one supervisor process. Except for the constructor and `close`, use natslab's loop."""
 
     def __init__(self) -> None:
         self._owner = os.getpid()
         self._process = subprocess.Popen(
-            # -I -S: nothing of the person's environment, and half the start time
+            # -I -S: ignore the user's environment, and halve the startup time
             [sys.executable, "-I", "-S", "-c", _CHILD, str(Path(__file__).parent), str(self._owner)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             bufsize=0,
-            # An interrupt in the notebook is sent to the kernel's process group. And Linux shares out
-            # processor time by sessions: servers and wires have theirs, whatever a cell computes.
+            # A notebook interrupt is sent to the kernel's process group. Also, Linux divides CPU time by
+            # session, so servers and proxy get their share however busy a cell is.
             start_new_session=True,
         )
         assert self._process.stdin is not None
@@ -71,14 +71,20 @@ class Supervisor:
         return self._process.pid
 
     async def make_folder(self, prefix: str = "natslab_", within: Path | None = None) -> Path:
-        """Make a private temporary folder that goes when this process goes. Raises ServerError."""
+        """Create and return a private temporary folder that is removed when this process exits.
+
+        It is created in `within`, by default the system's temporary folder. Raises ServerError.
+        """
         base = str(within or tempfile.gettempdir())
         path = Path((await self._ask("folder", base=base, prefix=prefix))["path"])
         self._folders.add(path)
         return path
 
     async def make_file(self, path: Path, text: str, folder: Path) -> bool:
-        """Make a private file elsewhere that goes with `folder`; false if it is there. Raises ServerError."""
+        """Create a private file that is removed along with `folder`; return False if it already exists.
+
+        Raises ServerError.
+        """
         return bool((await self._ask("file", path=str(path), text=text, folder=str(folder)))["made"])
 
     async def remove_folder(self, path: Path) -> None:
@@ -87,26 +93,26 @@ class Supervisor:
         self._folders.discard(path)
 
     async def lock(self, store: Path) -> None:
-        """Make the store folder and lock it, until `unlock` or the last server on it is dead.
+        """Create the store folder and lock it, until `unlock` is called and its last server has exited.
 
-        Raises LabError when another lab holds it, ServerError when it cannot be written.
+        Raises LabError if another lab holds the lock, and ServerError if the folder cannot be written.
         """
-        asked = asyncio.ensure_future(self._ask("lock", path=str(store)))
+        request = asyncio.ensure_future(self._ask("lock", path=str(store)))
         try:
-            holder = (await asyncio.shield(asked))["holder"]
+            holder = (await asyncio.shield(request))["holder"]
         except asyncio.CancelledError:
-            if (await asked)["holder"] is None:  # nobody else would let go of it
+            if (await request)["holder"] is None:  # we got the lock, and nothing else would release it
                 await self.unlock(store)
             raise
         if holder is not None:
-            who = "this notebook" if holder == self._owner else f"process {holder or 'unknown'}"
+            owner = "this notebook" if holder == self._owner else f"process {holder or 'unknown'}"
             raise LabError(
-                f"The store folder {store} is in use by another lab, of {who}.",
+                f"The store folder {store} is in use by another lab, of {owner}.",
                 "Run `%natslab down` there first, or give another folder.",
             )
 
     async def unlock(self, store: Path) -> None:
-        """Let go of a store folder; it stays as it is."""
+        """Release the lock on a store folder, leaving its contents."""
         await self._ask("unlock", path=str(store))
 
     async def start(
@@ -117,12 +123,12 @@ class Supervisor:
         heard: Heard,
         env: dict[str, str] | None = None,
     ) -> int:
-        """Start a server, or another program that is to end with us; returns its process id.
+        """Start a program that is killed when this process exits, and return its process ID.
 
-        Its output goes to the file `output`, it shares our lock on `store`, and `heard` is called
-        on the loop when it exits, is stopped or goes on. Raises ServerError.
+        Its output goes to the file `output`, and it inherits the lock on `store`. The listener `heard(event,
+        code)` is called on the loop when it exits, is stopped or continues. Raises ServerError.
         """
-        answer = await self._ask(
+        reply = await self._ask(
             "start",
             heard,
             argv=argv,
@@ -130,14 +136,17 @@ class Supervisor:
             store=None if store is None else str(store),
             env=env,
         )
-        return int(answer["pid"])
+        return int(reply["pid"])
 
     async def signal(self, pid: int, number: signal.Signals) -> bool:
-        """Send a signal to a server of ours; false when it is gone already."""
+        """Send a signal to a supervised process; return False if it has already exited."""
         return bool((await self._ask("signal", pid=pid, number=int(number)))["sent"])
 
     def close(self, wait: float = 1.0) -> None:
-        """Let the supervisor end everything; waits at most so many seconds. From any thread."""
+        """Make the supervisor kill its processes, remove its folders and exit; wait up to `wait` seconds.
+
+        Any thread may call this. It does nothing in a forked child.
+        """
         if os.getpid() != self._owner:
             return
         self._closed = True
@@ -145,12 +154,16 @@ class Supervisor:
             self._to.close()
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(wait)
-        for folder in self._folders:  # it removed them itself, unless it was killed
+        for folder in self._folders:  # the supervisor has removed them, unless it was killed
             shutil.rmtree(folder, ignore_errors=True)
 
     # the pipe
 
     async def _ask(self, op: str, heard: Heard | None = None, /, **body: Any) -> dict[str, Any]:
+        """Send the request `op` to the supervisor and return its reply. Raises ServerError.
+
+        The listener `heard` is registered for the events of the process that the request starts.
+        """
         loop = asyncio.get_running_loop()
         if self._loop is None:
             self._loop = loop
@@ -159,13 +172,13 @@ class Supervisor:
         if not self.alive:
             raise _lost()
         self._no += 1
-        no = self._no
+        request_id = self._no
         future: asyncio.Future[dict[str, Any]] = loop.create_future()
-        self._asked[no] = future, heard
+        self._asked[request_id] = future, heard
         try:
-            self._to.write(json.dumps({"id": no, "op": op, **body}).encode() + b"\n")
+            self._to.write(json.dumps({"id": request_id, "op": op, **body}).encode() + b"\n")
             async with asyncio.timeout(_ANSWER):  # not wait_for: it can swallow a cancellation (3.11)
-                answer = await future
+                reply = await future
         except TimeoutError:
             raise ServerError(
                 "The process that looks after the servers of this lab does not answer.",
@@ -174,36 +187,38 @@ class Supervisor:
         except (OSError, ValueError):
             raise _lost() from None
         finally:
-            self._asked.pop(no, None)
-        if "error" in answer:
-            raise disk.refused(answer["path"], answer["error"])
-        return answer
+            self._asked.pop(request_id, None)
+        if "error" in reply:
+            raise disk.refused(reply["path"], reply["error"])
+        return reply
 
     def _readable(self) -> None:
+        """Read the supervisor's output: pass process events to listeners, and replies to their requests."""
         try:
-            got = os.read(self._from.fileno(), 65536)
+            data = os.read(self._from.fileno(), 65536)
         except BlockingIOError:
             return
-        if not got:
+        if not data:
             self._ended()
             return
-        *lines, self._rest = (self._rest + got).split(b"\n")
+        *lines, self._rest = (self._rest + data).split(b"\n")
         for line in lines:
-            said = json.loads(line)
-            if "event" in said:
-                heard = self._heard.get(said["pid"])
-                if said["event"] == "exited":
-                    self._heard.pop(said["pid"], None)
-                if heard is not None:
-                    heard(said["event"], said.get("code", 0))
+            message = json.loads(line)
+            if "event" in message:
+                listener = self._heard.get(message["pid"])
+                if message["event"] == "exited":
+                    self._heard.pop(message["pid"], None)
+                if listener is not None:
+                    listener(message["event"], message.get("code", 0))
                 continue
-            future, heard = self._asked.get(said["id"], (None, None))
-            if heard is not None and "pid" in said:
-                self._heard[said["pid"]] = heard  # here: its exit may be told in the next line
+            future, listener = self._asked.get(message["id"], (None, None))
+            if listener is not None and "pid" in message:
+                self._heard[message["pid"]] = listener  # now: the next line may report its exit
             if future is not None and not future.done():
-                future.set_result(said)
+                future.set_result(message)
 
     def _ended(self) -> None:
+        """Mark the supervisor as dead, fail pending requests, and unless closed send listeners "lost"."""
         self.alive = False
         assert self._loop is not None
         self._loop.remove_reader(self._from.fileno())
@@ -213,14 +228,15 @@ class Supervisor:
         for future, _ in self._asked.values():
             if not future.done():
                 future.set_exception(_lost())
-        if self._closed:  # we are going, and so is whoever would hear it
+        if self._closed:  # this process is exiting, and its listeners with it
             return
-        heard, self._heard = self._heard, {}
-        for one in heard.values():
-            one("lost", -signal.SIGKILL)  # they die with it
+        listeners, self._heard = self._heard, {}
+        for listener in listeners.values():
+            listener("lost", -signal.SIGKILL)  # they die with it
 
 
 def _lost() -> ServerError:
+    """Return the error that the supervisor has died."""
     return ServerError(
         "The process that looks after the servers of this lab has died, and the servers with it.",
         "Run `%natslab down`, then `%natslab up`.",
@@ -232,9 +248,9 @@ _lock = threading.Lock()
 
 
 def supervisor() -> Supervisor:
-    """The supervisor of this process, started when there is none; waits for nothing.
+    """Return this process's supervisor, starting one without waiting if none is alive.
 
-    Raises LabError where there can be none.
+    Raises LabError on native Windows.
     """
     global _the
     if not hasattr(os, "fork"):
@@ -243,14 +259,14 @@ def supervisor() -> Supervisor:
             "Install WSL (wsl --install), and natslab in it.",
         )
     with _lock:
-        # Of the death of one that was never asked anything nobody has told us.
+        # Poll too: a supervisor's death goes unnoticed until it has been sent a request.
         if _the is None or not _the.alive or _the._process.poll() is not None:
             _the = Supervisor()
         return _the
 
 
 def _forget() -> None:
-    """In a fork of this process: neither hold the pipe nor speak on it."""
+    """In a forked child, close the inherited pipe and forget the parent's supervisor."""
     global _the, _lock
     if _the is not None:
         with contextlib.suppress(OSError):

@@ -1,12 +1,13 @@
-"""The process that outlives the kernel just long enough to end its servers.
+"""The supervisor process, which outlives the kernel just long enough to kill its servers.
 
-Run by `python -I -S`, with few modules of the standard library, because its start may be on the
-way of a first server. It is the parent of all servers of one kernel and reads requests
-as JSON lines from its standard input, whose other end only the kernel holds. When that ends, for
-whatever reason, it kills every server, removes the folders it made and is gone.
+It is run by `python -I -S` and imports little, because the first server may have to wait for it. It is the
+parent of all of a kernel's servers, and reads requests as JSON lines from its standard input, whose other end
+only the kernel holds. When that closes, for any reason, it kills every server, removes the folders that it
+created and exits.
 
-Requests `{"id": 1, "op": ..., ...}` are answered by `{"id": 1, ...}` or `{"id": 1, "error": ...}`.
-A server that ends, is stopped or goes on is told unasked: `{"event": "exited", "pid": ...}`.
+A request `{"id": 1, "op": ..., ...}` calls the `Supervisor` method named `op`, and gets the reply `{"id": 1,
+...}` or `{"id": 1, "error": ...}`. When a server exits, stops or continues, the supervisor sends an event
+such as `{"event": "exited", "pid": ...}`.
 """
 
 import ctypes
@@ -20,25 +21,29 @@ import sys
 import time
 
 PR_SET_PDEATHSIG = 1  # Linux, prctl(2)
-NEW = 60.0  # seconds in which a folder may not be locked yet
+NEW = 60.0  # seconds; a newer folder may not be locked yet
 
 prctl = getattr(ctypes.CDLL(None), "prctl", None) if sys.platform == "linux" else None
 
 
 class Supervisor:
-    """What this process owns: servers, folders and locks."""
+    """The servers, folders and locks that this process owns. Request methods return their JSON reply."""
 
     def __init__(self, parent: int) -> None:
         self.parent = parent
         self.pids: set[int] = set()
-        self.folders: dict[str, int] = {}  # each with its lock
-        self.files: dict[str, dict[str, bytes]] = {}  # by the folder that they go with
+        self.folders: dict[str, int] = {}  # path -> the descriptor that locks it
+        # folder -> path -> content of the files removed with it
+        self.files: dict[str, dict[str, bytes]] = {}
         self.locks: dict[str, int] = {}
 
     # requests
 
     def folder(self, base: str, prefix: str) -> "dict[str, object]":
-        """Make a new private folder; made here, so that none is left when the kernel is killed meanwhile."""
+        """Create and lock a private folder in `base`; return {"path": ...}. If it owns none, sweep first.
+
+        It is created here so that none is left behind if the kernel is killed at that moment.
+        """
         if not self.folders:
             sweep(base, prefix)
         while True:
@@ -51,7 +56,10 @@ class Supervisor:
             return {"path": path}
 
     def file(self, path: str, text: str, folder: str) -> "dict[str, object]":
-        """Make a new private file that is removed with `folder`, unless somebody has changed it."""
+        """Create a private file that is removed with `folder` unless it has been modified.
+
+        Returns {"made": True}, or {"made": False} if the file exists.
+        """
         os.makedirs(os.path.dirname(path), 0o700, exist_ok=True)
         content = text.encode(errors="replace")
         try:
@@ -68,6 +76,7 @@ class Supervisor:
         return {"made": True}
 
     def _remove_files(self, folder: str) -> None:
+        """Delete the files that were registered with `folder` and are still unmodified."""
         for path, content in self.files.pop(folder, {}).items():
             try:
                 with open(path, "rb") as file:
@@ -77,7 +86,7 @@ class Supervisor:
                 continue
 
     def remove(self, path: str) -> "dict[str, object]":
-        """Remove a folder that `folder` made."""
+        """Remove a folder that `folder` created, and its registered files; return {}."""
         if path in self.folders:
             self._remove_files(path)
             remove_tree(path)
@@ -85,10 +94,10 @@ class Supervisor:
         return {}
 
     def lock(self, path: str) -> "dict[str, object]":
-        """Make and lock a store folder, because nats-server does not; answers who holds it, if not we.
+        """Create and lock a store folder; return {"holder": None}, or the holder's pid (0: unknown).
 
-        The lock is a file with flock(2), and the servers on this store inherit it: it lasts until
-        the last of them is dead, even when this process is killed.
+        nats-server does not lock its store. The lock is an flock(2) that the store's servers inherit, so it
+        lasts until the last of them has exited, even if this process is killed.
         """
         if path in self.locks:
             return {"holder": self.parent}
@@ -109,7 +118,7 @@ class Supervisor:
         return {"holder": None}
 
     def unlock(self, path: str) -> "dict[str, object]":
-        """Let go of a store folder; the folder stays."""
+        """Release the lock on a store folder, leaving the folder; return {}."""
         fd = self.locks.pop(path, None)
         if fd is not None:
             os.close(fd)
@@ -118,16 +127,19 @@ class Supervisor:
     def start(
         self, argv: "list[str]", output: str, store: "str | None", env: "dict[str, str] | None" = None
     ) -> "dict[str, object]":
-        """Start a server; what it says before its log is open goes to the file `output`."""
-        me = os.getpid()
+        """Fork and exec `argv` with its stdout and stderr in the file `output`; return {"pid": ...}.
+
+        It inherits the lock on `store`. Raises OSError if the exec fails.
+        """
+        own_pid = os.getpid()
         out = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-        failed, fail = os.pipe()  # closed by a successful exec
+        error_reader, error_writer = os.pipe()  # closed by a successful exec
         pid = os.fork()
         if pid == 0:
             try:
                 if prctl is not None:
-                    prctl(PR_SET_PDEATHSIG, signal.SIGKILL)  # second belt: this process is killed
-                    if os.getppid() != me:
+                    prctl(PR_SET_PDEATHSIG, signal.SIGKILL)  # in case the supervisor is killed
+                    if os.getppid() != own_pid:
                         os._exit(1)
                 os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
                 os.dup2(out, 1)
@@ -136,46 +148,46 @@ class Supervisor:
                     os.set_inheritable(self.locks[store], True)
                 os.execve(argv[0], argv, env or os.environ)
             except OSError as e:
-                os.write(fail, b"%d" % (e.errno or 0))
+                os.write(error_writer, b"%d" % (e.errno or 0))
             finally:
                 os._exit(127)
-        os.close(fail)
+        os.close(error_writer)
         os.close(out)
-        why = os.read(failed, 16)
-        os.close(failed)
-        if why:
+        error = os.read(error_reader, 16)
+        os.close(error_reader)
+        if error:
             os.waitpid(pid, 0)
-            raise OSError(int(why), os.strerror(int(why)), argv[0])
+            raise OSError(int(error), os.strerror(int(error)), argv[0])
         self.pids.add(pid)
         return {"pid": pid}
 
     def signal(self, pid: int, number: int) -> "dict[str, object]":
-        """Send a signal to one of our servers; `sent` is false when it is gone already."""
-        if pid in self.pids:  # not reaped yet: the number still means this server
+        """Send a signal to a supervised process; return {"sent": ...}, False if it has already exited."""
+        if pid in self.pids:  # not reaped yet, so the pid still belongs to this server
             os.kill(pid, number)
         return {"sent": pid in self.pids}
 
-    # what happens by itself
+    # events and shutdown
 
     def changes(self) -> "list[dict[str, object]]":
-        """Servers that exited, were stopped or went on since the last call."""
-        found: list[dict[str, object]] = []
+        """Reap and return an event for each server that exited, stopped or continued since the last call."""
+        events: list[dict[str, object]] = []
         for pid in sorted(self.pids):
-            gone, status = os.waitpid(pid, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
-            if not gone:
+            changed, status = os.waitpid(pid, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
+            if not changed:
                 continue
             if os.WIFSTOPPED(status):
-                found.append({"event": "stopped", "pid": pid})
+                events.append({"event": "stopped", "pid": pid})
             elif os.WIFCONTINUED(status):
-                found.append({"event": "continued", "pid": pid})
+                events.append({"event": "continued", "pid": pid})
             else:
                 self.pids.discard(pid)
                 # the exit code, or minus the signal
-                found.append({"event": "exited", "pid": pid, "code": os.waitstatus_to_exitcode(status)})
-        return found
+                events.append({"event": "exited", "pid": pid, "code": os.waitstatus_to_exitcode(status)})
+        return events
 
     def end(self) -> None:
-        """Kill all servers, then remove the folders; locks end with this process."""
+        """Kill all servers, then remove the folders. The locks end with this process."""
         for pid in self.pids:
             os.kill(pid, signal.SIGKILL)
         for pid in self.pids:
@@ -190,7 +202,7 @@ class Supervisor:
 
 
 def locked(path: str) -> int:
-    """The folder, locked until this process is gone; raises OSError when another one has it."""
+    """Lock a folder and return the descriptor that holds the lock. Raises OSError if it is locked."""
     fd = os.open(path, os.O_RDONLY)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -201,22 +213,25 @@ def locked(path: str) -> int:
 
 
 def sweep(base: str, prefix: str) -> None:
-    """Remove folders whose supervisor was killed with its kernel: nobody has locked them."""
-    with os.scandir(base) as found:
-        left = [one for one in found if one.name.startswith(prefix)]
-    for one in left:
+    """Remove this user's unlocked `prefix` folders in `base` that are over a minute old.
+
+    They were left by a supervisor that was killed along with its kernel.
+    """
+    with os.scandir(base) as entries:
+        candidates = [entry for entry in entries if entry.name.startswith(prefix)]
+    for entry in candidates:
         try:
-            status = one.stat(follow_symlinks=False)
+            status = entry.stat(follow_symlinks=False)
             if status.st_uid == os.getuid() and time.time() - status.st_mtime > NEW:
-                fd = locked(one.path)
-                remove_tree(one.path)
+                fd = locked(entry.path)
+                remove_tree(entry.path)
                 os.close(fd)
         except OSError:
             continue
 
 
 def remove_tree(path: str) -> None:
-    """Remove a folder with all that is in it; shutil costs 10 ms to import."""
+    """Remove a folder recursively, without shutil, which takes 10 ms to import."""
     for folder, folders, files in os.walk(path, topdown=False):
         for name in files:
             os.unlink(os.path.join(folder, name))
@@ -230,58 +245,58 @@ def remove_tree(path: str) -> None:
 
 
 def answer(supervisor: Supervisor, line: bytes) -> "dict[str, object]":
-    """Do what one line asks."""
+    """Run the request in one JSON line and return its reply, with "error" and "path" after an OSError."""
     request = json.loads(line)
-    no, op = request.pop("id"), request.pop("op")
+    request_id, op = request.pop("id"), request.pop("op")
     try:
-        return {"id": no, **getattr(supervisor, op)(**request)}
+        return {"id": request_id, **getattr(supervisor, op)(**request)}
     except OSError as e:
-        return {"id": no, "error": e.errno or errno.EIO, "path": e.filename or ""}
+        return {"id": request_id, "error": e.errno or errno.EIO, "path": e.filename or ""}
 
 
 def serve(supervisor: Supervisor) -> None:
-    """Answer until the kernel is gone, or somebody ends this process politely."""
-    wake, woken = os.pipe()
-    os.set_blocking(wake, False)
-    os.set_blocking(woken, False)
-    signal.set_wakeup_fd(woken, warn_on_full_buffer=False)
-    # Handlers, not SIG_IGN: a server would inherit that.
+    """Handle requests and send events until the kernel exits or this process gets SIGTERM."""
+    wake_reader, wake_writer = os.pipe()
+    os.set_blocking(wake_reader, False)
+    os.set_blocking(wake_writer, False)
+    signal.set_wakeup_fd(wake_writer, warn_on_full_buffer=False)
+    # Handlers rather than SIG_IGN, which a server would inherit.
     for number in (signal.SIGINT, signal.SIGHUP, signal.SIGTERM, signal.SIGCHLD):
         signal.signal(number, lambda *_: None)
-    waiting = select.poll()
-    waiting.register(0, select.POLLIN | select.POLLHUP)
-    waiting.register(wake, select.POLLIN)
-    watch = -1
+    poller = select.poll()
+    poller.register(0, select.POLLIN | select.POLLHUP)
+    poller.register(wake_reader, select.POLLIN)
+    parent_fd = -1
     try:
-        # A fork of the kernel may hold the pipe open for ever; the kernel's own end is told here.
-        watch = os.pidfd_open(supervisor.parent)
-        waiting.register(watch, select.POLLIN)
+        # A fork of the kernel may hold the pipe open forever, so watch the kernel process itself too.
+        parent_fd = os.pidfd_open(supervisor.parent)
+        poller.register(parent_fd, select.POLLIN)
     except (AttributeError, OSError):
         pass
     if os.getppid() != supervisor.parent:
         return
-    rest = b""
+    partial = b""
     while True:
-        for fd, _ in waiting.poll():
-            said: list[dict[str, object]] = []
-            if fd == watch:
+        for fd, _ in poller.poll():
+            messages: list[dict[str, object]] = []
+            if fd == parent_fd:
                 return
-            if fd == wake:
-                if signal.SIGTERM in os.read(wake, 4096):
+            if fd == wake_reader:
+                if signal.SIGTERM in os.read(wake_reader, 4096):
                     return
-                said += supervisor.changes()
+                messages += supervisor.changes()
             else:
-                got = os.read(0, 65536)
-                if not got:
+                data = os.read(0, 65536)
+                if not data:
                     return
-                *lines, rest = (rest + got).split(b"\n")
-                said += [answer(supervisor, line) for line in lines]
-            for one in said:
-                os.write(1, json.dumps(one).encode() + b"\n")
+                *lines, partial = (partial + data).split(b"\n")
+                messages += [answer(supervisor, line) for line in lines]
+            for message in messages:
+                os.write(1, json.dumps(message).encode() + b"\n")
 
 
 def main(parent: int) -> None:
-    """Serve the process `parent`, our own, until it is gone."""
+    """Serve the parent process until it exits, then kill all servers and remove their folders."""
     os.umask(0o077)
     supervisor = Supervisor(parent)
     try:

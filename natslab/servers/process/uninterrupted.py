@@ -10,9 +10,9 @@ T = TypeVar("T")
 
 
 async def uninterrupted(work: Coroutine[Any, Any, T]) -> T:
-    """Await `work` to its end; a cancellation meanwhile is raised only afterwards.
+    """Await `work` to completion and return its result; a cancellation is raised only afterwards.
 
-    Unlike with `asyncio.shield`, the caller keeps its locks, and cleans up after the work, not beside it.
+    Unlike with `asyncio.shield`, the caller keeps its locks, and cleans up after the work, not during it.
     """
     task = asyncio.ensure_future(work)
     cancelled: asyncio.CancelledError | None = None

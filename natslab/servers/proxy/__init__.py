@@ -1,1 +1,1 @@
-"""The wires between servers: they can be cut, held, delayed and read."""
+"""The proxy for links between servers, which can be cut, held, delayed and observed."""

@@ -1,9 +1,9 @@
-"""The process that carries the wires of one lab.
+"""The proxy process, which relays all links of one lab.
 
-Run by `python -I -S`. It speaks with natslab over a socket, and ends when that ends. Words
-`{"id": 1, "op": ..., "link": 3, ...}` are answered by `{"id": 1, ...}`, unless the id is 0. Unasked it tells
-messages between servers that are wanted, what becomes of a link, and `{"dial": 1, "link": 3, "name": "n2"}`:
-at which port is n2 now?
+It is run by `python -I -S`, talks to natslab over a Unix socket, and exits when that closes. A request
+`{"id": 1, "op": ..., "link": 3, ...}` gets the reply `{"id": 1, ...}`, unless its id is 0. The proxy also
+sends copies of the server messages that have listeners, link state changes, and `{"dial": 1, "link": 3,
+"name": "n2"}`, which requests n2's current port.
 """
 
 from __future__ import annotations
@@ -20,15 +20,15 @@ from natslab.servers.proxy.ipc import AB, BA, Cutter, message, words
 from natslab.servers.proxy.relay import Relay
 from natslab.servers.proxy.sampling import WINDOW, Sampler
 
-#: So many times after so many seconds of quiet natslab is woken at once for what it listens to, and then
-#: every so many seconds: to be woken for each message of many costs half of them (measured).
+#: After an idle time, the first few flushes to natslab are immediate, and later ones are delayed. Waking
+#: natslab for every message would halve the throughput (measured). Times are in seconds.
 _TIMES, _QUIET, _LATER = 20, 0.05, 0.01
-_READ = 64 * 1024  # bytes at once
-_MOST = 16 * 1024 * 1024  # bytes that natslab has not read before the servers have to wait
+_READ = 64 * 1024  # bytes
+_MOST = 16 * 1024 * 1024  # bytes unread by natslab before the servers are paused
 
 
 class Process(asyncio.BufferedProtocol):
-    """All relays of this process, and how it speaks with natslab."""
+    """The proxy's end of the socket to natslab. Owns all relays of this process."""
 
     def __init__(self) -> None:
         self.gone = asyncio.Event()
@@ -44,52 +44,54 @@ class Process(asyncio.BufferedProtocol):
         self._sampler = Sampler(self._tell)
         self._sampling: asyncio.TimerHandle | None = None
         self._timer: asyncio.TimerHandle | None = None
-        self._last = 0.0  # loop time of the last message that was wanted
-        self._woken = 0  # times since it was quiet
+        self._last = 0.0  # loop time of the last forwarded message
+        self._woken = 0  # flushes since the last idle time
         self._tasks: set[asyncio.Task[None]] = set()
 
-    # asyncio calls
+    # asyncio callbacks
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """There it is."""
+        """Store the transport to natslab and set its write buffer limit."""
         self._transport = transport
         self._transport.set_write_buffer_limits(high=_MOST)
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        """Where the next bytes go."""
+        """Return the reusable read buffer."""
         return self._buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """Natslab has said something."""
+        """Decode the bytes read from natslab, and handle each complete request."""
         self._cutter.feed(bytes(self._buffer[:nbytes]))
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Natslab is gone."""
+        """Set `disconnected`, which ends the process."""
         self.gone.set()
 
     def pause_writing(self) -> None:
-        """Natslab does not read; nothing is to be lost, so the servers wait."""
+        """Stop reading from all servers while natslab is behind, so that no message is lost."""
         self._each("stop")
 
     def resume_writing(self) -> None:
-        """It has read."""
+        """Resume reading from the servers once natslab has caught up."""
         self._each("go")
 
     # to natslab
 
-    def _each(self, what: str) -> None:
+    def _each(self, method: str) -> None:
+        """Call `method` ("stop" or "go") on both ends of every connection, to pause or resume reading."""
         for relay in self._relays.values():
-            for call in relay.calls:
-                for end in (call.near, call.far):
-                    getattr(end, what)("unheard")
+            for connection in relay.calls:
+                for end in (connection.near, connection.far):
+                    getattr(end, method)("unheard")
 
-    def _say(self, **said: object) -> None:
-        """At once, after what waits."""
+    def _say(self, **fields: object) -> None:
+        """Send a JSON control frame to natslab now, after all buffered and sampled messages."""
         self._sampler.flush()
-        self._out.append(words(**said))
+        self._out.append(words(**fields))
         self._flush()
 
     def _flush(self) -> None:
+        """Write the buffered frames to natslab, and cancel the flush timer."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -98,6 +100,7 @@ class Process(asyncio.BufferedProtocol):
             self._out.clear()
 
     def _came(self, relay: Relay, src: str, line: bytes, body: bytes) -> None:
+        """Queue a copy of a message from server `src` for natslab, through the sampler if that is enabled."""
         kind = AB if src == relay.a else BA
         if relay not in self._sampled:
             self._tell(kind, self._numbers[relay], time.time(), line, body, 1)
@@ -107,11 +110,13 @@ class Process(asyncio.BufferedProtocol):
             self._sampling = asyncio.get_running_loop().call_later(WINDOW / 2, self._sample)
 
     def _sample(self) -> None:
+        """End the sampler's runs and send them to natslab."""
         self._sampling = None
         self._sampler.flush()
         self._flush()
 
     def _tell(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
+        """Buffer a server message for natslab, and schedule a flush: at once, or in 10 ms during a burst."""
         self._out.append(message(kind, link, at, line, body, count))
         loop = asyncio.get_running_loop()
         now = loop.time()
@@ -123,67 +128,77 @@ class Process(asyncio.BufferedProtocol):
             self._timer = loop.call_later(0 if self._woken <= _TIMES else _LATER, self._flush)
 
     def _changed(self, relay: Relay) -> None:
-        number = self._numbers[relay]
-        self._say(link=number, state=relay.state, delay=relay.delay, connected=relay.connected)
+        """Send a relay's state, delay and connectedness to natslab."""
+        link_id = self._numbers[relay]
+        self._say(link=link_id, state=relay.state, delay=relay.delay, connected=relay.connected)
 
     async def _ask(self, relay: Relay, name: str) -> int | None:
-        no = next(self._no)
-        answer: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
-        self._dials[no] = answer
+        """Request the port of server `name` from natslab and return it; None if it is not listening."""
+        request_id = next(self._no)
+        reply: asyncio.Future[int | None] = asyncio.get_running_loop().create_future()
+        self._dials[request_id] = reply
         try:
-            self._say(dial=no, link=self._numbers[relay], name=name)
-            return await answer
+            self._say(dial=request_id, link=self._numbers[relay], name=name)
+            return await reply
         finally:
-            del self._dials[no]
+            del self._dials[request_id]
 
     # from natslab
 
     def _heard(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
-        said = json.loads(line)
-        no, op, number = said.pop("id"), said.pop("op"), said.pop("link")
+        """Handle the JSON request in `line`: lay, dialled, want, turn, sync or counts."""
+        request = json.loads(line)
+        request_id, op, link_id = request.pop("id"), request.pop("op"), request.pop("link")
         if op == "lay":
-            self._lay(number, said["names"], said["ports"], said["once"])
+            self._lay(link_id, request["names"], request["ports"], request["once"])
         elif op == "dialled":
-            answer = self._dials.get(said["dial"])
-            if answer is not None and not answer.done():
-                answer.set_result(said["port"])
+            reply = self._dials.get(request["dial"])
+            if reply is not None and not reply.done():
+                reply.set_result(request["port"])
         elif op == "want":
-            self._relays[number].wanted = tuple(one.encode() for one in said["want"])
-            (self._sampled.add if said["sampled"] else self._sampled.discard)(self._relays[number])
+            self._relays[link_id].wanted = tuple(prefix.encode() for prefix in request["want"])
+            (self._sampled.add if request["sampled"] else self._sampled.discard)(self._relays[link_id])
         elif op == "turn":
-            task = asyncio.get_running_loop().create_task(self._turn(no, self._relays[number], **said))
+            task = asyncio.get_running_loop().create_task(
+                self._turn(request_id, self._relays[link_id], **request)
+            )
             self._tasks.add(task)
             task.add_done_callback(self._tasks.discard)
         elif op == "sync":
-            self._say(id=no)
+            self._say(id=request_id)
         else:
-            counts = self._relays[number].counts
-            self._say(id=no, counts=[counts.ab_msgs, counts.ba_msgs, counts.ab_bytes, counts.ba_bytes])
+            counts = self._relays[link_id].counts
+            self._say(
+                id=request_id, counts=[counts.ab_msgs, counts.ba_msgs, counts.ab_bytes, counts.ba_bytes]
+            )
 
-    def _lay(self, number: int, names: list[str], ports: dict[str, int], once: bool) -> None:
-        async def where(name: str) -> int | None:
+    def _lay(self, link_id: int, names: list[str], ports: dict[str, int], serialize: bool) -> None:
+        """Create and register the relay for a link. `serialize` makes its servers dial one at a time."""
+
+        async def find_port(name: str) -> int | None:
             return await self._ask(relay, name)
 
         a, b = names
-        relay = Relay(ports, (a, b), once=once, where=where, changed=self._changed, came=self._came)
-        self._relays[number] = relay
-        self._numbers[relay] = number
+        relay = Relay(ports, (a, b), once=serialize, where=find_port, changed=self._changed, came=self._came)
+        self._relays[link_id] = relay
+        self._numbers[relay] = link_id
 
     async def _turn(self, no: int, relay: Relay, state: Any, delay: float) -> None:
+        """Set a relay's state and delay, then reply to the request with ID `no`."""
         await relay.turn(state, delay)
         self._say(id=no)
 
 
 async def carry(path: str) -> None:
-    """Carry wires until natslab, which listens at `path`, is gone."""
-    process = Process()
-    await asyncio.get_running_loop().create_unix_connection(lambda: process, path)
-    await process.gone.wait()
+    """Connect to natslab's Unix socket at `path`, and relay links until it disconnects."""
+    protocol = Process()
+    await asyncio.get_running_loop().create_unix_connection(lambda: protocol, path)
+    await protocol.gone.wait()
 
 
 def main(path: str) -> None:
-    """The same, as a process; nothing has to be put in order at its end."""
-    with contextlib.suppress(AttributeError, OSError):  # Linux: what comes in does not push a server aside
+    """Run the proxy for natslab's Unix socket at `path`, then exit the process without cleanup."""
+    with contextlib.suppress(AttributeError, OSError):  # Linux: incoming data must not preempt a server
         os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
     asyncio.run(carry(path))
     os._exit(0)

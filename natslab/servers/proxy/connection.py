@@ -1,4 +1,4 @@
-"""One connection through a link: bytes pass from end to end, at once or later, or wait."""
+"""One TCP connection through a link, whose bytes are forwarded at once, delayed or held."""
 
 from __future__ import annotations
 
@@ -16,17 +16,16 @@ from natslab.servers.proxy.framing import Framer
 if TYPE_CHECKING:
     from natslab.servers.proxy.relay import Counts, Relay
 
-_MOST = 8 * 1024 * 1024  # bytes that wait in one direction before the sender has to
-#: A server that says more messages a second than so many, counted over so many seconds, is read so many
-#: seconds later, so that more is passed on at once: on two processors each message that is stored three times
-#: then costs the servers and the wires half as much. Ten publishers that wait for each ack do not say so much
-#: (measured).
+_MOST = 8 * 1024 * 1024  # bytes queued in one direction before the sender is paused
+#: Above this many messages a second, measured over the window, each read from a server is delayed so that
+#: more is forwarded at once. On two cores that halves the cost of a message stored three times. Ten
+#: publishers that wait for each ack stay below the rate (measured). Times are in seconds.
 _BRISK, _WINDOW, _NAP = 8_000, 0.01, 0.0005
 _RESET = struct.pack("ii", 1, 0)  # SO_LINGER: closing is a reset
 
 
 class Call:
-    """One connection through a link: the end that dialled, and the one it reaches."""
+    """One connection through a link. `near` is the end of the server that dialled, `far` its target's."""
 
     def __init__(self, relay: Relay, near: str, far: str) -> None:
         self.relay = relay
@@ -34,15 +33,15 @@ class Call:
         self.far = End(self, far)
         self.near.other, self.far.other = self.far, self.near
         self.reaching: asyncio.Task[None] | None = None
-        self.known = asyncio.Event()  # both have agreed to it, or it is over
+        self.known = asyncio.Event()  # both servers have accepted it, or it has ended
 
     @property
     def speaks(self) -> bool:
-        """Whether both servers have said something and neither has gone."""
+        """Whether both servers have sent data and neither has disconnected."""
         return self.near.bytes > 0 < self.far.bytes and not (self.near.lost or self.far.lost)
 
     def add_to(self, counts: Counts) -> None:
-        """Add what has passed here."""
+        """Add this connection's message and byte counts to `counts`."""
         for end in (self.near, self.far):
             if end.name == self.relay.a:
                 counts.ab_msgs += end.framer.messages
@@ -52,13 +51,13 @@ class Call:
                 counts.ba_bytes += end.bytes
 
     def turn(self) -> None:
-        """The wire's state has changed."""
+        """Apply the link's new state or delay to both directions, forwarding any data that is now due."""
         for end in (self.near, self.far):
             end.clear = False
             end.pump()
 
     def reset(self) -> None:
-        """End both sides at once, without a word and with what was on the way."""
+        """Abort both ends with a TCP reset, drop queued data, and remove the connection from its relay."""
         self.known.set()
         if self.reaching is not None and self.reaching is not asyncio.current_task():
             self.reaching.cancel()
@@ -68,7 +67,7 @@ class Call:
 
 
 class End(asyncio.BufferedProtocol):
-    """Where one server is connected to the link: what it says goes to the other end."""
+    """The proxy's socket to one server. Forwards what that server sends to the other end."""
 
     other: End
 
@@ -77,23 +76,23 @@ class End(asyncio.BufferedProtocol):
         self.relay = call.relay
         self.name = name
         self.transport: asyncio.Transport | None = None
-        self.bytes = 0  # that this server has said
+        self.bytes = 0  # received from this server
         self.lost = False
-        self.agreed = False  # it says what it is interested in: to it, this is the connection of the two
-        self.clear = False  # nothing waits: what comes is passed on at once
+        self.agreed = False  # it has sent its interest, so it has accepted this connection
+        self.clear = False  # nothing is queued, so data is forwarded at once
         self.framer = Framer()
-        self.strange = False  # what it says cannot be cut into messages
-        self._waiting: deque[tuple[float, bytes]] = deque()  # (loop time when it came, what)
+        self.strange = False  # its data cannot be split into messages
+        self._waiting: deque[tuple[float, bytes]] = deque()  # (loop time of arrival, data)
         self._size = 0
         self._timer: asyncio.TimerHandle | None = None
-        self._stopped: set[str] = set()  # why this server is not read
-        self._brisk = False  # it says much
-        self._since, self._before = 0.0, 0  # loop time, and messages until then
+        self._stopped: set[str] = set()  # the reasons why reading is paused
+        self._brisk = False  # it sends more than _BUSY_RATE
+        self._since, self._before = 0.0, 0  # loop time, and message count at that time
 
-    # asyncio calls
+    # asyncio callbacks
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """The server has dialled, or was reached."""
+        """Store the transport and forward queued data; the dialling end also connects to the target."""
         self.transport = cast(asyncio.Transport, transport)
         if self is self.call.near:
             self.call.reaching = asyncio.get_running_loop().create_task(self.relay.reach(self.call))
@@ -101,9 +100,9 @@ class End(asyncio.BufferedProtocol):
         self.other.pump()
 
     def get_buffer(self, sizehint: int) -> memoryview:
-        """Where the next bytes go."""
-        # Who has something to do goes first, so that in a burst more is there to be passed on at once; where
-        # processors are idle the second is nothing.
+        """Briefly yield the CPU, then return the relay's shared read buffer."""
+        # Let other processes run first, so that a burst is forwarded in larger pieces. With idle cores,
+        # sched_yield returns at once.
         if self._brisk:
             time.sleep(_NAP)
         else:
@@ -111,7 +110,7 @@ class End(asyncio.BufferedProtocol):
         return self.relay.buffer
 
     def buffer_updated(self, nbytes: int) -> None:
-        """The server has said something: it is passed on, then looked at."""
+        """Forward or queue the bytes read from the server, then parse them to count and report messages."""
         data = bytes(self.relay.buffer[:nbytes])
         first = not self.bytes
         self.bytes += len(data)
@@ -130,7 +129,7 @@ class End(asyncio.BufferedProtocol):
         if not self.strange:
             try:
                 self.framer.feed(data, self.relay.wanted, self._came)
-            except ValueError:  # no protocol that we know: passed on, and not understood
+            except ValueError:  # unknown protocol: forward it without parsing
                 self.strange = True
         if first:
             self.relay.look()
@@ -140,29 +139,32 @@ class End(asyncio.BufferedProtocol):
                 self.call.known.set()
 
     def pause_writing(self) -> None:
-        """This server reads too slowly for the other."""
+        """Pause reading from the other server, because this one reads too slowly."""
         self.other.stop("full")
 
     def resume_writing(self) -> None:
-        """It has caught up."""
+        """Resume reading from the other server, because this one has caught up."""
         self.other.go("full")
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """The server has gone, or was reset."""
+        """Mark this end as lost, and close the other end after the queued data has been forwarded."""
         self.lost = True
         self.clear = False
         self.call.known.set()
         if self.other.transport is None:
             self.call.reset()
             return
-        self._waiting.append((asyncio.get_running_loop().time(), b""))  # its end takes as long as its words
+        self._waiting.append((asyncio.get_running_loop().time(), b""))  # the close is delayed like data
         self.relay.look()
         self.pump()
 
-    # ours
+    # forwarding
 
     def pump(self) -> None:
-        """Pass on what may go now, and arrange for the rest; the end of this server comes last."""
+        """Forward the queued data that is due, and schedule the rest. A close is forwarded last.
+
+        Forwards nothing while the link is held or cut.
+        """
         relay, out = self.relay, self.other.transport
         if self._timer is not None:
             self._timer.cancel()
@@ -191,7 +193,7 @@ class End(asyncio.BufferedProtocol):
             self.clear = relay.state == "open"
 
     def abort(self) -> None:
-        """End at once, by a reset; what waits is lost."""
+        """Close this end with a TCP reset, and drop its queued data."""
         self.lost = True
         self.clear = False
         self._waiting.clear()
@@ -205,17 +207,18 @@ class End(asyncio.BufferedProtocol):
             self.transport.abort()
 
     def _came(self, line: bytes, body: bytes) -> None:
+        """Pass a message parsed from this server to the relay."""
         self.relay.came(self, line, body)
 
-    def stop(self, why: str) -> None:
-        """Do not read what this server says, for that reason."""
+    def stop(self, reason: str) -> None:
+        """Pause reading from this server until `go` is called with the same `reason`."""
         if not self._stopped and self.transport is not None and not self.lost:
             self.transport.pause_reading()
-        self._stopped.add(why)
+        self._stopped.add(reason)
 
-    def go(self, why: str) -> None:
-        """The reason is gone."""
-        if why in self._stopped:
-            self._stopped.discard(why)
+    def go(self, reason: str) -> None:
+        """Withdraw a reason for pausing, and resume reading from this server if none is left."""
+        if reason in self._stopped:
+            self._stopped.discard(reason)
             if not self._stopped and self.transport is not None and not self.lost:
                 self.transport.resume_reading()

@@ -1,4 +1,4 @@
-"""What the servers say to each other, cut into messages by their sizes: payloads may hold anything."""
+"""Split server-to-server traffic into messages by their declared sizes; payloads may hold anything."""
 
 from __future__ import annotations
 
@@ -8,24 +8,23 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from natslab.servers.proxy.link import Link
 
-#: What a listener may want: every message.
+#: The listener prefix that matches every message.
 ALL = b""
 
 
 def account(name: str) -> bytes:
-    """What a listener may want: messages of one account, on a route or gateway."""
+    """Return the listener prefix that matches one account's messages on a route or gateway."""
     return f"{name} ".encode()
 
 
 class Frame:
-    """One message on its way from server `src` to server `dst`.
+    """One message in transit from server `src` to server `dst`.
 
-    `verb` is RMSG, HMSG or LMSG, `account` "" on a leafnode's connection, which belongs to one; `reply` is
-    where an answer goes, or ""; `header` is as on the wire, with its first line, or empty. `at` is
-    time.time() when it came into the link, whose `state` at that moment says whether it goes on. As a
-    sample it is the last of `count` like ones.
-
-    Raises ValueError for what is no message between servers.
+    `verb` is RMSG, HMSG or LMSG. `account` is "" on a leafnode connection, which carries only one. `reply` is
+    the reply subject or "". `header` is the raw header block including its first line, or empty. `at` is the
+    time.time() at which it entered the link, whose `state` at that time decides whether it is forwarded. A
+    sampled frame is the last of `count` similar ones.
+    Raises ValueError for a malformed protocol line.
     """
 
     __slots__ = (
@@ -50,49 +49,53 @@ class Frame:
         self.src = src
         self.dst = dst
         self.at = at
-        self.verb, *words = line.decode("utf-8", "replace").split(" ")
-        inside = link.type != "leafnode"
-        # On a route LMSG is a leafnode's message: it says of which cluster, and its header may have 0 bytes.
-        far = self.verb == "LMSG" and inside
+        self.verb, *args = line.decode("utf-8", "replace").split(" ")
+        has_account = link.type != "leafnode"
+        # On a route, LMSG is a message from a leafnode: it names the origin cluster, and its header size may
+        # be 0.
+        has_origin = self.verb == "LMSG" and has_account
         try:
-            words.pop()  # the size
-            split = int(words.pop()) if self.verb == "HMSG" or far else 0
-            if far:
-                words.pop(0)
-            self.account = words.pop(0) if inside else ""
-            self.subject, self.reply = words[0], ""
-            if len(words) > 1:
+            args.pop()  # the size
+            header_size = int(args.pop()) if self.verb == "HMSG" or has_origin else 0
+            if has_origin:
+                args.pop(0)
+            self.account = args.pop(0) if has_account else ""
+            self.subject, self.reply = args[0], ""
+            if len(args) > 1:
                 # SUBJECT REPLY, or with queue groups: SUBJECT + REPLY QUEUE..., SUBJECT | QUEUE...
-                self.reply = words[2] if words[1] == "+" else "" if words[1] == "|" else words[1]
+                self.reply = args[2] if args[1] == "+" else "" if args[1] == "|" else args[1]
         except IndexError:
             raise ValueError("a line that lacks words") from None
-        self.header, self.payload = body[:split], body[split:]
+        self.header, self.payload = body[:header_size], body[header_size:]
 
     def __repr__(self) -> str:
         return f"<Frame {self.src} to {self.dst}: {self.verb} {self.subject}>"
 
     @property
     def size(self) -> int:
-        """Bytes of header and payload."""
+        """The size of header and payload together, in bytes."""
         return len(self.header) + len(self.payload)
 
 
 class Framer:
-    """Cuts one direction of a connection. What nobody wants is stepped over and counted, and nothing kept."""
+    """An incremental parser for one direction of a connection. Counts unwanted messages and skips them."""
 
     __slots__ = ("_have", "_need", "_parts", "_skip", "messages")
 
     def __init__(self) -> None:
-        self.messages = 0  # so far, whole ones
-        self._parts: list[bytes] = []  # a message or line that is not complete
+        self.messages = 0  # complete messages so far
+        self._parts: list[bytes] = []  # an incomplete message or line
         self._have = 0
-        self._need = 0  # bytes until it is, where its line is known
-        self._skip = 0  # bytes of a message that nobody wants
+        self._need = 0  # its total size, once its protocol line has been read
+        self._skip = 0  # remaining bytes of an unwanted message
 
-    def feed(self, data: bytes, wanted: tuple[bytes, ...], made: Callable[[bytes, bytes], None]) -> None:
-        """The next bytes; `made(line, body)` gets each message that is `wanted`.
+    def feed(
+        self, data: bytes, prefixes: tuple[bytes, ...], on_message: Callable[[bytes, bytes], None]
+    ) -> None:
+        """Parse the next bytes, and count complete messages in `messages`.
 
-        Raises ValueError for what is no protocol between servers; nothing can be cut after it.
+        Calls `on_message(line, body)` for each whose arguments begin with one of `prefixes`. Raises
+        ValueError if the data is not the server protocol; parsing cannot continue after that.
         """
         pos = 0
         if self._skip:
@@ -123,17 +126,18 @@ class Framer:
             if stop < end:
                 raise ValueError("a size below nothing")
             if stop > length:
-                if starts(wanted, pos + 5):
+                if starts(prefixes, pos + 5):
                     self._keep(data[pos:], stop - pos)
                 else:
                     self._skip = stop - length
                 return
             self.messages += 1
-            if starts(wanted, pos + 5):
-                made(data[pos:end], data[end + 2 : stop - 2])
+            if starts(prefixes, pos + 5):
+                on_message(data[pos:end], data[end + 2 : stop - 2])
             pos = stop
 
-    def _keep(self, rest: bytes, need: int) -> None:
+    def _keep(self, rest: bytes, needed: int) -> None:
+        """Buffer an incomplete message until it has `needed` bytes (0: the size is not known yet)."""
         self._parts.append(rest)
         self._have = len(rest)
-        self._need = need
+        self._need = needed

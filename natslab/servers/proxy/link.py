@@ -1,8 +1,8 @@
-"""A wire between two servers that is ours: it can be cut, held and delayed, and heard.
+"""A proxied link between two servers, which can be cut, held, delayed and observed.
 
-Each end dials a port of the link, which goes on to where the other server listens now. So a server
-that comes back on another port is found again. Bytes pass in another process (process.py), so that they
-do so whatever this one computes; here is what can be done with the wire, and who hears it.
+Each server dials a port of the link, which connects on to the other server's current port, so a server that
+restarts on another port is found again. The bytes are relayed in a separate process (process.py), however
+busy this one is. This module controls the link and notifies its listeners.
 """
 
 from __future__ import annotations
@@ -20,114 +20,116 @@ from natslab.servers.proxy.relay import Counts, State
 
 
 class Link:
-    """The wire between the servers `a` and `b`, carried by `carrier`. Lives on natslab's loop.
+    """The link between the servers `a` and `b`, relayed by `proxy`. Use it on natslab's loop.
 
-    `changed` hears of each change of `state`, `delay` and `connected`.
+    `changed(link)` is called whenever `state`, `delay` or `connected` changes.
     """
 
     def __init__(
-        self, a: str, b: str, type: WireType, carrier: Carrier, changed: Callable[[Link], None]
+        self, a: str, b: str, type: WireType, proxy: Carrier, changed: Callable[[Link], None]
     ) -> None:
         self.a = a
         self.b = b
         self.type: WireType = type
         self.state: State = "open"
         self.delay = 0.0  # seconds each way, while delayed
-        self.connected = False  # whether both servers speak on a connection through it
-        self._carrier = carrier
+        self.connected = False  # whether both servers have sent data on an open connection
+        self._carrier = proxy
         self._changed = changed
         self._hearers: list[tuple[Callable[[Frame], None], bytes, bool]] = []
         self._ports = {name: Port() for name in ((a,) if type == "leafnode" else (a, b))}
         self._busy = asyncio.Lock()
-        carrier.add(self)
+        proxy.add(self)
 
     def __repr__(self) -> str:
         return f"<Link {self.a} {self.b} {self.state}>"
 
     @property
     def names(self) -> tuple[str, str]:
-        """Both servers."""
+        """The names of the two servers: (a, b)."""
         return self.a, self.b
 
     @property
     def said(self) -> str:
-        """The link in a sentence."""
+        """A phrase for messages, such as "the wire between n1 and n2"."""
         return f"the wire between {self.a} and {self.b}"
 
     @property
     def ports(self) -> dict[str, int]:
-        """The ports on 127.0.0.1 at which each server finds the other."""
+        """The port on 127.0.0.1 that each server dials to reach the other, by the dialling server's name."""
         return {name: port.number for name, port in self._ports.items()}
 
     @property
     def wanted(self) -> tuple[bytes, ...]:
-        """How the messages begin that somebody listens to (framing.account)."""
-        return tuple({want for _, want, _ in self._hearers})
+        """The distinct message prefixes that listeners want (see `framing.account_prefix`)."""
+        return tuple({prefix for _, prefix, _ in self._hearers})
 
     @property
     def sampled(self) -> bool:
-        """Whether all who listen are content with samples of RAFT's busy traffic."""
+        """Whether all listeners accept samples of busy RAFT traffic."""
         return all(sampled for _, _, sampled in self._hearers)
 
-    def port(self, dials: str) -> int:
-        """The port on 127.0.0.1 that the server `dials` finds the other at; stays as long as the link."""
-        return self._ports[dials].number
+    def port(self, server: str) -> int:
+        """Return the port on 127.0.0.1 that `server` dials to reach the other one. It never changes."""
+        return self._ports[server].number
 
     def listen(
-        self, heard: Callable[[Frame], None], want: bytes = ALL, *, sampled: bool = False
+        self, listener: Callable[[Frame], None], prefix: bytes = ALL, *, sampled: bool = False
     ) -> Callable[[], None]:
-        """Call `heard` soon after each message that comes in, passed on or not; returns what ends that.
+        """Call `listener` soon after each message enters the link; return a function that removes it.
 
-        `want`: which messages (framing.account), which costs less than to look at all. What nobody
-        listens to is only counted. `sampled`: one frame may stand for a run of like ones (sampling.py).
+        This includes messages that are not forwarded. `prefix` selects messages (`framing.account_prefix`),
+        which is cheaper than receiving all; unselected ones are only counted. With `sampled`, one frame may
+        represent a run of similar ones (sampling.py).
         """
-        one = (heard, want, sampled)
-        self._hearers.append(one)
+        entry = (listener, prefix, sampled)
+        self._hearers.append(entry)
         self._carrier.want(self)
 
-        def end() -> None:
+        def remove() -> None:
+            """Remove the listener, if it is still registered, and update the proxy's filter."""
             with contextlib.suppress(ValueError):
-                self._hearers.remove(one)
+                self._hearers.remove(entry)
                 self._carrier.want(self)
 
-        return end
+        return remove
 
     async def counts(self) -> Counts:
-        """Messages and bytes each way so far. What came before has been heard when this returns."""
+        """Return the message and byte counts per direction, once listeners have all earlier frames."""
         return await self._carrier.counts(self)
 
-    # what can be done to it
+    # control
 
     async def open(self) -> None:
-        """Begin to accept connections."""
+        """Start accepting connections."""
         await self._carrier.turn(self, "open")
 
     async def cut(self) -> None:
-        """Reset what goes through it and refuse what comes. Raises LabError when it is cut."""
+        """Reset the link's connections and refuse new ones. Raises LabError if it is already cut."""
         async with self._busy:
             self._refuse("cut", hint=self._heal_hint)
             await self._carrier.turn(self, "cut")
 
     async def hold(self) -> None:
-        """Pass nothing on, but keep connections and bytes. Raises LabError when it is cut or held."""
+        """Stop forwarding, but keep the connections and queue their data. Raises LabError if cut or held."""
         async with self._busy:
             self._refuse("cut", "held", hint=self._heal_hint)
             await self._carrier.turn(self, "held")
 
     async def delay_by(self, seconds: float) -> None:
-        """Pass everything on so much later, each way. Raises LabError when it is cut."""
+        """Delay all data by `seconds` in each direction. Raises LabError if the link is cut."""
         async with self._busy:
             self._refuse("cut", hint=self._heal_hint)
             await self._carrier.turn(self, "delayed", seconds)
 
     async def heal(self) -> None:
-        """Be an ordinary wire again; what waited goes on. Raises LabError when it is one."""
+        """End a cut, hold or delay, and forward the queued data. Raises LabError if the link is open."""
         async with self._busy:
             self._refuse("open", hint="Nothing has to be healed there.")
             await self._carrier.turn(self, "open")
 
     async def remove(self) -> None:
-        """End for good."""
+        """Close the link permanently and release its ports."""
         async with self._busy:
             if self.state != "removed":
                 await self._carrier.remove(self)
@@ -135,40 +137,41 @@ class Link:
                     port.release()
 
     async def restore(self) -> None:
-        """Be what it was, carried by a new process."""
+        """Reapply this link's state and delay after the proxy restarts."""
         async with self._busy:
             if self.state not in ("cut", "removed"):
                 await self._carrier.turn(self, self.state, self.delay)
 
-    # how
+    # internals
 
     @property
     def _heal_hint(self) -> str:
         return f"`%natslab heal {self.a} {self.b}` makes it whole again."
 
     def _refuse(self, *states: State, hint: str) -> None:
+        """Raise LabError with `hint` if the link is in one of these states."""
         if self.state in states:
-            said = {"open": "whole"}.get(self.state, self.state)
-            raise LabError(f"{self.said[0].upper()}{self.said[1:]} is {said} already.", hint)
+            phrase = {"open": "whole"}.get(self.state, self.state)
+            raise LabError(f"{self.said[0].upper()}{self.said[1:]} is {phrase} already.", hint)
 
-    # the carrier calls
+    # called by the proxy
 
     def turned(self, state: State, delay: float, connected: bool) -> None:
-        """It is so now."""
+        """Store the state that the proxy reports, and call the link's change callback."""
         self.state, self.delay, self.connected = state, delay, connected
         self._changed(self)
 
     def came(self, src: str, dst: str, line: bytes, body: bytes, at: float, count: int) -> None:
-        """A message has come in."""
+        """Parse a message from the proxy into a Frame, and pass it to the listeners whose prefix matches."""
         try:
             frame = Frame(self, src, dst, line, body, at, count)
-        except ValueError:  # counted, and not understood
+        except ValueError:  # a malformed message is only counted
             return
-        for heard, want, _ in tuple(self._hearers):
-            if not line.startswith(want, 5):
+        for listener, prefix, _ in tuple(self._hearers):
+            if not line.startswith(prefix, 5):
                 continue
             try:
-                heard(frame)
+                listener(frame)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": "a listener of a link raised", "exception": e}

@@ -1,6 +1,6 @@
-"""A port on 127.0.0.1 that is ours all the time, and open or shut.
+"""A port on 127.0.0.1 that stays reserved whether or not it accepts connections.
 
-Two processes share it: one keeps the number, the other answers there.
+Two processes share it: natslab holds the number, and the proxy listens on it.
 """
 
 from __future__ import annotations
@@ -13,40 +13,41 @@ LOCALHOST = "127.0.0.1"
 
 
 class Port:
-    """A number that nobody else gets, also while nobody answers there."""
+    """Holds a port `number`, so that no other program gets it even while nothing listens on it."""
 
     def __init__(self) -> None:
-        self._keeper = _bound(0)  # and never listening
+        self._keeper = _bound(0)  # never listens
         self.number: int = self._keeper.getsockname()[1]
 
     def release(self) -> None:
-        """Give it back."""
+        """Give up the reservation."""
         self._keeper.close()
 
 
 class ReservedPort:
-    """Who answers at such a port; shut at first."""
+    """A listener on a reserved port that can be opened and closed repeatedly. Initially closed."""
 
     def __init__(self, port: int) -> None:
         self._port = port
         self._server: asyncio.Server | None = None
 
-    async def open(self, called: Callable[[], asyncio.BaseProtocol]) -> None:
-        """Accept connections: `called` makes what each of them speaks with."""
+    async def open(self, factory: Callable[[], asyncio.BaseProtocol]) -> None:
+        """Start accepting connections, unless already open. `factory` creates the protocol for each."""
         if self._server is None:
-            self._server = await asyncio.get_running_loop().create_server(called, sock=_bound(self._port))
+            self._server = await asyncio.get_running_loop().create_server(factory, sock=_bound(self._port))
 
     def close(self) -> None:
-        """Refuse them; those that are there stay."""
+        """Refuse new connections; existing ones stay open."""
         if self._server is not None:
             self._server.close()
             self._server = None
 
 
 def _bound(port: int) -> socket.socket:
-    # With the protocol said, or asyncio sets no TCP_NODELAY: each answer would come 40 ms later (measured).
-    made = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)
-    made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-    made.bind((LOCALHOST, port))
-    return made
+    """Return a TCP socket bound to `port` (0: any) on 127.0.0.1, with SO_REUSEPORT."""
+    # Name the protocol, or asyncio does not set TCP_NODELAY and each reply is 40 ms late (measured).
+    sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+    sock.bind((LOCALHOST, port))
+    return sock

@@ -1,6 +1,6 @@
-"""What a wire does with bytes: passes them on, holds, delays or refuses them, and looks at them afterwards.
+"""The data path of a link: forward, hold, delay or refuse bytes, and inspect them afterwards.
 
-Runs in the process that carries the wires (child.py), and knows nothing of the rest.
+Runs in the proxy process (child.py), independently of the rest of natslab.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from natslab.servers.proxy.port import LOCALHOST, ReservedPort
 State: TypeAlias = Literal["open", "cut", "held", "delayed", "removed"]
 
 _DIAL = 2.0  # seconds
-_HANDSHAKE = 0.25  # seconds that one call may keep the other end's from beginning; measured 0.01
-_READ = 128 * 1024  # bytes at once
+_HANDSHAKE = 0.25  # seconds that one dial may hold up the other server's; measured 0.01
+_READ = 128 * 1024  # bytes
 
 
 @dataclass
 class Counts:
-    """What came into a link so far, each way; exact. A message is counted when all of it is there."""
+    """The exact bytes and complete messages that have entered a link, from a to b and from b to a."""
 
     ab_msgs: int = 0
     ba_msgs: int = 0
@@ -32,12 +32,12 @@ class Counts:
 
 
 class Relay:
-    """A wire between the servers `a` and `b`, cut at first.
+    """The proxy's side of the link between the servers `a` and `b`. Initially cut.
 
-    `ports` are those of ours at which each server finds the other; a leafnode's hub finds nobody.
-    `where(name)` says at which port a server listens, and may take its time; None is nowhere.
-    `changed` hears of each change of `state`, `delay` and `connected`, and `came(from, line, body)` gets
-    each message that is `wanted`.
+    `ports` has the port that each server dials to reach the other; a leafnode's hub has none. `serialize`
+    allows only one dial at a time. `find_port(name)` returns a server's own port or None, and may wait.
+    `on_change` is called when `state`, `delay` or `connected` changes, and `on_message(relay, sender, line,
+    body)` for each message that matches `prefixes`.
     """
 
     def __init__(
@@ -53,9 +53,10 @@ class Relay:
         self.a, self.b = names
         self.state: State = "cut"
         self.delay = 0.0  # seconds each way, while delayed
-        self.connected = False  # whether both servers speak on a connection through it
-        self.wanted: tuple[bytes, ...] = ()  # how the messages begin that somebody listens to (framing)
-        # Used up at once. Without it asyncio takes 256 kB from the system for each reading (measured).
+        self.connected = False  # whether both servers have sent data on an open connection
+        self.wanted: tuple[bytes, ...] = ()  # the message prefixes that have listeners (see framing)
+        # Shared, since each read is consumed at once. Without it asyncio allocates 256 kB per read
+        # (measured).
         self.buffer = memoryview(bytearray(_READ))
         self.calls: set[Call] = set()
         self._where = where
@@ -63,80 +64,89 @@ class Relay:
         self._came = came
         self._doors = {name: ReservedPort(port) for name, port in ports.items()}
         self._past = Counts()
-        # Both servers of a route dial, and keep one connection. When both dials are under way at
-        # once each may keep the other, so that none is left for a second (measured).
+        # Both servers of a route dial, and they keep one connection. If the dials overlap, each may keep a
+        # different one, which leaves them disconnected for a second (measured).
         self._one = asyncio.Lock() if once else None
 
     @property
     def counts(self) -> Counts:
-        """Messages and bytes each way so far."""
-        past = self._past
-        total = Counts(past.ab_msgs, past.ba_msgs, past.ab_bytes, past.ba_bytes)
-        for call in self.calls:
-            call.add_to(total)
+        """The message and byte totals in each direction, over closed and open connections."""
+        closed = self._past
+        total = Counts(closed.ab_msgs, closed.ba_msgs, closed.ab_bytes, closed.ba_bytes)
+        for connection in self.calls:
+            connection.add_to(total)
         return total
 
     async def turn(self, state: State, delay: float = 0.0) -> None:
-        """Be in that state from now on; what waited goes on as soon as it may."""
+        """Switch to `state` and call `on_change`.
+
+        "cut" and "removed" close the ports and reset all connections. Other states open the ports and forward
+        the queued data that is due.
+        """
         if state in ("cut", "removed"):
-            for door in self._doors.values():
-                door.close()
-            self.connected = False  # told together with the state
+            for listener in self._doors.values():
+                listener.close()
+            self.connected = False  # reported together with the state
             self.state, self.delay = state, 0.0
-            for call in tuple(self.calls):
-                call.reset()
+            for connection in tuple(self.calls):
+                connection.reset()
         else:
-            for name, door in self._doors.items():
+            for name, listener in self._doors.items():
                 far = self.b if name == self.a else self.a
-                await door.open(lambda near=name, far=far: self._called(near, far))  # type: ignore[misc]
+                await listener.open(lambda near=name, far=far: self._called(near, far))  # type: ignore[misc]
             self.state, self.delay = state, delay
-            for call in tuple(self.calls):
-                call.turn()
+            for connection in tuple(self.calls):
+                connection.turn()
         self._changed(self)
 
     def _called(self, near: str, far: str) -> asyncio.BaseProtocol:
-        call = Call(self, near, far)
-        self.calls.add(call)
-        return call.near
+        """Register a new connection from server `near` to `far`, and return its dialling end's protocol."""
+        connection = Call(self, near, far)
+        self.calls.add(connection)
+        return connection.near
 
-    async def reach(self, call: Call) -> None:
-        """Connect a call to the server that it is for; ends it when that is nowhere."""
+    async def reach(self, connection: Call) -> None:
+        """Connect an accepted connection on to its target server, or reset it if that fails."""
         try:
             if self._one is None:
-                await self._reach(call)
+                await self._reach(connection)
                 return
             async with self._one:
-                if await self._reach(call):
+                if await self._reach(connection):
                     with contextlib.suppress(TimeoutError):
                         async with asyncio.timeout(_HANDSHAKE):
-                            await call.known.wait()
+                            await connection.known.wait()
         except OSError:  # also a timeout
-            call.reset()
+            connection.reset()
 
-    async def _reach(self, call: Call) -> bool:
-        port = await self._where(call.far.name)
-        if port and call in self.calls:
+    async def _reach(self, connection: Call) -> bool:
+        """Connect to the target server and return True; reset and return False if it has no port.
+
+        Also returns False if the connection has ended in the meantime. Raises OSError if connecting fails.
+        """
+        port = await self._where(connection.far.name)
+        if port and connection in self.calls:
             async with asyncio.timeout(_DIAL):
-                await asyncio.get_running_loop().create_connection(lambda: call.far, LOCALHOST, port)
-            if call in self.calls:
+                await asyncio.get_running_loop().create_connection(lambda: connection.far, LOCALHOST, port)
+            if connection in self.calls:
                 return True
-        call.reset()
+        connection.reset()
         return False
 
     def look(self) -> None:
-        """Whether it connects the two now; tells when that has changed."""
-        connected = any(call.speaks for call in self.calls)
+        """Recompute `connected` from the open connections, and call `on_change` if it has changed."""
+        connected = any(connection.speaks for connection in self.calls)
         if connected != self.connected:
             self.connected = connected
             self._changed(self)
 
-    def ended(self, call: Call) -> None:
-        """A connection is gone on both sides."""
-        if call in self.calls:
-            call.add_to(self._past)
-            self.calls.discard(call)
+    def ended(self, connection: Call) -> None:
+        """Remove a closed connection, keep its counts, and update `connected`."""
+        if connection in self.calls:
+            connection.add_to(self._past)
+            self.calls.discard(connection)
             self.look()
 
     def came(self, end: End, line: bytes, body: bytes) -> None:
-        """A message came from the server of `end`."""
+        """Pass a message from the server at `end` to `on_message`."""
         self._came(self, end.name, line, body)

@@ -1,8 +1,8 @@
-"""Sampling of RAFT's busy traffic: of a run of like messages the kernel gets the last one, and their number.
+"""Sample busy RAFT traffic: the kernel gets only the last of a run of similar messages, and the count.
 
-To read each of them would take a quarter of the interpreter in which a cell publishes. Only ordinary appends
-and the answers that say "stored" form runs; anything else ends them first, so the order of events is kept.
-The offsets are those of `natslab.sources.raft.codec`.
+Decoding every message would take a quarter of the kernel's interpreter time while a cell publishes. Only
+ordinary appends and their success responses form runs. Any other message ends the runs first, so the order of
+events is kept. The offsets are those of `natslab.sources.raft.codec`.
 """
 
 from __future__ import annotations
@@ -11,50 +11,53 @@ from collections import Counter
 from collections.abc import Callable
 
 WINDOW = 0.1  # seconds
-RATE = 20  # messages on one subject and way in a window that are passed on singly
+RATE = 20  # messages per subject, direction and window that are forwarded individually
 
 _ENTRIES, _FIRST_TYPE = slice(40, 42), slice(46, 47)  # in an append
-_ANSWER = 25  # bytes of the answer to an append
+_ANSWER = 25  # bytes of an append response
 
 _Way = tuple[int, int, bytes]  # direction, link, protocol line without the size
 
 
 class Sampler:
-    """Gives messages to `out(direction, link, at, line, body, count)`, at once or at the next `flush`."""
+    """Passes messages to `emit(direction, link, at, line, body, count)`, at once or at the next `flush`."""
 
-    def __init__(self, out: Callable[[int, int, float, bytes, bytes, int], None]) -> None:
-        self._out = out
+    def __init__(self, emit: Callable[[int, int, float, bytes, bytes, int], None]) -> None:
+        self._out = emit
         self._since = 0.0
         self._seen: Counter[_Way] = Counter()  # in this window
-        self._busy: set[_Way] = set()  # in the one before
+        self._busy: set[_Way] = set()  # flows above the limit in the previous window
         #: The last message of each run and the run's length, in the order of those messages.
         self.runs: dict[tuple[_Way, bytes], tuple[float, bytes, bytes, int]] = {}
 
     def add(self, direction: int, link: int, at: float, line: bytes, body: bytes) -> None:
-        """One message more."""
+        """Add a message to a run if its flow is busy; otherwise flush all runs and emit it at once."""
         if not 0 <= at - self._since < WINDOW:
             recent = at - self._since < 2 * WINDOW
-            self._busy = {way for way, seen in self._seen.items() if recent and seen > RATE}
+            self._busy = {flow for flow, seen in self._seen.items() if recent and seen > RATE}
             self._since, self._seen = at, Counter()
-        if likeness := _likeness(line, body):
-            way = (direction, link, line.rpartition(b" ")[0])
-            self._seen[way] += 1
-            if way in self._busy or self._seen[way] > RATE:
-                before = self.runs.pop((way, likeness), None)
-                self.runs[way, likeness] = (at, line, body, before[3] + 1 if before else 1)
+        if key := _likeness(line, body):
+            flow = (direction, link, line.rpartition(b" ")[0])
+            self._seen[flow] += 1
+            if flow in self._busy or self._seen[flow] > RATE:
+                before = self.runs.pop((flow, key), None)
+                self.runs[flow, key] = (at, line, body, before[3] + 1 if before else 1)
                 return
         self.flush()
         self._out(direction, link, at, line, body, 1)
 
     def flush(self) -> None:
-        """End all runs."""
+        """Emit the last message and the count of each run, and clear the runs."""
         for ((direction, link, _), _), last in self.runs.items():
             self._out(direction, link, *last)
         self.runs.clear()
 
 
 def _likeness(line: bytes, body: bytes) -> bytes:
-    """What the messages of a run share: sender, term, whether they have entries. Empty: it stands alone."""
+    """Return the key that a run's messages share (sender, term, whether they have entries).
+
+    Returns b"" for a message that must not be sampled.
+    """
     if len(body) == _ANSWER:
         return body[:8] + body[16:] if body[-1] == 1 and b"$NRG.R." in line else b""
     if b" $NRG.AE." not in line:

@@ -1,4 +1,4 @@
-"""A network tap: a relay between clients and one server, which shows a copy of what it passes on."""
+"""A network tap: a relay between clients and one server that passes a copy of the data to observers."""
 
 from __future__ import annotations
 
@@ -12,25 +12,29 @@ Sees = Callable[[bytes], None]
 
 
 class Tap:
-    """Leads to the server at `port`. For each connection `called` says who sees client, and server."""
+    """A relay to the server at `port`.
 
-    def __init__(self, port: int, called: Callable[[], tuple[Sees, Sees]]) -> None:
+    For each connection, `on_connect()` returns the observers of (the client's data, the server's data).
+    """
+
+    def __init__(self, port: int, on_connect: Callable[[], tuple[Sees, Sees]]) -> None:
         self._port = port
-        self._called = called
+        self._called = on_connect
         self._ends: set[asyncio.StreamWriter] = set()
 
     async def open(self) -> int:
-        """Begin to listen on 127.0.0.1; returns the port."""
+        """Start listening on 127.0.0.1, and return the port."""
         self._listener = await asyncio.start_server(self._relay, LOCALHOST, 0)
         return int(self._listener.sockets[0].getsockname()[1])
 
     def close(self) -> None:
-        """End, with all connections."""
+        """Stop listening and abort all connections."""
         self._listener.close()
-        for end in tuple(self._ends):
-            end.transport.abort()
+        for writer in tuple(self._ends):
+            writer.transport.abort()
 
     async def _relay(self, from_client: asyncio.StreamReader, to_client: asyncio.StreamWriter) -> None:
+        """Connect an accepted client to the server, and copy data both ways until they disconnect."""
         with contextlib.closing(to_client), contextlib.suppress(OSError):
             from_server, to_server = await asyncio.open_connection(LOCALHOST, self._port)
             up, down = self._called()
@@ -38,11 +42,12 @@ class Tap:
                 self._pump(from_client, to_server, up), self._pump(from_server, to_client, down)
             )
 
-    async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, sees: Sees) -> None:
+    async def _pump(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, observe: Sees) -> None:
+        """Copy data from `reader` to `observe` and then to `writer` until EOF; then close `writer`."""
         self._ends.add(writer)
         with contextlib.closing(writer), contextlib.suppress(OSError):
             while data := await reader.read(1 << 16):
-                sees(data)  # first: what had an effect is on the tape
+                observe(data)  # first, so that the tape has the data before it takes effect
                 writer.write(data)
                 await writer.drain()
         self._ends.discard(writer)

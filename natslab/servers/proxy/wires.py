@@ -1,4 +1,4 @@
-"""The wires of one lab: laid, found by the servers that they join, cut and healed together."""
+"""Create and look up a lab's links, and cut or heal several at once."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _SOME = "Start a lab that has some: %natslab down, then %natslab up --servers 3"
 
 @dataclass(frozen=True)
 class End:
-    """Where wires end: a server, or the servers of a cluster, of which those within do not count."""
+    """A server or a whole cluster, as one end of links. Links within the cluster do not count."""
 
     name: str
     names: frozenset[str]
@@ -26,64 +26,64 @@ class End:
 
     @classmethod
     def server(cls, name: str) -> End:
-        """One server."""
+        """Return the LinkEnd of a single server."""
         return cls(name, frozenset({name}))
 
     def has(self, server: str) -> bool:
-        """Whether the server is there."""
+        """Return whether the named server belongs to this end."""
         return server in self.names
 
 
 class Wiring:
-    """Every Link of one lab. Lives on natslab's loop."""
+    """All links of one lab. Use it on natslab's loop."""
 
-    def __init__(self, carrier: Carrier) -> None:
-        #: By the names of the servers that they join, in the order of the lab.
+    def __init__(self, proxy: Carrier) -> None:
+        #: Keyed by the names of their two servers, in the lab's order.
         self.links: dict[tuple[str, str], Link] = {}
-        #: The process that they run in.
-        self.carrier = carrier
+        #: The process that relays them.
+        self.carrier = proxy
         self._hearers: Listeners[[Link]] = Listeners()
 
-    def lay(self, wires: Iterable[Wire]) -> list[Link]:
-        """Make the links that are not there yet; they have ports, and refuse until they are opened."""
-        made = []
-        for wire in wires:
-            if (wire.a, wire.b) not in self.links:
-                link = self.links[wire.a, wire.b] = Link(
-                    wire.a, wire.b, wire.type, self.carrier, self._changed
+    def lay(self, specs: Iterable[Wire]) -> list[Link]:
+        """Create the links that do not exist yet, and return those. They refuse connections until opened."""
+        created = []
+        for spec in specs:
+            if (spec.a, spec.b) not in self.links:
+                link = self.links[spec.a, spec.b] = Link(
+                    spec.a, spec.b, spec.type, self.carrier, self._changed
                 )
-                made.append(link)
-        return made
+                created.append(link)
+        return created
 
-    async def open(self, laid: Iterable[Link]) -> None:
-        """Open those that were laid."""
-        for link in laid:
+    async def open(self, links: Iterable[Link]) -> None:
+        """Open each of the links."""
+        for link in links:
             await link.open()
 
     async def remove(self, name: str | None = None) -> None:
-        """Take away the wires of a server, or all."""
+        """Remove the links of server `name`; with None, remove all links and stop the proxy."""
         for pair in [pair for pair in self.links if name is None or name in pair]:
             await self.links.pop(pair).remove()
         if name is None:
             await self.carrier.close()
 
     def find(self, a: str, b: str) -> Link | None:
-        """The wire between two servers, in any order."""
+        """Return the link between two servers, given in either order; None if there is none."""
         return self.links.get((a, b)) or self.links.get((b, a))
 
     def link(self, a: str, b: str) -> Link:
-        """The same. Raises LabError when there is none."""
-        found = self.find(a, b)
-        if found is not None:
-            return found
+        """Return the link between two servers, given in either order. Raises LabError if there is none."""
+        match = self.find(a, b)
+        if match is not None:
+            return match
         self.of()
         if a == b:
             raise LabError(f"{a} has no wire to itself.", "Name two servers.")
-        ends = [link.b if link.a == a else link.a for link in self.of(End.server(a))]
-        raise LabError(f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {listed(ends)}.")
+        peers = [link.b if link.a == a else link.a for link in self.of(End.server(a))]
+        raise LabError(f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {listed(peers)}.")
 
     def between(self, a: End, b: End) -> list[Link]:
-        """Every wire from one end to the other. Raises LabError when there is none."""
+        """Return all links between two ends. Raises LabError if there is none."""
         if not a.cluster and not b.cluster:
             return [self.link(a.name, b.name)]
         self.of()
@@ -91,67 +91,69 @@ class Wiring:
             raise LabError(
                 f"{a.name} has no wires to itself.", "Name two clusters, or a cluster and a server."
             )
-        found = [
+        links = [
             link for (x, y), link in self.links.items() if (a.has(x) and b.has(y)) or (a.has(y) and b.has(x))
         ]
-        if not found:
+        if not links:
             raise LabError(f"No wire joins {a.name} and {b.name}.", "See: %natslab view topology")
-        return found
+        return links
 
     def of(self, end: End | None = None) -> list[Link]:
-        """Every wire that leads away from there, or of the lab. Raises LabError when there is none."""
-        found = [link for (x, y), link in self.links.items() if end is None or end.has(x) != end.has(y)]
-        if not found and end is not None and end.cluster and self.links:
+        """Return the links that leave `end`, or all of the lab's. Raises LabError if there is none."""
+        links = [link for (x, y), link in self.links.items() if end is None or end.has(x) != end.has(y)]
+        if not links and end is not None and end.cluster and self.links:
             raise LabError(f"No wire leads away from {end.name}.", "It is the only cluster; name a server.")
-        if not found:
+        if not links:
             raise LabError(f"{end.name if end else 'This lab'} has no wires that can be changed.", _SOME)
-        return found
+        return links
 
-    def listen(self, heard: Callable[[Link], None]) -> Callable[[], None]:
-        """Call `heard` at each change of a wire: state, delay, whether it connects."""
-        return self._hearers.add(heard)
+    def listen(self, listener: Callable[[Link], None]) -> Callable[[], None]:
+        """Call `listener` when a link's state, delay or connectedness changes; return a remover function."""
+        return self._hearers.add(listener)
 
     # several at once
 
     async def heal(self, *ends: End) -> list[Link]:
-        """Heal every wire between two ends, or that leads away from one, or all.
+        """Heal the links between two ends, those of one end, or all, and return those that had a fault.
 
-        Returns those that needed it. Raises LabError when none did.
+        Raises LabError if none had one.
         """
         links = self._of(*ends)
-        hurt = [link for link in links if link.state != "open"]
-        if not hurt:
+        faulty = [link for link in links if link.state != "open"]
+        if not faulty:
             raise LabError(f"{_all(links, ends)} is whole: there is nothing to heal.", "See: %natslab status")
-        for link in hurt:
+        for link in faulty:
             await link.heal()
-        return hurt
+        return faulty
 
     async def change(
-        self, act: Callable[[Link], Awaitable[None]], but: tuple[str, ...], *ends: End
+        self, action: Callable[[Link], Awaitable[None]], skip_states: tuple[str, ...], *ends: End
     ) -> list[Link]:
-        """Change every wire between two ends, or that leads away from one, whose state is none of `but`.
+        """Await `action(link)` for the links between two ends, those of one end, or all; return those links.
 
-        Returns them. Raises LabError when there is none.
+        Links whose state is in `skip_states` are left out. Raises LabError if none remains.
         """
         links = self._of(*ends)
-        ready = [link for link in links if link.state not in but]
-        if not ready:
+        targets = [link for link in links if link.state not in skip_states]
+        if not targets:
             state = links[0].state
             heal = " ".join(["%natslab heal", *(end.name for end in ends)])
             raise LabError(f"{_all(links, ends)} is {state} already.", f"Make it whole first: {heal}")
-        for link in ready:
-            await act(link)
-        return ready
+        for link in targets:
+            await action(link)
+        return targets
 
     def _of(self, *ends: End) -> list[Link]:
+        """Return the links between two ends, those of one end, or all. Raises LabError if there is none."""
         if len(ends) > 2:
             raise LabError("A wire has two ends.", "Name two servers or clusters, one, or none.")
         return self.between(*ends) if len(ends) == 2 else self.of(*ends)
 
     def _changed(self, link: Link) -> None:
-        for heard in self._hearers:
+        """Pass a changed link to each listener; exceptions go to the loop's exception handler."""
+        for listener in self._hearers:
             try:
-                heard(link)
+                listener(link)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
                     {"message": "a listener of wires raised", "exception": e}
@@ -159,7 +161,7 @@ class Wiring:
 
 
 def _all(links: list[Link], ends: tuple[End, ...]) -> str:
-    """These wires, as the subject of a sentence."""
+    """Return a phrase for these links that can begin a sentence, such as "Every wire of n1"."""
     if len(ends) == 2:
         return f"{'The' if len(links) == 1 else 'Every'} wire between {ends[0].name} and {ends[1].name}"
     return f"Every wire of {ends[0].name}" if ends else "Every wire"

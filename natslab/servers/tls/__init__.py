@@ -1,1 +1,1 @@
-"""TLS: a lab's certificates, a client's side of it, and why a handshake failed."""
+"""A lab's certificate authorities and TLS certificates."""

@@ -1,4 +1,4 @@
-"""The public key infrastructure (PKI) of one lab: its CAs, what they issued, and who shows which."""
+"""A lab's public key infrastructure: its CAs, their certificates, and which server presents which."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _OBSERVERS = ("sys", "watcher", f"{ALIAS_PREFIX}sys", f"{ALIAS_PREFIX}watcher")
 
 @dataclass(frozen=True)
 class Certificate:
-    """An X.509 certificate. `cert`, `key` and `ca` are PEM files: itself, its private key, its issuer."""
+    """An X.509 certificate. `cert`, `key` and `ca` are the PEM files of it, its key and its issuer."""
 
     name: str
     sans: tuple[str, ...]
@@ -45,15 +45,27 @@ class Certificate:
 
     @property
     def validity(self) -> str:
-        """By this machine's clock: valid, expired, or not yet valid."""
+        """The status by this machine's clock: "valid", "expired" or "not yet valid"."""
         now = datetime.now(UTC)
         return "not yet valid" if now < self.not_before else "expired" if now > self.not_after else "valid"
 
 
 class Certificates:
-    """Those of one lab, by name, in a folder that goes with it. Any thread may use it.
+    """A lab's certificates; get it from `lab.certificates`. Index it by name, or iterate. Thread-safe.
 
-    Servers and clients of the lab trust the CA called "lab".
+    The lab's servers and clients trust the CA called "lab". All files are removed with the lab.
+
+    Attributes
+    ----------
+    ca: the PEM file of the lab's CA.
+    served: the certificate that each server presents to clients, by server name.
+
+    Examples
+    --------
+    >>> lab = Lab.up(mutual=True)
+    >>> lab.certificates.issue("till", valid=3600).validity
+    'valid'
+    >>> till = await lab.connect("till", tls=lab.certificates.context("till"))
     """
 
     def __init__(self, folder: Path, topology: Topology) -> None:
@@ -63,7 +75,7 @@ class Certificates:
         self._authorities: dict[str, Authority] = {}
         self._issued: dict[str, Certificate] = {}
         self._contexts: dict[str, ClientContext] = {}
-        #: Server -> what it shows to clients.
+        #: Server name -> the certificate that it presents to clients.
         self.served: dict[str, Certificate] = {}
         self._peer = self._sign("peers", "peer", _LOOPBACK)
         #: The PEM file of the lab's CA.
@@ -76,6 +88,7 @@ class Certificates:
         return iter(list(self._issued.values()))
 
     def __getitem__(self, name: str) -> Certificate:
+        """Return the issued certificate of that name. Raises LabError if there is none."""
         if name not in self._issued:
             raise LabError(f"There is no certificate called {name[:60]!r}.", available(self._issued))
         return self._issued[name]
@@ -83,15 +96,18 @@ class Certificates:
     def issue(
         self, name: str, sans: Sequence[str] = (), *, valid: float = _YEAR, starts: float = 0, ca: str = "lab"
     ) -> Certificate:
-        """A certificate with a new key, in place of an earlier one of that name. Raises LabError.
+        """Issue and return a certificate with a new key, replacing any earlier one of that name.
 
         Parameters
         ----------
-        sans: subject alternative names: hosts, IP or e-mail addresses, URIs. 127.0.0.1 and localhost
-            when left out.
-        valid: for so many seconds.
-        starts: in so many seconds; negative: ago.
-        ca: who signs; a new name makes a new CA.
+        name: the certificate's common name, and its key in this collection.
+        sans: subject alternative names: hosts, IP or e-mail addresses, URIs. By default 127.0.0.1 and
+            localhost.
+        valid: how long it is valid, in seconds; by default a year.
+        starts: seconds from now until it becomes valid; negative for the past.
+        ca: the name of the signing CA; a new name creates a new CA.
+
+        Raises LabError for an invalid name or period, or if the lab is down.
         """
         if not (0 < valid <= 50 * _YEAR and abs(starts) <= 50 * _YEAR):
             raise LabError("A certificate cannot be valid for that time.", "Give a second to 50 years.")
@@ -100,41 +116,50 @@ class Certificates:
         return self._issued[name]
 
     def context(self, name: str | None = None) -> ClientContext:
-        """For `tls=` of a client: trusts the lab's CA, and shows that certificate or none."""
+        """Return a new SSL context for a client's `tls=` that trusts the lab's CA.
+
+        It presents the certificate `name`, or none if that is None. Raises LabError for an unknown name.
+        """
         if name is None:
             return client_context(self.ca)
         return client_context(self.ca, self[name].cert, self[name].key)
 
     def login(self, user: str) -> dict[str, Any]:
-        """What `nats.connect` needs for TLS. Its certificate names the user, as verify_and_map wants it."""
+        """Return the TLS options of `nats.connect` for a user, issuing its certificate on first use.
+
+        The certificate has the user's name as its SAN, as `verify_and_map` requires.
+        """
         with self._lock:
             if user not in self._contexts:
-                own = self._sign("users", user, (user,))
-                context = self._contexts[user] = client_context(self.ca, own.cert, own.key)
+                certificate = self._sign("users", user, (user,))
+                context = self._contexts[user] = client_context(self.ca, certificate.cert, certificate.key)
                 if user in _OBSERVERS:
-                    # They must reach a server that was given a bad certificate: to draw it, and to mend it.
+                    # They must still reach a server that has a bad certificate, to draw it and to fix it.
                     context.check_hostname = False
                     context.verify_mode = ssl.CERT_NONE
-        first = {"tls_handshake_first": True} if self._topology.tls_first else {}
-        return {"tls": self._contexts[user], **first}
+        options = {"tls_handshake_first": True} if self._topology.tls_first else {}
+        return {"tls": self._contexts[user], **options}
 
     def secured(self, config: Config) -> Config:
-        """The same with TLS for clients, and between servers unless wires have to read what they say."""
-        name, shape = config.name, self._topology
+        """Return a copy of a server's Config with TLS, issuing the server's certificate on first use.
+
+        Links between servers get TLS only without the proxy, which has to read them.
+        """
+        name, topology = config.name, self._topology
         if name not in self.served:
-            first = self.served[name] = self.issue(name)
-            self._install(name, first, first)
-        peers = Tls(self._peer.cert, self._peer.key, self.ca, verify=True)
+            certificate = self.served[name] = self.issue(name)
+            self._install(name, certificate, certificate)
+        peer_tls = Tls(self._peer.cert, self._peer.key, self.ca, verify=True)
         return dataclasses.replace(
             config,
-            tls=Tls(*self._files("servers", name), self.ca, shape.mutual, shape.tls_first),
-            peer_tls=None if shape.wires else peers,
+            tls=Tls(*self._files("servers", name), self.ca, topology.mutual, topology.tls_first),
+            peer_tls=None if topology.wires else peer_tls,
         )
 
     async def rotate(self, server: Server, name: str, key: str | None = None) -> None:
-        """Replace a server's files by that certificate and its key, or the key of another, and reload.
+        """Install the certificate `name` on a server and reload it. `key` names another one whose key to use.
 
-        Raises ServerError when the server refuses; it then has its old files again.
+        Raises ServerError if the server refuses; its old files are then restored.
         """
         old = {path: disk.read(path) for path in self._files("servers", server.name)}
         self._install(server.name, self[name], self[key or name])
@@ -151,12 +176,17 @@ class Certificates:
             ) from None
         self.served[server.name] = self[name]
 
-    def _install(self, server: str, certificate: Certificate, keyed: Certificate) -> None:
+    def _install(self, server: str, certificate: Certificate, key_source: Certificate) -> None:
+        """Copy `certificate` and the private key of `key_source` into a server's TLS files."""
         cert, key = self._files("servers", server)
         disk.write(cert, disk.read(certificate.cert))
-        disk.write(key, disk.read(keyed.key))
+        disk.write(key, disk.read(key_source.key))
 
     def _files(self, kind: str, name: str) -> tuple[Path, Path]:
+        """Return the (certificate, key) paths for `name` in the subfolder `kind`, which is created.
+
+        Raises LabError for an invalid name, or if the lab is down.
+        """
         if not _NAME.fullmatch(name):
             raise LabError(
                 f"{name[:70]!r} cannot name a certificate or a CA.", "Use a short word of letters and digits."
@@ -175,8 +205,12 @@ class Certificates:
         starts: float = 0,
         ca: str = "lab",
     ) -> Certificate:
+        """Sign and return a certificate, with its files in the subfolder `kind`; create the CA if it is new.
+
+        `valid` and `starts` are in seconds, as in `issue`.
+        """
         files, root = self._files(kind, name), self._files("ca", ca)[0]
-        # A second early: OpenSSL reads a coarser clock.
+        # Start a second early, because OpenSSL reads a coarser clock.
         start = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=starts - 1)
         end = start + timedelta(seconds=valid + 1)
         with self._lock:

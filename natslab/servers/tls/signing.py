@@ -1,4 +1,4 @@
-"""X.509: a certificate authority (CA) that signs. Its private key is never written down."""
+"""An X.509 certificate authority (CA). Its private key is never written to disk."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from natslab.errors import LabError
 
-_LIFE = timedelta(days=3650)  # of a CA, back and forth
+_LIFE = timedelta(days=3650)  # before and after now
 _SAN = re.compile(r"(?:[a-z]+://|[\w.+-]+@|\*\.)?[\w-]+(?:[./][\w-]+)*", re.ASCII)
 _SIGNS = x509.KeyUsage(
     key_cert_sign=True, crl_sign=True, digital_signature=False, content_commitment=False, key_agreement=False,
@@ -27,7 +27,7 @@ _BOTH_SIDES = x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKe
 
 
 class Authority:
-    """A root CA; `pem` is its own certificate."""
+    """A root CA with a new key; `pem` is its self-signed certificate."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -44,20 +44,24 @@ class Authority:
     def sign(
         self, name: str, sans: Sequence[str], start: datetime, end: datetime
     ) -> tuple[bytes, bytes, int]:
-        """A new certificate and its private key as PEM, and its serial number. Raises LabError."""
+        """Issue a certificate with a new key; return (certificate PEM, private key PEM, serial number).
+
+        Raises LabError for an invalid subject alternative name.
+        """
         key = ec.generate_private_key(ec.SECP256R1())
-        made = (
+        certificate = (
             self._draft(name, key, start, end)
-            .add_extension(x509.SubjectAlternativeName([_san(one) for one in sans]), critical=False)
+            .add_extension(x509.SubjectAlternativeName([_san(san) for san in sans]), critical=False)
             .add_extension(_BOTH_SIDES, critical=False)
             .sign(self._key, hashes.SHA256())
         )
         private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-        return made.public_bytes(Encoding.PEM), private, made.serial_number
+        return certificate.public_bytes(Encoding.PEM), private, certificate.serial_number
 
     def _draft(
         self, name: str, key: ec.EllipticCurvePrivateKey, start: datetime, end: datetime
     ) -> x509.CertificateBuilder:
+        """Return a certificate builder with subject, issuer, public key, validity and key identifiers set."""
         issuer = x509.AuthorityKeyIdentifier.from_issuer_public_key(self._key.public_key())
         return (
             x509.CertificateBuilder()
@@ -74,10 +78,12 @@ class Authority:
 
 
 def _common(name: str) -> x509.Name:
+    """Return an X.509 name that consists of the common name `name`."""
     return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
 
 
 def _san(text: str) -> x509.GeneralName:
+    """Return `text` as an IP address, URI, e-mail or DNS name entry. Raises LabError if it is none."""
     with contextlib.suppress(ValueError):
         return x509.IPAddress(ipaddress.ip_address(text))
     if len(text) > 253 or not _SAN.fullmatch(text):
