@@ -1,1 +1,1 @@
-"""Clients of a lab, and how they speak JetStream."""
+"""natslab's instrumented nats-py clients, and its JetStream, WebSocket and MQTT clients."""

@@ -76,10 +76,12 @@ def parse_addresses(urls: str) -> list[Address]:
 
 
 def _is_complete(match: re.Match[str]) -> bool:
+    """Return whether a matched URL has a valid port or, if it has no port, a host."""
     return 0 < int(match["port"]) < 65536 if match["port"] else bool(match["host"])
 
 
 def _address(match: re.Match[str], scheme: str, default_port: int) -> Address:
+    """Return the Address for a matched URL. The host defaults to 127.0.0.1; only ws(s) keeps a path."""
     userinfo = None
     if match["userinfo"]:
         user, colon, password = match["userinfo"].partition(":")

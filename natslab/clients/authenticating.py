@@ -16,69 +16,76 @@ from natslab.auth.logins.refusal import LoginRefused, review
 
 
 class Authenticating(Client):
-    """`refusal` says why the server refused the last login, or ended it; None when that is not known."""
+    """A nats-py client whose `refusal` explains why the last login was refused or ended, if known."""
 
     refusal: LoginRefused | None = None
     _attempt: Attempt | None = None
 
     def _authentication_fields(self) -> dict[str, str]:
-        """Fields to add to the CONNECT that nats-py builds."""
+        """Return extra fields for the CONNECT that nats-py builds; none, unless a subclass overrides this."""
         return {}
 
     def _connect_command(self) -> bytes:
+        """Return the CONNECT command with any extra fields, and record it as the current login attempt."""
         command = super()._connect_command()
         sent = json.loads(command.partition(b" ")[2])
         if fields := self._authentication_fields():
             sent |= fields
             command = f"CONNECT {json.dumps(sent, sort_keys=True)}\r\n".encode()
         if self._signature_cb is not None and not sent.keys() & {"sig", "user", "auth_token"}:
-            # A server without nkey users offers no nonce, and nats-py then keeps its login to itself.
+            # A server without nkey users sends no nonce, and nats-py then omits the credentials from CONNECT.
             sent |= (
                 {"jwt": self._user_jwt_cb().decode()} if self._user_jwt_cb else {"nkey": self._public_nkey}
             )
         websocket = self._current_server is not None and self._current_server.uri.scheme in ("ws", "wss")
-        shown = getattr(self.options.get("tls"), "files", {}).get("cert", "")
+        certificate = getattr(self.options.get("tls"), "files", {}).get("cert", "")
         self._attempt = Attempt(
-            self._server_info, sent, "WEBSOCKET" if websocket else "STANDARD", certificate=shown
+            self._server_info, sent, "WEBSOCKET" if websocket else "STANDARD", certificate=certificate
         )
         return command
 
     async def _process_connect_init(self) -> None:
+        """Do the connect handshake, and update `refusal` from its outcome. Errors are re-raised."""
         self._attempt = None
         writer = getattr(self._transport, "_io_writer", None)
         # When a write fails, asyncio closes its socket without reading the error that the server sent.
-        with writer.get_extra_info("socket").dup() if writer else contextlib.nullcontext() as spare:
+        with writer.get_extra_info("socket").dup() if writer else contextlib.nullcontext() as duplicate:
             try:
                 await super()._process_connect_init()
-            except (TimeoutError, asyncio.CancelledError):  # a caller's time limit cancels
+            except (TimeoutError, asyncio.CancelledError):  # a caller's timeout cancels
                 self._answered(TIMEOUT)
                 raise
             except ConnectionError:
-                answer = REFUSED.search(self._unread(spare))
-                self._answered(answer[0] if answer else CLOSED)
-                if answer:
-                    raise nats.errors.Error(f"nats: '{answer[0]}'") from None
+                refusal = REFUSED.search(self._unread(duplicate))
+                self._answered(refusal[0] if refusal else CLOSED)
+                if refusal:
+                    raise nats.errors.Error(f"nats: '{refusal[0]}'") from None
                 raise
             except nats.errors.Error as e:
-                if said := REFUSED.search(str(e)):
-                    self._answered(said[0])
+                if match := REFUSED.search(str(e)):
+                    self._answered(match[0])
                 raise
         self._answered("" if self.is_connected else CLOSED)
 
-    def _unread(self, spare: socket.socket | None) -> str:
-        """Return the plain text that arrived before the connection broke and was not parsed."""
+    def _unread(self, duplicate: socket.socket | None) -> str:
+        """Return the text that arrived before the connection broke but was not parsed.
+
+        `duplicate` is a duplicate of the socket, from which any waiting bytes are read too.
+        """
         data = bytes(getattr(getattr(self._transport, "_io_reader", None), "_buffer", b""))
-        if spare is not None:
+        if duplicate is not None:
             with contextlib.suppress(OSError):
-                data += spare.recv(4096, socket.MSG_DONTWAIT)
+                data += duplicate.recv(4096, socket.MSG_DONTWAIT)
         return data.decode(errors="replace")
 
     async def _process_err(self, err_msg: str) -> None:
-        if said := REFUSED.search(err_msg):
-            self._answered(said[0].title())  # as the server wrote it: nats-py lowers it
+        """Handle an -ERR from the server, first updating `refusal` if it refuses or ends the login."""
+        if match := REFUSED.search(err_msg):
+            self._answered(match[0].title())  # restore the server's capitals, which nats-py has lowered
         await super()._process_err(err_msg)
 
     def _answered(self, answer: str) -> None:
+        """Set `refusal` from the server's `answer` to the current login attempt ("": accepted)."""
         if self._attempt is not None:
             attempt = dataclasses.replace(self._attempt, answer=answer, closed=lambda: self.is_closed)
             self.refusal = review(attempt)

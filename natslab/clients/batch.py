@@ -1,4 +1,4 @@
-"""Many messages as a few large pieces of bytes: what makes `publish_many` fast."""
+"""Encode many messages into a few large chunks, which is what makes `publish_many` fast."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from natslab.clients.headers import header_block, too_large
 
-CHUNK = 128 * 1024  # bytes that are handed over at once
+CHUNK = 128 * 1024  # bytes written at once
 
 
 def frames(
@@ -18,44 +18,45 @@ def frames(
     headers: dict[str, str] | None,
     limit: int,
 ) -> Iterator[tuple[bytes, int, int]]:
-    """Chunks of whole messages: the bytes, how many messages, how many bytes of payload.
+    """Yield (PUB or HPUB frames as bytes, message count, payload bytes) in chunks of about 128 KiB.
 
     Parameters
     ----------
-    payload: one for all, or one for each.
-    count: how many messages; with one payload 1 when None, with many the most that are taken.
-    limit: the server's max_payload, in bytes; TooLarge is raised above.
+    payload: one payload for all messages, or an iterable with one for each.
+    count: with one payload, the number of messages (None: 1); with an iterable, the maximum to take.
+    limit: the server's max_payload, in bytes. A larger message raises TooLarge.
     """
     block = header_block(headers) if headers is not None else b""
     verb = "HPUB" if headers is not None else "PUB"
-    lead = f"{verb} {subject} {reply} " if reply else f"{verb} {subject} "
+    prefix = f"{verb} {subject} {reply} " if reply else f"{verb} {subject} "
 
-    def frame(body: bytes) -> bytes:
+    def encode(body: bytes) -> bytes:
+        """Return the protocol frame for one payload. Raises TooLarge."""
         if len(body) + len(block) > limit:
             raise too_large(len(body), len(block), limit)
         sizes = f"{len(block)} {len(block) + len(body)}" if headers is not None else f"{len(body)}"
-        return b"".join((f"{lead}{sizes}\r\n".encode(), block, body, b"\r\n"))
+        return b"".join((f"{prefix}{sizes}\r\n".encode(), block, body, b"\r\n"))
 
     if isinstance(payload, bytes | bytearray | memoryview):
         body = bytes(payload)
-        one = frame(body)
-        left = 1 if count is None else count
-        at_once = max(1, CHUNK // len(one))
-        chunk = one * min(at_once, max(left, 0))
-        while left > 0:
-            some = min(at_once, left)
-            yield (chunk if some == at_once else one * some), some, some * len(body)
-            left -= some
+        encoded = encode(body)
+        remaining = 1 if count is None else count
+        per_chunk = max(1, CHUNK // len(encoded))
+        chunk = encoded * min(per_chunk, max(remaining, 0))
+        while remaining > 0:
+            n = min(per_chunk, remaining)
+            yield (chunk if n == per_chunk else encoded * n), n, n * len(body)
+            remaining -= n
         return
     parts: list[bytes] = []
-    size = waiting = 0
+    size = buffered = 0
     for body in itertools.islice(payload, count):
-        one = frame(body)
-        parts.append(one)
-        waiting += len(one)
+        encoded = encode(body)
+        parts.append(encoded)
+        buffered += len(encoded)
         size += len(body)
-        if waiting >= CHUNK:
+        if buffered >= CHUNK:
             yield b"".join(parts), len(parts), size
-            parts, size, waiting = [], 0, 0
+            parts, size, buffered = [], 0, 0
     if parts:
         yield b"".join(parts), len(parts), size

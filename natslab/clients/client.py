@@ -1,11 +1,11 @@
-"""The clients of a lab: nats-py connections that tell their registry what they do.
+"""A lab's clients: nats-py connections that report what they do to their registry.
 
-A client lives on the loop that connected it, the learner's or natslab's own; the registry is read from
-natslab's. Above 2 000 messages a second a client counts instead of telling (see meter.py).
+A client runs on the loop that connected it, the learner's or natslab's; the registry is read from natslab's.
+Above 2,000 messages a second a client counts messages instead of reporting each (see meter.py).
 
-A single publish carries the header `Nats-Trace-Dest: _NATSLAB.<client no>.<n>`, so that the server
-reports how it routed the message (ADR-41) and the receiving client can tell which one it got; the
-receiving client takes the header off. The first 256 bytes of a payload are reported.
+A single publish carries the header `Nats-Trace-Dest: _NATSLAB.<client no>.<n>`, so that the server reports
+how it routed the message (ADR-41) and the receiving client can identify it. The receiving client removes the
+header. The first 256 bytes of a payload are reported.
 """
 
 from __future__ import annotations
@@ -52,43 +52,63 @@ if TYPE_CHECKING:
 __all__ = ["TRACE", "TRACE_PREFIX", "Client", "TooLarge", "untraced"]
 
 KEPT = 256  # bytes of a payload that are reported
-REQUEST = 4_000  # bytes of a request to JetStream's API that are remembered
-RECENT, RECENT_SIZE = 64, 16 * 1024  # traced messages that could be sent again, and bytes of each
-QUIET = 8192  # reply subjects of requests to JetStream itself whose answers are known as such
-EXPLAINED = 20  # permissions violations a second
+REQUEST = 4_000  # bytes of a JetStream API request that are remembered
+RECENT, RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
+QUIET = 8192  # remembered reply subjects of JetStream requests, whose replies are not reported
+EXPLAINED = 20  # permissions violations explained per second
 STALLED = 5.0  # seconds without progress after which publish_many gives up
 
 _REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d+)"', re.IGNORECASE)
 
 
-# What the server can have made: a subject that needs no other check.
+# An ack subject as the server generates it, which needs no further validation.
 _ACK = re.compile(r"\$JS\.ACK\.[!-~]+")
-_LOOKS = re.compile(r"\.(?:INFO|LIST|NAMES|MSG\.GET|MSG\.NEXT|DIRECT\.GET)(?:\.|$)")  # changes nothing
+_LOOKS = re.compile(r"\.(?:INFO|LIST|NAMES|MSG\.GET|MSG\.NEXT|DIRECT\.GET)(?:\.|$)")
 _MAKES = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:CREATE|UPDATE|RESTORE)\.[^.]+")
 
 
 class Client(Connection):
-    """One connection with a label and a number; made by `ClientRegistry.connect`.
+    """A nats-py client whose activity appears on the lab's tape; get one from `lab.connect`.
 
-    Everything else is nats-py's client. Subclassing and not wrapping, because nats-py's
-    subscriptions, messages and JetStream call back into it.
+    All of nats-py's API works as usual, and the client reconnects forever. It adds `publish_many`, `gather`,
+    `store`, `sync`, `push` and `sever`. It is a subclass rather than a wrapper, because nats-py's
+    subscriptions, messages and JetStream context call back into it.
+
+    Attributes
+    ----------
+    label: its unique name in views: the connection name, with "#2" etc. if that is in use.
+    no: its number in the lab, from 1.
+    account: the name of its account; "" if that is not known.
+    server: the name of the server that it last connected to.
+    trace: whether its publishes may request a message trace.
+    refusal: a LoginRefused error that explains why its last login was refused or ended, or None.
+    mishaps: its last 20 asynchronous errors, newest last.
+    hub: the lab's ClientRegistry.
+
+    Examples
+    --------
+    >>> client = await lab.connect("till")
+    >>> orders = await client.subscribe("orders.>")
+    >>> await client.publish("orders.new", b"tea")
+    >>> (await orders.next_msg()).data
+    b'tea'
     """
 
     def __init__(self, hub: ClientRegistry, label: str, traceable: bool, account: str) -> None:
         super().__init__(hub, label, account)
-        #: Whether this client may ask for traces; its user must be allowed to publish on
-        #: _NATSLAB.>, else the server drops the message itself (ADR-41).
+        #: Whether this client may request traces. Its user must be allowed to publish to _NATSLAB.>, or the
+        #: server drops the message itself (ADR-41).
         self.trace = traceable
-        #: Whether it keeps what consumers hand to it until a person answers.
+        #: Whether it holds consumer deliveries until the user acknowledges them.
         self.holds = False
         self._counter = itertools.count(1)
-        # The last traced messages, should the server refuse them for their trace.
+        # The last traced messages, in case the server refuses them because of their trace header.
         self._recent: deque[tuple[int, str, str, bytes, dict[str, Any] | None]] = deque(maxlen=RECENT)
         self._out = Meter(label, "pub")
         self._in = Meter(label, "recv")
         self._lost = Meter(label, "drop")
         self._stores = Stores(label)
-        # Where answers of JetStream's API come in, newest last.
+        # The reply subjects of JetStream requests, newest last.
         self._quiet: dict[bytes, None] = {}
         self._pull_inboxes: dict[str, str] = {}  # the reply subject of the last pull from each consumer
         # The two lookups of the hot path.
@@ -96,57 +116,67 @@ class Client(Connection):
         self._fast_in = self._in.fast
         self._nothing: asyncio.Future[None] = self.loop.create_future()
         self._nothing.set_result(None)
-        # The last permissions violations: when, the server's words, and ours.
+        # The last permissions violations: time, the server's message, and our explanation.
         self._violations: deque[tuple[float, str, str]] = deque(maxlen=EXPLAINED)
         self.refused.add(self._explain)
 
-    def _explain(self, _: object, said: str) -> None:
-        now, known = time.monotonic(), self._violations
-        if len(known) < EXPLAINED or now - known[0][0] > 1:
-            with contextlib.suppress(Exception):  # it would end nats-py's reading for good
-                known.append((now, said, self.hub.explain(self, said, "error_cb" not in self._user)))
+    def _explain(self, _: object, message: str) -> None:
+        """Have the registry explain a permissions violation, and remember it; at most 20 a second."""
+        now, violations = time.monotonic(), self._violations
+        if len(violations) < EXPLAINED or now - violations[0][0] > 1:
+            with contextlib.suppress(Exception):  # an exception would end nats-py's read loop
+                violations.append(
+                    (now, message, self.hub.explain(self, message, "error_cb" not in self._user))
+                )
 
     async def _on_error(self, e: Exception) -> None:
+        """Add the explanation to a permissions violation as a note, then handle the error as usual."""
         if self._violations and self._violations[-1][1].lower() in str(e):
             e.add_note(self._violations[-1][2])
         await super()._on_error(e)
 
     def _note_violation(self, timeout: Exception, subject: str, since: float) -> None:
-        """Say why a request had no answer, if it or the inbox was refused."""
+        """Add a note to a request's `timeout` error if a violation blocked its subject or the reply inbox.
+
+        `since` is the time.monotonic() at which the request began.
+        """
         inbox = f'"{(self._resp_sub_prefix or b"").decode()}*"'
-        for at, said, why in reversed(self._violations):
-            if inbox in said or (at >= since and f'Publish to "{subject}"' in said):
-                timeout.add_note(why)
+        for at, message, explanation in reversed(self._violations):
+            if inbox in message or (at >= since and f'Publish to "{subject}"' in message):
+                timeout.add_note(explanation)
                 return
 
     def _admit(self) -> None:
+        """Register this client on its first connect, with any account that an auth callout granted."""
         if granted := self.hub.admitted(self._server_info["server_id"], self._client_id or 0):
             self.trace, self.account = granted
         self.hub.admit(self)
 
     def _dropped(self, e: nats.errors.SlowConsumerError) -> None:
+        """Count a message that nats-py dropped, in the drop meter and the subscription's backlog."""
         self._lost.add(e.sid, e.subject, 0, pattern=e.sub._subject, sid=e.sid, queue=e.sub._queue or "")
         self.hub.backlogs.dropped(self, e.sub)
 
-    async def _complained(self, why: str) -> None:
-        refused = _REFUSED_TRACE.search(why)
+    async def _complained(self, reason: str) -> None:
+        """Handle a non-fatal error: resend messages whose trace header was refused, or else report it."""
+        refused = _REFUSED_TRACE.search(reason)
         if refused is not None:
             await self._without_traces(int(refused[1]))
         else:
-            self._tell_state("open", why)
+            self._tell_state("open", reason)
 
     async def _without_traces(self, first: int) -> None:
-        """Publish again what the server dropped because this user may not ask for traces any more.
+        """Turn tracing off, and republish without a trace header the recent messages from number `first` on.
 
-        A configuration with new permissions was loaded; it refuses the trace, and with it the
-        message (ADR-41), from number `first` on.
+        After a reload with new permissions the server refuses the trace, and drops the message with it
+        (ADR-41). Does nothing if tracing is already off.
         """
         if not self.trace:
             return  # one refusal follows for each message
         self.trace = False
-        again = [kept for kept in self._recent if kept[0] >= first]
+        refused = [entry for entry in self._recent if entry[0] >= first]
         self._recent.clear()
-        for n, subject, reply, payload, headers in again:
+        for n, subject, reply, payload, headers in refused:
             self.hub.awaited.pop(f"c/{self.no}/{n}", None)
             with contextlib.suppress(nats.errors.Error):
                 await super()._send_publish(subject, reply, payload, len(payload), headers)
@@ -154,24 +184,28 @@ class Client(Connection):
     # --- subscribing ------------------------------------------------------------------------
 
     async def _send_subscribe(self, sub: NatsSubscription) -> None:
+        """Record and report a new subscription, then send SUB."""
         self.hub.services.subscribed(self, sub)
         self.usage.subscribe(sub._subject, sub._queue or "", self.inbox_prefix)
         self._tell_sub(sub, limit=sub._max_msgs)
         await super()._send_subscribe(sub)
 
     async def _send_unsubscribe(self, sid: int, limit: int = 0) -> None:
+        """Send UNSUB, first reporting the subscription's new message `limit` if there is one."""
         sub = self._subs.get(sid)
         if limit > 0 and sub is not None:
             self._tell_sub(sub, limit=limit)
         await super()._send_unsubscribe(sid, limit)
 
     def _remove_sub(self, sid: int, max_msgs: int = 0) -> None:
+        """Report a subscription as closed, and remove it."""
         sub = self._subs.get(sid)
         if sub is not None:
             self._tell_sub(sub, "closed")
         super()._remove_sub(sid, max_msgs)
 
     def _tell_sub(self, sub: NatsSubscription, state: Any = "open", limit: int = 0) -> None:
+        """Report a subscription's state and limit to the registry, after any pending counts."""
         self.hub.turn()
         self.hub.tell(
             records.Subscription(
@@ -187,10 +221,14 @@ class Client(Connection):
 
     # --- receiving --------------------------------------------------------------------------
 
-    # Not a coroutine: one frame less for each message.
+    # Not a coroutine, which saves a stack frame per message.
     def _process_msg(  # type: ignore[override]
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Awaitable[None]:
+        """Count or report an incoming message and pass it to its subscription; return an awaitable.
+
+        A message without headers for a busy subscription is counted and queued directly.
+        """
         tally = self._fast_in.get(sid)
         if tally is not None and headers is None and subject not in self._quiet:
             sub = self._subs.get(sid)
@@ -199,13 +237,13 @@ class Client(Connection):
                 sub is not None
                 and sub._jsi is None
                 and sub._future is None
-                # The end of a limited one must be noticed.
+                # The last message of a limited subscription must take the slow path.
                 and (sub._max_msgs <= 0 or sub._received + 1 < sub._max_msgs)
                 and not sub._pending_queue.full()
                 and (sub._pending_size + size < sub._pending_bytes_limit or sub._pending_bytes_limit <= 0)
             ):
-                # A fast subscription without headers, replies or a stream needs nothing else of
-                # nats-py than to be put in its queue; this is what pays for the counting.
+                # Fast path: a message without headers, for a plain subscription, only has to be queued.
+                # Skipping the rest of nats-py offsets the cost of counting.
                 try:
                     message = self._build_message(sid, subject, reply, data, None)
                 except UnicodeDecodeError:
@@ -224,31 +262,32 @@ class Client(Connection):
     def _deliver(
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Coroutine[Any, Any, None]:
-        message = status = ""
+        """Strip a message's trace header, report or count it, and return nats-py's delivery coroutine."""
+        message_id = status = ""
         if reply and not reply.startswith(b"$JS."):
             self.usage.asked(reply.decode(errors="replace"))
         if headers is not None:
             status = headers[9:12].decode("ascii", "replace") if headers[8:9] == b" " else ""
-            headers, message = without_trace(headers)
+            headers, message_id = without_trace(headers)
         sub = self._subs.get(sid)
         if sub is not None and subject not in self._quiet:
             now = time.time()
             if not sub._pending_queue.empty():
                 self.hub.backlogs.waits(self, sub)
-            last = sub._max_msgs > 0 and sub._received + 1 >= sub._max_msgs
+            is_last = sub._max_msgs > 0 and sub._received + 1 >= sub._max_msgs
             text = subject.decode(errors="replace")
             if "\ufffd" in text:
-                # A mapping that splits a token between bytes makes a subject that is no text; nats-py
-                # would stop reading for good (measured).
+                # A mapping that splits a multi-byte character produces invalid UTF-8, which would end
+                # nats-py's read loop (measured).
                 subject = text.encode()
-            # A message with an identity is always told by itself: its trace names its receivers too,
-            # and nobody could tell which of the merely counted ones it was.
-            if self._in.single(now) or message:
+            # A message with an ID is always reported individually: its trace names its receivers too, and
+            # could not be matched to a message that was only counted.
+            if self._in.single(now) or message_id:
                 self.hub.tell(
                     records.Delivered(
                         at=now,
                         client=self.label,
-                        id=message,
+                        id=message_id,
                         sid=sid,
                         subject=text,
                         pattern=sub._subject,
@@ -269,7 +308,7 @@ class Client(Connection):
                     sid=sid,
                     queue=sub._queue or "",
                 )
-            if last:
+            if is_last:
                 self._tell_sub(sub, "closed", sub._max_msgs)
         return super()._process_msg(sid, subject, reply, data, cast(bytes, headers))
 
@@ -282,7 +321,11 @@ class Client(Connection):
         reply: str = "",
         headers: dict[str, str] | None = None,
     ) -> None:
-        """As nats-py's. Raises TooLarge, naming both sizes, for more than the server's max_payload."""
+        """Publish a message as nats-py does, and report it to the lab.
+
+        It gets a trace header if tracing applies. Raises TooLarge, which states both sizes, if it exceeds the
+        server's max_payload.
+        """
         tally = self._fast_out.get(subject)
         if (
             (tally is not None or _ACK.fullmatch(subject))
@@ -291,9 +334,8 @@ class Client(Connection):
             and self._status == NatsClient.CONNECTED
             and len(payload) <= self._max_payload
         ):
-            # A fast publisher: the subject was checked before it came to be counted here, so that
-            # only the frame remains to be made; this is what pays for the counting. An ack likewise:
-            # it is not counted, but remembered.
+            # Fast path: a counted subject was validated earlier, so only the frame has to be built, which
+            # offsets the cost of counting. Acks take this path too; they are recorded instead of counted.
             size = len(payload)
             frame = b"PUB %b  %d\r\n%b\r\n" % (subject.encode(), size, payload)
             if tally is not None:
@@ -322,15 +364,20 @@ class Client(Connection):
     async def _send_publish(
         self, subject: str, reply: str, payload: bytes, payload_size: int, headers: dict[str, Any] | None
     ) -> None:
-        block = 0
+        """Record the subject's use, report or count the message, and send it, possibly with a trace header.
+
+        Messages to `$JS.` subjects are not reported. Raises TooLarge if payload and headers exceed
+        max_payload.
+        """
+        header_bytes = 0
         if headers is not None:
-            block = header_size(headers)
-            if block < 0:  # nats-py will say what is wrong with them
+            header_bytes = header_size(headers)
+            if header_bytes < 0:  # nats-py raises the error for invalid headers
                 await super()._send_publish(subject, reply, payload, payload_size, headers)
-                block = HEAD
-            elif payload_size + block > self._max_payload:
-                # The server counts the headers too, and would end the connection (measured).
-                raise too_large(payload_size, block, self._max_payload)
+                header_bytes = HEAD
+            elif payload_size + header_bytes > self._max_payload:
+                # The server counts the headers too, and would close the connection (measured).
+                raise too_large(payload_size, header_bytes, self._max_payload)
         self.usage.publish(subject)
         if reply:
             self.usage.request, self.last_reply = subject, reply
@@ -343,33 +390,38 @@ class Client(Connection):
                 self._hush(reply)
             if ".API." in subject and not _LOOKS.search(subject):
                 self.hub.asked(subject, self.label, bytes(payload[:REQUEST]))
-            # Acks and requests to the API are not told: a source hears the acks, the rest is clutter.
+            # Acks and API requests are not reported: a source observes the acks, and the rest is clutter.
             await super()._send_publish(subject, reply, payload, payload_size, headers)
             return
-        memoryview(payload)  # what cannot be sent must not be counted: raises TypeError, as nats-py would
+        memoryview(payload)  # raises TypeError as nats-py would, before the message is counted
         now = time.time()
-        ask = asking.get()
-        if ask is not None and ask.used:
-            ask = None
-        if ask is not None and ask.stored and reply:
+        request = asking.get()
+        if request is not None and request.used:
+            request = None
+        if request is not None and request.stored and reply:
             self._hush(reply)
         if self._out.single(now):
-            headers = self._tell_published(now, subject, reply, payload, payload_size, headers, block, ask)
+            headers = self._tell_published(
+                now, subject, reply, payload, payload_size, headers, header_bytes, request
+            )
         else:
             self._out.add(subject, subject, payload_size)
         await super()._send_publish(subject, reply, payload, payload_size, headers)
 
     def _only_listens(self, pattern: str) -> bool:
-        """Whether a subscription only overhears consumers: they deliver to a literal subject or a pull."""
+        """Return whether `pattern` has wildcards and matches none of this client's pull inboxes.
+
+        Such a subscription only sees deliveries that consumers send to other clients.
+        """
         if {"*", ">"}.isdisjoint(pattern.split(".")):
             return False
         return not any(matches(pattern, inbox) for inbox in reversed(self._pull_inboxes.values()))
 
     def _hush(self, reply: str) -> None:
-        """What comes to this subject answers JetStream's API or acknowledges a publish: it is not told."""
-        where = reply.encode()
-        self._quiet.pop(where, None)
-        self._quiet[where] = None
+        """Exclude messages to this reply subject (JetStream API replies, PubAcks) from the reports."""
+        key = reply.encode()
+        self._quiet.pop(key, None)
+        self._quiet[key] = None
         if len(self._quiet) > QUIET:
             for old in list(self._quiet)[: QUIET // 2]:
                 del self._quiet[old]
@@ -382,27 +434,31 @@ class Client(Connection):
         payload: bytes,
         size: int,
         headers: dict[str, Any] | None,
-        block: int,
-        ask: PendingRequest | None,
+        header_bytes: int,
+        request: PendingRequest | None,
     ) -> dict[str, Any] | None:
+        """Report one publish, and return the headers to send, with a trace header if tracing applies.
+
+        `header_bytes` is the size of the header block. Stores the report in `request`, if there is one.
+        """
         n = next(self._counter)
         given = headers or {}
         target = f"{TRACE_PREFIX}{self.no}.{n}"
-        own = headers is not None and TRACE in headers
+        has_trace = headers is not None and TRACE in headers
         traced = (
             self.trace
             and self.hub.trace
-            and not own
-            and (ask is None or not ask.stored)
+            and not has_trace
+            and (request is None or not request.stored)
             and not is_untraced()
             and self.hub.traceable(subject)
-            and size + (block or HEAD) + len(TRACE) + len(target) + 4 <= self._max_payload
+            and size + (header_bytes or HEAD) + len(TRACE) + len(target) + 4 <= self._max_payload
         )
         if traced:
             if size <= RECENT_SIZE:
                 self._recent.append((n, subject, reply, bytes(payload), headers))
             headers = {**given, TRACE: target}
-        told = records.Published(
+        report = records.Published(
             at=now,
             client=self.label,
             id=f"c/{self.no}/{n}",
@@ -412,12 +468,12 @@ class Client(Connection):
             payload=bytes(payload[:KEPT]),
             headers=tuple(given.items()),
             traced=traced,
-            timeout=ask.timeout if ask is not None and not ask.stored else 0.0,
+            timeout=request.timeout if request is not None and not request.stored else 0.0,
             dry=str(given.get("Nats-Trace-Only", "")).lower() in ("true", "1", "on"),
         )
-        if ask is not None:
-            ask.used, ask.told, ask.at = True, told, now
-        self.hub.tell(told)
+        if request is not None:
+            request.used, request.told, request.at = True, report, now
+        self.hub.tell(report)
         return headers
 
     async def publish_many(
@@ -428,56 +484,59 @@ class Client(Connection):
         reply: str = "",
         headers: dict[str, str] | None = None,
     ) -> int:
-        """Publish many messages on one subject as fast as the connection takes them.
+        """Publish many messages to one subject as fast as possible, and return how many were published.
+
+        They carry no trace header, and are reported only as a count.
 
         Parameters
         ----------
-        payload: one for all, or one for each.
-        count: how many messages; with one payload 1 when left out, with many the most that are taken.
-        reply, headers: of each message.
+        subject: the subject of all messages.
+        payload: one payload for all messages, or an iterable with one for each.
+        count: with one payload, the number of messages (default 1); with an iterable, the maximum to take.
+        reply, headers: the reply subject and headers of each message.
 
-        Returns how many messages were published. They carry no trace header and are reported as a
-        count. Raises CommandError for a bad subject, TooLarge, ClientError when the connection is
-        lost or closed on the way, and Timeout when the server takes nothing for 5 s.
+        Raises CommandError for an invalid subject, TooLarge, ClientError if the connection is lost or closed,
+        and Timeout if the server accepts no data for 5 s.
         """
         check_subject(subject)
         if reply:
             check_subject(reply)
-        done = 0
+        sent = 0
         for chunk, messages, size in frames(subject, payload, count, reply, headers, self._max_payload):
             if self._status != NatsClient.CONNECTED or self._transport is None:
-                raise self._lost_after(done)
-            self.push()  # what was published before goes first
+                raise self._lost_after(sent)
+            self.push()  # earlier publishes go first
             self._out.add(subject, subject, size, count=messages, fast=False)
             self.usage.publish(subject, messages)
             self.stats["out_msgs"] += messages
             self.stats["out_bytes"] += size
             self._transport.write(chunk)
-            done += messages
+            sent += messages
             try:
                 async with asyncio.timeout(STALLED):
                     await self._transport.drain()  # type: ignore[no-untyped-call]
             except TimeoutError:
                 raise Timeout(
-                    f"The server has taken nothing for {STALLED:g} s; {done} messages were handed over.",
+                    f"The server has taken nothing for {STALLED:g} s; {sent} messages were handed over.",
                     "Is it frozen? `%natslab thaw` ends that.",
                 ) from None
             except OSError:
-                raise self._lost_after(done) from None
-            await asyncio.sleep(0)  # others on this loop have their turn
-        return done
+                raise self._lost_after(sent) from None
+            await asyncio.sleep(0)  # let other tasks run
+        return sent
 
-    def _lost_after(self, done: int) -> ClientError:
+    def _lost_after(self, sent: int) -> ClientError:
+        """Return the error that the connection was lost after `sent` messages."""
         return ClientError(
-            f"The connection of {self.label} was lost after {done} messages.",
+            f"The connection of {self.label} was lost after {sent} messages.",
             "Publish the rest when it is connected again.",
         )
 
     def push(self) -> None:
-        """Hand what is buffered to the socket now; only on the thread of this client's loop.
+        """Write buffered commands to the socket now. Call it only on the thread of this client's loop.
 
-        nats-py does it when the loop comes round, which is too late for a cell that goes on
-        without an await.
+        nats-py writes them when the loop next runs, which is too late for a cell that continues without an
+        await.
         """
         if self._pending and self._status == NatsClient.CONNECTED and self._transport is not None:
             self._transport.writelines(self._pending[:])
@@ -485,17 +544,16 @@ class Client(Connection):
             self._pending_data_size = 0
 
     async def sync(self, timeout: float = 10.0) -> None:
-        """Wait until the server has processed all that this client sent.
+        """Wait until the server has processed everything that this client has sent.
 
-        A flush of nats-py is no barrier: its PING overtakes what is still buffered (measured), a
-        second one is. Raises nats-py's errors when there is no connection or no answer in `timeout`
-        seconds.
+        One nats-py `flush` is not enough, because its PING overtakes buffered data (measured); this flushes
+        twice. Raises nats-py's errors if there is no connection, or no PONG within `timeout` seconds.
         """
         self.push()
         for _ in range(2):
             await self.flush(cast(int, timeout))
 
-    # --- asking -----------------------------------------------------------------------------
+    # --- requests ---------------------------------------------------------------------------
 
     async def request(
         self,
@@ -505,36 +563,41 @@ class Client(Connection):
         old_style: bool = False,
         headers: dict[str, Any] | None = None,
     ) -> Msg:
-        """As nats-py's; the outcome is reported too."""
-        ask = asking.get()
-        if ask is not None and ask.stored and not ask.used:
-            ask.timeout = timeout  # a publish to a stream, which is a request
+        """Send a request and return the first reply as nats-py does, and report the outcome to the lab.
+
+        `timeout` is in seconds. Raises nats-py's NoRespondersError or TimeoutError; the latter has a note if
+        a permissions violation caused it.
+        """
+        pending = asking.get()
+        if pending is not None and pending.stored and not pending.used:
+            pending.timeout = timeout  # a publish to a stream, which is a request
         else:
-            ask = PendingRequest(timeout)
-        token = asking.set(ask)
+            pending = PendingRequest(timeout)
+        token = asking.set(pending)
         task = asyncio.current_task()
         cancelled = task.cancelling() if task is not None else 0
         began = time.monotonic()
         try:
-            answer = await super().request(subject, payload, timeout, old_style, headers)
+            response = await super().request(subject, payload, timeout, old_style, headers)
         except nats.errors.NoRespondersError:
-            self._tell_outcome(ask, "no responders", 0)
+            self._tell_outcome(pending, "no responders", 0)
             raise
         except nats.errors.TimeoutError as e:
-            self._tell_outcome(ask, "timeout", 0)
+            self._tell_outcome(pending, "timeout", 0)
             self._note_violation(e, subject, began)
             raise
         finally:
             asking.reset(token)
-        self._tell_outcome(ask, "answered", 1, answer)
+        self._tell_outcome(pending, "answered", 1, response)
         if task is not None and task.cancelling() > cancelled:
-            # nats-py, and asyncio before Python 3.12, lose a cancellation that comes with the answer: who
-            # sends many requests would go on.
+            # nats-py, and asyncio before Python 3.12, lose a cancellation that arrives with the reply, so a
+            # loop of requests would continue.
             raise asyncio.CancelledError
         if _MAKES.fullmatch(subject):
-            # What a stream stores must not carry a trace; the next publish may come before any report.
-            self.hub.captured(_subjects(answer.data))
-        return answer
+            # Stored messages must not carry a trace header, and the next publish may precede any stream
+            # report.
+            self.hub.captured(_subjects(response.data))
+        return response
 
     async def gather(
         self,
@@ -546,42 +609,43 @@ class Client(Connection):
         stall: float = 0.0,
         heard: Callable[[], object] | None = None,
     ) -> list[Msg]:
-        """Ask once and collect several answers, in order of arrival.
+        """Send one request and return its replies, in order of arrival.
 
         Parameters
         ----------
-        replies: stop after so many; 0: whatever comes in time.
-        timeout: seconds to wait in all.
-        stall: seconds without a further answer that end the wait; 0: only `timeout` does.
-        heard: called when an answer comes.
+        subject, payload, headers: those of the request.
+        replies: stop after this many; 0 collects all that arrive in time.
+        timeout: the total time to wait, in seconds.
+        stall: stop after this many seconds without a further reply; 0 waits for `timeout`.
+        heard: called without arguments for each reply.
 
-        Returns fewer than `replies`, or none, when no more came in time. Raises NoResponders when
-        nobody subscribes to `subject`.
+        On a timeout the list is shorter than `replies`, or empty. Raises NoResponders if `subject` has no
+        subscriber.
         """
-        ask = PendingRequest(timeout)
-        answers: list[Msg] = []
+        pending = PendingRequest(timeout)
+        responses: list[Msg] = []
         inbox = self.new_inbox()
         sub = await self.subscribe(inbox)
-        token = asking.set(ask)
+        token = asking.set(pending)
         try:
             await self.publish(subject, payload, inbox, headers)
         finally:
             asking.reset(token)
-        end = time.monotonic() + timeout
+        deadline = time.monotonic() + timeout
         try:
-            while not replies or len(answers) < replies:
-                left = end - time.monotonic()
-                if stall > 0 and answers:
-                    left = min(left, stall)
-                if left <= 0:
+            while not replies or len(responses) < replies:
+                remaining = deadline - time.monotonic()
+                if stall > 0 and responses:
+                    remaining = min(remaining, stall)
+                if remaining <= 0:
                     break
-                answer = await sub.next_msg(left)
-                if not answer.data and (answer.headers or {}).get("Status") == "503":
-                    self._tell_outcome(ask, "no responders", 0)
+                response = await sub.next_msg(remaining)
+                if not response.data and (response.headers or {}).get("Status") == "503":
+                    self._tell_outcome(pending, "no responders", 0)
                     raise NoResponders(
                         f"Nobody subscribes to {subject}.", "Start a responder, for example: %nats reply"
                     )
-                answers.append(answer)
+                responses.append(response)
                 if heard is not None:
                     heard()
         except nats.errors.TimeoutError:
@@ -590,18 +654,26 @@ class Client(Connection):
             if not self.is_closed:
                 with contextlib.suppress(nats.errors.Error):
                     await sub.unsubscribe()
-        enough = len(answers) >= max(1, replies)
-        failed = answers[0] if len(answers) == 1 else None
-        self._tell_outcome(ask, "answered" if enough else "timeout", len(answers), failed)
-        return answers
+        enough = len(responses) >= max(1, replies)
+        sole = responses[0] if len(responses) == 1 else None
+        self._tell_outcome(pending, "answered" if enough else "timeout", len(responses), sole)
+        return responses
 
-    def _tell_outcome(self, ask: PendingRequest, outcome: Any, count: int, answer: Msg | None = None) -> None:
-        if not ask.id or (ask.stored and outcome == "answered"):
-            return  # asked too fast to be told singly; or a stream said something, which is told
-        # A service says so when it failed (ADR-32).
-        said = (answer.headers or {}) if answer is not None else {}
+    def _tell_outcome(
+        self, request: PendingRequest, outcome: Any, count: int, reply: Msg | None = None
+    ) -> None:
+        """Report how a request ended, with `count` replies; "error" if `reply` has service error headers.
+
+        Reports nothing for a request that was only counted, or that a stream acknowledged.
+        """
+        if not request.id or (request.stored and outcome == "answered"):
+            return  # only counted, or acknowledged by a stream, which is reported separately
+        # A service reports a failure in these headers (ADR-32).
+        headers = (reply.headers or {}) if reply is not None else {}
         error = " ".join(
-            str(said[name]) for name in ("Nats-Service-Error-Code", "Nats-Service-Error") if name in said
+            str(headers[name])
+            for name in ("Nats-Service-Error-Code", "Nats-Service-Error")
+            if name in headers
         )[:KEPT]
         if error and outcome == "answered":
             outcome = "error"
@@ -610,10 +682,10 @@ class Client(Connection):
             records.Outcome(
                 at=now,
                 client=self.label,
-                id=ask.id,
+                id=request.id,
                 outcome=outcome,
                 count=count,
-                took=max(0.0, now - ask.at),
+                took=max(0.0, now - request.at),
                 error=error,
             )
         )
@@ -621,9 +693,12 @@ class Client(Connection):
     # --- storing ----------------------------------------------------------------------------
 
     def jetstream(self, **options: Any) -> nats.js.JetStreamContext:
-        """As nats-py's; what it publishes carries no trace header, and what the streams answer is told."""
+        """Return a nats-py JetStream context whose publishes carry no trace header and report their PubAcks.
+
+        `options` are those of nats-py's `jetstream`, such as `domain` and `timeout`.
+        """
         from natslab.clients.js_context import (
-            Context,  # nats-py's half of JetStream takes long to load
+            Context,  # nats.js is slow to import
         )
 
         return Context(self, self.tell_stored, self.tell_refused, **options)
@@ -635,36 +710,36 @@ class Client(Connection):
         headers: dict[str, str] | None = None,
         timeout: float = 5.0,
     ) -> PubAck:
-        """Publish to a stream and wait at most `timeout` seconds until it has the message.
+        """Publish a message to a stream, and return its PubAck, waiting at most `timeout` seconds.
 
-        Raises NoResponders when no stream takes the subject, JetStreamError when the stream refuses
-        the message, Timeout, and ClientError when somebody else answers.
+        Raises NoResponders if no stream captures the subject, JetStreamError if the stream refuses the
+        message, Timeout, and ClientError if something other than a stream replies.
         """
         return await js_publish.store(self, subject, payload, headers, timeout)
 
     def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
-        """A stream has the message of `ask`, of `size` bytes."""
-        told, stream = ask.told, self.hub.called(ack.domain, ack.stream)
-        if told is not None:
-            self.hub.tell(js_publish.stored(told, stream, ack.seq, duplicate=ack.duplicate))
+        """Report or count that a stream acknowledged the publish `ask`, whose payload had `size` bytes."""
+        published, stream = ask.told, self.hub.called(ack.domain, ack.stream)
+        if published is not None:
+            self.hub.tell(js_publish.stored(published, stream, ack.seq, duplicate=ack.duplicate))
         elif ack.duplicate:
             self._stores.other(stream, 0, "")
         else:
             self._stores.add(stream, subject, ack.seq, size)
 
     def tell_refused(self, ask: PendingRequest, stream: str, code: int, error: str) -> None:
-        """A stream refused the message of `ask`, with the server's code and words."""
-        told = ask.told
-        if told is not None:
-            self.hub.tell(js_publish.stored(told, stream, 0, code=code, error=error))
+        """Report or count that a stream refused the publish `ask`, with the server's code and description."""
+        published = ask.told
+        if published is not None:
+            self.hub.tell(js_publish.stored(published, stream, 0, code=code, error=error))
         else:
             self._stores.other(stream, code, error)
 
 
-def _subjects(answer: bytes) -> list[str]:
-    """What the stream takes that an answer of the JetStream API is about."""
+def _subjects(reply: bytes) -> list[str]:
+    """Return the stream's subjects from a JetStream API reply; [] if it has none or is malformed."""
     try:
-        said = load_json(answer)
-        return [str(subject) for subject in said["config"].get("subjects") or []]
+        info = load_json(reply)
+        return [str(subject) for subject in info["config"].get("subjects") or []]
     except (ValueError, TypeError, KeyError, AttributeError):
         return []

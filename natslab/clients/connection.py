@@ -1,4 +1,4 @@
-"""Connecting, losing the connection and closing it: what a client of a lab tells its registry of that."""
+"""The connection life cycle of a lab's clients, and how it is reported to their registry."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 class _GiveUp(Exception):
-    """Ends nats-py's own endless first connect."""
+    """Raised in the error callback to end nats-py's endless retries of the first connect."""
 
     def __init__(self, cause: Exception) -> None:
         self.cause = cause
@@ -38,18 +38,18 @@ class _GiveUp(Exception):
 
 Raw = Callable[[bytes, bytes], None]
 
-# Not that of a trace: the lab's client sends its message again without one.
+# Excludes violations by a trace header: the lab's client resends that message without one.
 _VIOLATION = re.compile(
     rb"-ERR '(Permissions Violation for (?:Publish(?! to ._NATSLAB\.\d)|Subscription) to .*)'"
 )
 
 
 async def _nothing() -> None:
-    """What was to be done is done."""
+    """Do nothing; the awaitable for a message that has already been handled."""
 
 
 class Plain(Authenticating):
-    """nats-py's client, with less time for headers: they took most of what a message cost."""
+    """A nats-py client with faster header parsing, raw reply inboxes and workarounds for its close bugs."""
 
     _parse_header_lines = staticmethod(read_lines)
     proxy = ""  # the SOCKS proxy that every connection has to use
@@ -57,32 +57,36 @@ class Plain(Authenticating):
     def __init__(self) -> None:
         super().__init__()
         self._raw: dict[bytes, Raw] = {}
-        self.dropped = 0  # messages that came faster than they were taken
-        self.usage = Usage()  # only the clients of a lab fill it
-        self.last_reply = ""  # likewise: the reply subject of its last request
-        #: Told the server's words for each permissions violation.
+        self.dropped = 0  # messages dropped as a slow consumer
+        self.usage = Usage()  # filled in only by a lab's clients
+        self.last_reply = ""  # the reply subject of its last request; likewise
+        #: Notified with the client and the server's message at each permissions violation.
         self.refused: Listeners[[Plain, str]] = Listeners()
 
     @property
     def inbox_prefix(self) -> str:
-        """What its inboxes begin with."""
+        """The prefix of this client's inbox subjects, such as "_INBOX"."""
         return self._inbox_prefix.decode()
 
     @property
     def identity(self) -> dict[str, str]:
-        """Who it said it was, without the proof: user, nkey or jwt."""
+        """The user, nkey and jwt fields of the last CONNECT that are set; no password or signature."""
         sent = self._attempt.sent if self._attempt else {}
         return {name: sent[name] for name in ("user", "nkey", "jwt") if sent.get(name)}
 
     async def _process_err(self, err_msg: str) -> None:
-        # nats-py hands it on in lower case, which is another subject; its parser still has the line.
-        if found := _VIOLATION.match(self._ps.buf):
-            self.refused.notify(self, found[1].decode(errors="replace"))
+        """Handle an -ERR, first notifying the `refused` listeners if it is a permissions violation."""
+        # nats-py lowercases the message, which changes the subject; its parser still has the original line.
+        if match := _VIOLATION.match(self._ps.buf):
+            self.refused.notify(self, match[1].decode(errors="replace"))
         await super()._process_err(err_msg)
 
     @contextlib.asynccontextmanager
     async def answered(self, came: Raw) -> AsyncIterator[str]:
-        """A subject for very many answers: header block and payload of each go to `came` as they are."""
+        """Subscribe to a new inbox for the block, and yield its subject. For very many replies.
+
+        Each reply goes unparsed to `came(header block, payload)`.
+        """
         inbox = self.new_inbox()
         self._raw[inbox.encode()] = came
         sub = await self.subscribe(inbox)
@@ -95,11 +99,15 @@ class Plain(Authenticating):
             del self._raw[inbox.encode()]
 
     async def _process_connect_init(self) -> None:
+        """Do the connect handshake, then shorten the TLS shutdown timeout.
+
+        If a server that verifies client certificates drops the connection, probe it to raise its TLS alert.
+        """
         try:
             await super()._process_connect_init()
         except ConnectionError:
-            server, first = self._current_server, self.options["tls_handshake_first"]
-            if server and self._server_info.get("tls_verify") and not first and not self.proxy:
+            server, tls_first = self._current_server, self.options["tls_handshake_first"]
+            if server and self._server_info.get("tls_verify") and not tls_first and not self.proxy:
                 host, port = server.uri.hostname or "", server.uri.port or 4222
                 name = self.options.get("tls_hostname") or server.tls_name or host
                 await asyncio.to_thread(raise_alert, host, port, self.ssl_context, name)
@@ -107,17 +115,19 @@ class Plain(Authenticating):
         limit_shutdown(self._transport)
 
     async def _attempt_reconnect(self) -> None:
+        """Reconnect as nats-py does, ignoring its spurious InvalidStateError."""
         # After two losses in quick succession nats-py resolves one future twice, in its last statement.
         # asyncio would print that error into whichever cell runs next.
         with contextlib.suppress(asyncio.InvalidStateError):
             await super()._attempt_reconnect()
 
     async def _close(self, status: int, do_cbs: bool = True) -> None:
+        """Close as nats-py does, but finish closing even if the connection is broken or reconnecting."""
         try:
             await super()._close(status, do_cbs)
         except OSError:
-            # What was still buffered went nowhere: the connection is broken. nats-py has thrown the
-            # buffer away and stopped half-way; the second time it comes to the end.
+            # The connection is broken, so the buffer could not be flushed. nats-py has discarded it and
+            # stopped halfway; the second call completes.
             self._status = NatsClient.DISCONNECTED
             with contextlib.suppress(OSError):
                 await super()._close(status, do_cbs)
@@ -125,32 +135,34 @@ class Plain(Authenticating):
             task = asyncio.current_task()
             if task is None or task.cancelling():
                 raise
-            # Nobody cancelled us: nats-py cancelled its reconnecting while that waited for the end of the
-            # transport, and a future goes with the task that waits for it. The transport has ended.
+            # This task was not cancelled. nats-py cancelled its reconnect task while that awaited the
+            # transport's closing, which cancelled the shared future too. The transport is closed.
             self._transport = None
             self._status = NatsClient.DISCONNECTED
             await super()._close(status, do_cbs)
 
     async def _process_pong(self) -> None:
-        # nats-py sets the result of a waiter that gave up meanwhile (a timeout, an interrupt), and the
-        # exception ends its reading for ever (measured); so such a waiter gets one that can be set.
+        """Handle a PONG, first replacing the oldest waiting future if it was cancelled."""
+        # nats-py sets the result of a cancelled flush (timeout, interrupt), and the exception ends its read
+        # loop permanently (measured). So give it a fresh future.
         if self._pongs and self._pongs[0].done():
             self._pongs[0] = asyncio.get_running_loop().create_future()
         await super()._process_pong()
 
-    # Not a coroutine: one frame less for each message.
+    # Not a coroutine, which saves a stack frame per message.
     def _process_msg(
         self, sid: int, subject: bytes, reply: bytes, data: bytes, headers: bytes | None
     ) -> Coroutine[Any, Any, None]:
-        came = self._raw.get(subject)
-        if came is None:
+        """Pass a message to its raw inbox handler or else to nats-py; return a coroutine to await."""
+        handler = self._raw.get(subject)
+        if handler is None:
             return super()._process_msg(sid, subject, reply, data, cast(bytes, headers))
-        came(headers or b"", data)
+        handler(headers or b"", data)
         return _nothing()
 
 
 class Connection(Plain):
-    """nats-py's client with a label, a number and an end; it reconnects for ever."""
+    """A lab client's connection: has a label and number, reports its state, and reconnects forever."""
 
     def __init__(self, hub: ClientRegistry, label: str, account: str) -> None:
         super().__init__()
@@ -162,7 +174,7 @@ class Connection(Plain):
         self.claimed = ("", 0)
         self.loop = asyncio.get_running_loop()
         self.thread = threading.get_ident()
-        #: The last errors that nats-py had nobody to tell, newest last.
+        #: The last asynchronous errors from nats-py, newest last.
         self.mishaps: deque[Exception] = deque(maxlen=20)
         self._user: dict[str, Callable[..., Awaitable[None]]] = {}
         self._phase = "connecting"
@@ -175,32 +187,35 @@ class Connection(Plain):
 
     @property
     def locked_out(self) -> ClientError | None:
-        """The failed TLS handshake that keeps it from reconnecting, if there is one."""
+        """The TLS handshake error that keeps this client from reconnecting; None if there is none."""
         if self.is_connected or not self.mishaps:
             return None
         return handshake_error(self.mishaps[-1], self._server_info.get("server_name", self.server))
 
-    # What a client knows more of.
+    # Hooks that Client implements.
 
     def _admit(self) -> None:
-        """Connected for the first time."""
+        """Register the client after its first connect. Subclasses implement this."""
         raise NotImplementedError
 
     def _dropped(self, e: nats.errors.SlowConsumerError) -> None:
-        """A message was thrown away, because its handler is too slow."""
+        """Handle a message that was dropped because its handler is too slow. Subclasses implement this."""
         raise NotImplementedError
 
-    async def _complained(self, why: str) -> None:
-        """The server said what was wrong; the connection lives."""
+    async def _complained(self, reason: str) -> None:
+        """Handle an error that leaves the connection open. Subclasses implement this."""
         raise NotImplementedError
 
     async def open(self, login: dict[str, Any], options: dict[str, Any]) -> None:
-        """Connect; raises ClientError when no server can be reached or the login is refused."""
+        """Connect with the `nats.connect` arguments in `login` and `options`; the latter take precedence.
+
+        Raises ClientError if no server can be reached or the login is refused.
+        """
         for name in ("error_cb", "disconnected_cb", "closed_cb"):
             if options.get(name) is not None:
                 self._user[name] = options[name]
-        # A lab's servers are killed and started again all the time: never give up, and be quick.
-        # And where there are several, go to the first: a picture should not depend on chance.
+        # A lab's servers are killed and restarted often, so retry quickly and forever. Try them in order, so
+        # that views are deterministic.
         merged: dict[str, Any] = {
             "max_reconnect_attempts": -1,
             "reconnect_time_wait": 0.25,
@@ -214,9 +229,9 @@ class Connection(Plain):
         }
         try:
             await self.connect(**merged)
-        except _GiveUp as gave_up:
+        except _GiveUp as aborted:
             await self._abandon()
-            raise self.refusal or self._refusal(gave_up.cause, merged) from None
+            raise self.refusal or self._refusal(aborted.cause, merged) from None
         except (TimeoutError, OSError, nats.errors.Error) as e:
             await self._abandon()
             raise self.refusal or self._refusal(e, merged) from None
@@ -226,59 +241,71 @@ class Connection(Plain):
         self._phase = "open"
 
     async def _abandon(self) -> None:
+        """Close after a failed first connect, without running callbacks or raising errors."""
         self._phase = "abandoned"
         with contextlib.suppress(Exception):
             await self._close(NatsClient.CLOSED, False)
 
     def _refusal(self, cause: Exception, options: dict[str, Any]) -> ClientError:
-        where = (
+        """Return a ClientError that explains why the first connect failed with `cause`."""
+        addresses = (
             " or ".join(sorted({f"{uri.hostname}:{uri.port}" for uri in self.servers})) or "an unknown place"
         )
-        said = str(cause).removeprefix("nats: ").strip("'")
-        if "authorization" in said.lower() or "authentication" in said.lower():
+        reason = str(cause).removeprefix("nats: ").strip("'")
+        if "authorization" in reason.lower() or "authentication" in reason.lower():
             user = options.get("user") or "(none)"
             return ClientError(
-                f"The server at {where} refused the login of user {user}: {said}.",
+                f"The server at {addresses} refused the login of user {user}: {reason}.",
                 "Connect with lab.login, or check user and password.",
             )
-        if (failed := handshake_error(cause, self._server_info.get("server_name", "The server"))) is not None:
-            return failed
+        if (
+            tls_error := handshake_error(cause, self._server_info.get("server_name", "The server"))
+        ) is not None:
+            return tls_error
         if isinstance(cause, ConnectionRefusedError):
-            return ClientError(f"No server answers at {where}.", "Is it up? See: %natslab status")
+            return ClientError(f"No server answers at {addresses}.", "Is it up? See: %natslab status")
         if isinstance(cause, TimeoutError | asyncio.TimeoutError):
             return ClientError(
-                f"The server at {where} does not answer.",
+                f"The server at {addresses} does not answer.",
                 "It may be frozen or overloaded; see: %natslab status",
             )
         return ClientError(
-            f"The connection to {where} failed: {said or type(cause).__name__}.", "See: %natslab status"
+            f"The connection to {addresses} failed: {reason or type(cause).__name__}.", "See: %natslab status"
         )
 
     def _connect_command(self) -> bytes:
-        # The server knows us from here on; whoever looks at its connections must know us before.
+        """Record the server's name, claim the connection ID in the registry, and return CONNECT."""
+        # The server lists this connection from now on, so claim it before any source sees it.
         self.server = str(self._server_info.get("server_name", ""))
         self.hub.claim(self.server, self._client_id or 0, self)
         return super()._connect_command()
 
     async def _process_connect_init(self) -> None:
+        """Do the handshake, apply the account's payload limit, register if new, and report "open"."""
         await super()._process_connect_init()
-        # nats-py knows only the server's limit; a trace header must not take a message over the account's.
-        if (most := self.hub.payloads.get(self.account, -1)) > 0:
-            self._max_payload = min(self._max_payload, most)
+        # nats-py knows only the server's limit, but a trace header must not exceed the account's either.
+        if (limit := self.hub.payloads.get(self.account, -1)) > 0:
+            self._max_payload = min(self._max_payload, limit)
         if not self.no:
             self._admit()
         self._tell_state("open")
 
     def _process_op_err(self, e: Exception) -> Coroutine[Any, Any, None]:
+        """Remember `e` as the reason for the disconnect, and return nats-py's coroutine that handles it."""
         self._why = words(e)
         return super()._process_op_err(e)
 
     async def _on_error(self, e: Exception) -> None:
-        told = self._user.get("error_cb")
-        if told is not None:
-            await told(e)
+        """Call the user's error_cb, then count, record or report the error.
+
+        During the first connect, raise _AbortConnect instead, for any non-OSError or once every server has
+        failed.
+        """
+        callback = self._user.get("error_cb")
+        if callback is not None:
+            await callback(e)
         if self._phase == "connecting":
-            # nats-py would go round its servers for minutes; a person wants to know now.
+            # nats-py would retry its servers for minutes, but the user wants the error now.
             self._tries += 1
             if self._tries >= max(1, len(self._server_pool)) or not isinstance(e, OSError):
                 raise _GiveUp(e)
@@ -288,24 +315,27 @@ class Connection(Plain):
             return
         self.mishaps.append(e)
         if isinstance(e, OSError | nats.errors.UnexpectedEOF) or self._phase != "open":
-            return  # the connection's loss is told when it is lost
+            return  # a lost connection is reported by _on_disconnected
         await self._complained(words(e))
 
     async def _on_disconnected(self) -> None:
+        """Release the connection ID, report "lost" unless closed, and call the user's disconnected_cb."""
         self.hub.release(self)
         if not self.is_closed:
             self._tell_state("lost", self._why)
-        told = self._user.get("disconnected_cb")
-        if told is not None:
-            await told()
+        callback = self._user.get("disconnected_cb")
+        if callback is not None:
+            await callback()
 
     async def _on_closed(self) -> None:
+        """Report the close and unregister the client, then call the user's closed_cb."""
         self._end()
-        told = self._user.get("closed_cb")
-        if told is not None:
-            await told()
+        callback = self._user.get("closed_cb")
+        if callback is not None:
+            await callback()
 
     async def _close(self, status: int, do_cbs: bool = True) -> None:
+        """Close the connection, and if it is then closed for good, report that and unregister the client."""
         try:
             await super()._close(status, do_cbs)
         finally:
@@ -313,13 +343,10 @@ class Connection(Plain):
                 self._end()
 
     async def sever(self) -> None:
-        """End like a program that was killed: the connection is cut without a word, for good.
-
-        What is on the wire at this instant is lost.
-        """
+        """Abort the connection permanently, as if the program had been killed. Data in flight is lost."""
         self._cut()
         if self._reading_task is not None:
-            self._reading_task.cancel()  # nothing is counted after the end is told
+            self._reading_task.cancel()  # nothing may be counted after the close is reported
         transport = getattr(self._transport, "_io_writer", None)
         if transport is not None:
             transport.transport.abort()
@@ -327,7 +354,10 @@ class Connection(Plain):
             await self.close()
 
     def sever_from_outside(self) -> None:
-        """The same from another thread than its loop's, which may be busy: the server hears it at once."""
+        """Abort the connection permanently from another thread, even if the client's loop is busy.
+
+        The server notices at once; the rest of `sever` is scheduled on the client's loop.
+        """
         self._cut()
         transport = getattr(self._transport, "_io_writer", None)
         if transport is not None:
@@ -337,22 +367,25 @@ class Connection(Plain):
             asyncio.run_coroutine_threadsafe(self.sever(), self.loop)
 
     def _cut(self) -> None:
+        """Disable reconnecting, report the client as closed, and discard its unsent data."""
         self.options["allow_reconnect"] = False
         self._end("its connection was cut")
         self._pending.clear()
         self._pending_data_size = 0
 
     def orphaned(self) -> None:
-        """Its loop was closed under it, as at the end of `asyncio.run`: it can do nothing any more."""
+        """Report the client as closed and unregister it, because its event loop was closed."""
         self._end("its event loop was closed")
 
-    def _end(self, why: str = "") -> None:
+    def _end(self, reason: str = "") -> None:
+        """Report "closed" and unregister the client, unless that is done already or it never connected."""
         if self.no and self._phase != "closed":
             self._phase = "closed"
-            self._tell_state("closed", why or (words(self._err) if self._err else ""))
+            self._tell_state("closed", reason or (words(self._err) if self._err else ""))
             self.hub.dismiss(self)
 
-    def _tell_state(self, state: Any, why: str = "") -> None:
+    def _tell_state(self, state: Any, reason: str = "") -> None:
+        """Report the connection's state (open, lost or closed) to the registry, after any pending counts."""
         self.hub.turn()
         self.hub.tell(
             records.Connection(
@@ -363,13 +396,13 @@ class Connection(Plain):
                 server=self.server,
                 cid=self._client_id or 0,
                 account=self.account,
-                why=why,
+                why=reason,
             )
         )
 
 
 def words(e: Exception) -> str:
-    """An error in the server's or nats-py's words, on one line."""
+    """Return an error's message on one line without "nats: "; unexpected types are prefixed by name."""
     text = str(e).removeprefix("nats: ").strip().replace("\n", " ")
     return (
         text

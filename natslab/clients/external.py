@@ -40,8 +40,8 @@ class Credentials:
         if userinfo is None:
             return self
         name, password = userinfo
-        own = Credentials(token=name) if password is None else Credentials(name, password)
-        return dataclasses.replace(own, jwt=self.jwt, seed=self.seed) if self.jwt else own
+        from_url = Credentials(token=name) if password is None else Credentials(name, password)
+        return dataclasses.replace(from_url, jwt=self.jwt, seed=self.seed) if self.jwt else from_url
 
     def unsigned_fields(self) -> dict[str, str]:
         """Return the fields of CONNECT that do not depend on the seed."""
@@ -62,7 +62,7 @@ class Credentials:
 
 
 class Guest(Plain):
-    """A connection that no lab traces. If `permit` is set, a forbidden publish is not even sent."""
+    """A connection that no lab traces. If `permit` is set, it vets each subject before a publish."""
 
     permit: Callable[[str], Awaitable[None]] | None = None
 
@@ -73,22 +73,25 @@ class Guest(Plain):
         self._credentials = credentials
 
     async def publish(self, subject: str, *args: Any, **kwargs: Any) -> None:
-        """As nats-py's. Raises ClientError for a subject that is not allowed."""
+        """Publish as nats-py does. Raises ClientError, and sends nothing, if `permit` forbids the subject."""
         if self.permit is not None:
             await self.permit(subject)
         await super().publish(subject, *args, **kwargs)
 
     def _setup_server_pool(self, connect_url: Any) -> None:
+        """Fill nats-py's server pool from this client's addresses, ignoring `connect_url`."""
         # Advertised servers inherit `url_credentials` from the server that advertises them.
         self._server_pool += [
             Srv(urlparse(address.url), url_credentials=address.userinfo) for address in self._addresses
         ]
 
     def _authentication_fields(self) -> dict[str, str]:
+        """Return the CONNECT credentials for the current server, with its nonce signed."""
         userinfo = self._current_server.url_credentials if self._current_server else None
         return self._credentials.with_userinfo(userinfo).connect_fields(self._server_info.get("nonce", ""))
 
     async def _connect_to_server(self, s: Srv) -> None:
+        """Open the transport to a server, through the SOCKS proxy if one is set."""
         if self.proxy:  # for every attempt, so that failover does not bypass the proxy
             if s.uri.scheme in ("ws", "wss") and self._tls_required:
                 raise ClientError(
@@ -101,6 +104,7 @@ class Guest(Plain):
         await super()._connect_to_server(s)
 
     async def _process_connect_init(self) -> None:
+        """Do the connect handshake; if it used TLS, require TLS for all reconnects."""
         await super()._process_connect_init()
         # Once a server has required TLS, no reconnect may send the credentials without it.
         self._tls_required = self._tls_required or self._transport_encrypted
@@ -113,15 +117,17 @@ class _GiveUp(Exception):
 async def connect(
     addresses: Sequence[Address], credentials: Credentials, *, timeout: float, proxy: str = "", **options: Any
 ) -> Guest:
-    """Connect to the first address; the others are for failover. `options` are those of nats.connect.
+    """Connect to the first address and return the client; the other addresses are for failover.
 
-    Raises LoginRefused if the reason for a refusal is known, else the error of the first attempt.
+    `options` are those of `nats.connect`. Raises LoginRefused if the reason for a refusal is known, and
+    otherwise the error of the first attempt.
     """
     client = Guest(addresses, credentials, proxy)
     problems: list[Exception] = []
     connecting = True
 
     async def on_error(error: Exception) -> None:
+        """Count dropped messages, abort the first connect, and limit retries after a refused login."""
         if isinstance(error, nats.errors.SlowConsumerError):
             client.dropped += 1
         elif connecting:
@@ -149,7 +155,7 @@ async def connect(
 
 
 def _interrupted_handshake(client: Guest, error: Exception) -> bool:
-    """Whether a TLS handshake met plain text or a closed connection, as it does at a full server."""
+    """Return whether a TLS handshake met plain text or a closed connection, as it does at a full server."""
     if client._transport_encrypted or isinstance(error, ConnectionRefusedError):
         return False
     plain_text = getattr(error, "reason", "") in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
@@ -157,7 +163,7 @@ def _interrupted_handshake(client: Guest, error: Exception) -> bool:
 
 
 async def _refusal_in_greeting(address: Address) -> LoginRefused | None:
-    """Connect without sending anything, and return the refusal that the server sends unasked, if any."""
+    """Connect without sending anything, and return the refusal that the server sends at once, or None."""
     if address.websocket:
         return None
     with contextlib.suppress(OSError, ValueError):
@@ -165,6 +171,6 @@ async def _refusal_in_greeting(address: Address) -> LoginRefused | None:
             reader, writer = await asyncio.open_connection(address.host, address.port)
             with contextlib.closing(writer):
                 async for line in reader:
-                    if line.startswith(b"-ERR") and (answer := REFUSED.search(line.decode())):
-                        return review(Attempt({}, {}, answer=answer[0]))
+                    if line.startswith(b"-ERR") and (match := REFUSED.search(line.decode())):
+                        return review(Attempt({}, {}, answer=match[0]))
     return None

@@ -1,4 +1,4 @@
-"""Headers as bytes: how large they are, how they go over the wire, and our own taken off again."""
+"""Measure, encode and parse message headers, and remove natslab's trace header."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ import nats.errors
 
 from natslab.errors import ClientError
 
-TRACE = "Nats-Trace-Dest"  # where the servers send the traces of a message (ADR-41)
+TRACE = "Nats-Trace-Dest"  # names the subject for a message's traces (ADR-41)
 TRACE_PREFIX = "_NATSLAB."
-LOST_IN_STORE = "trace disabled"  # what the server writes over the header in a stored or imported message
-HEAD = 12  # bytes of a header block without a header: NATS/1.0, and two line ends
+LOST_IN_STORE = "trace disabled"  # the server's replacement value in a stored or imported message
+HEAD = 12  # bytes: NATS/1.0 and two line ends
 
-_KEY = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")  # a header's name, as nats-py wants it
+_KEY = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")  # as nats-py requires it
 _LINE_ENDS = str.maketrans({"\r": " ", "\n": " "})
 
 
@@ -23,18 +23,18 @@ class TooLarge(ClientError, nats.errors.MaxPayloadError):
 
 
 def too_large(payload: int, block: int, limit: int) -> TooLarge:
-    """The error for a payload and a header block of so many bytes; `limit` is max_payload."""
-    what = f"The payload has {payload} bytes"
+    """Return the TooLarge error for these payload and header block sizes in bytes; `limit` is max_payload."""
+    problem = f"The payload has {payload} bytes"
     if block:
-        what = f"The payload ({payload} bytes) and headers ({block}) have {payload + block} bytes"
+        problem = f"The payload ({payload} bytes) and headers ({block}) have {payload + block} bytes"
     return TooLarge(
-        f"{what}, and the server takes at most {limit} in a message (max_payload).",
+        f"{problem}, and the server takes at most {limit} in a message (max_payload).",
         "Send less, send it in parts, or raise max_payload of the server or the account.",
     )
 
 
 def header_size(headers: dict[str, Any]) -> int:
-    """Bytes of the header block that nats-py will make; -1 when it will refuse."""
+    """Return the size in bytes of the header block that nats-py will send; -1 if it will refuse them."""
     size = HEAD
     try:
         for k, v in headers.items():
@@ -49,7 +49,7 @@ def header_size(headers: dict[str, Any]) -> int:
 
 
 def header_block(headers: dict[str, str]) -> bytes:
-    """Headers as they go over the wire. Raises ClientError for a name that cannot."""
+    """Return the headers as a NATS/1.0 header block. Raises ClientError for an invalid name."""
     lines = ["NATS/1.0"]
     for k, v in headers.items():
         if not _KEY.fullmatch(k.strip()):
@@ -61,37 +61,37 @@ def header_block(headers: dict[str, str]) -> bytes:
 
 
 def read_lines(raw: bytes) -> dict[str, str]:
-    """The lines of a header block as nats-py reads them, in a fifth of the time."""
-    found: dict[str, str] = {}
+    """Parse the lines of a header block into a dict, as nats-py does but five times faster."""
+    headers: dict[str, str] = {}
     for line in raw.split(b"\r\n"):
         name, colon, value = line.partition(b":")
         if not colon or not name.isascii():
             continue
         key = name.strip().decode()
-        if not key or key.split() == [key]:  # a name with a blank in it is none
-            found[key] = value.strip().decode("utf-8", "replace")
-    return found
+        if not key or key.split() == [key]:  # a name with whitespace in it is invalid
+            headers[key] = value.strip().decode("utf-8", "replace")
+    return headers
 
 
 def without_trace(block: bytes) -> tuple[bytes, str]:
-    """A header block without our trace headers, and the message's id."""
+    """Return (the header block without natslab's trace headers, the message's ID or "")."""
     if b"Nats-Trace-" not in block:
         return block, ""
     lines = block.split(b"\r\n")
-    ours, message = False, ""
+    stripped, message_id = False, ""
     kept = []
     for line in lines:
         name, _, value = line.partition(b":")
         if name.strip() == TRACE.encode():
             text = value.strip().decode(errors="replace")
             if text.startswith(TRACE_PREFIX):
-                ours, message = True, "c/" + text.removeprefix(TRACE_PREFIX).replace(".", "/")
+                stripped, message_id = True, "c/" + text.removeprefix(TRACE_PREFIX).replace(".", "/")
                 continue
             if text == LOST_IN_STORE:
-                ours = True
+                stripped = True
                 continue
         kept.append(line)
-    if not ours:
+    if not stripped:
         return block, ""
     kept = [line for line in kept if not line.startswith(b"Nats-Trace-Hop:")]
-    return b"\r\n".join(kept), message
+    return b"\r\n".join(kept), message_id

@@ -1,4 +1,4 @@
-"""Messages on their way that will be answered: requests, and publishes that a stream acknowledges."""
+"""Track messages that await a reply: requests, and publishes that a stream acknowledges."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from natslab.clients.records import Published
 
 
 class PendingRequest:
-    """One of them: learns what was told of the message.
+    """A message that awaits a reply. It receives the message's report when that is published.
 
     Parameters
     ----------
-    timeout: seconds that the asker waits; 0: it is a publish, and asks nobody to answer now.
-    stored: a stream is to take it: it carries no trace header, which the stream would keep for ever.
+    timeout: seconds that the requester waits; 0 for a publish that does not wait for its reply.
+    stored: whether a stream is to store it. It then carries no trace header, which would be stored too.
     """
 
     __slots__ = ("at", "stored", "timeout", "told", "used")
@@ -25,24 +25,24 @@ class PendingRequest:
         self.timeout = timeout
         self.stored = stored
         self.at = time.time()
-        #: The report of the message; None while it is not sent, or when it was only counted.
+        #: The message's report; None until it is sent, or if it was only counted.
         self.told: Published | None = None
         self.used = False
 
     @property
     def id(self) -> str:
-        """The message's id, where it was told singly."""
+        """The message's ID; "" unless it was reported individually."""
         return self.told.id if self.told is not None else ""
 
 
-# Both reach from a method called by a person to the one place where every message passes.
+# Both carry context from a public method to `Client._send_publish`, which every message passes.
 asking: ContextVar[PendingRequest | None] = ContextVar("natslab_asking", default=None)
 _untraced: ContextVar[bool] = ContextVar("natslab_untraced", default=False)
 
 
 @contextlib.contextmanager
 def untraced() -> Iterator[None]:
-    """What is published inside carries no trace header: a stored message would keep it for ever."""
+    """Publish without trace headers inside this block, since a stream would store them with the message."""
     token = _untraced.set(True)
     try:
         yield
@@ -51,5 +51,5 @@ def untraced() -> Iterator[None]:
 
 
 def is_untraced() -> bool:
-    """Whether we are inside `untraced()`."""
+    """Return whether the caller is inside `untraced()`."""
     return _untraced.get()

@@ -1,4 +1,4 @@
-"""nats-py's own JetStream interface on a client of a lab, which tells what streams answer."""
+"""nats-py's JetStream context for a lab's client, which reports the streams' PubAcks."""
 
 from __future__ import annotations
 
@@ -20,10 +20,7 @@ from natslab.clients.js_publish import DECODER, PubAck
 
 
 class Context(nats.js.JetStreamContext):
-    """JetStream as nats-py has it, of a lab's client.
-
-    Its publishes are identified by what the stream answers instead of a trace; the answers are told.
-    """
+    """A JetStream context whose publishes carry no trace header; their PubAcks are reported instead."""
 
     def __init__(
         self,
@@ -44,56 +41,57 @@ class Context(nats.js.JetStreamContext):
         headers: dict[str, Any] | None = None,
         msg_ttl: float | None = None,
     ) -> NatsPubAck:
-        """As nats-py's."""
-        # Not through nats-py's, whose reading of the answer costs as much as all that is told here.
-        said = dict(headers or {})
+        """Publish to a stream and return the PubAck as nats-py does; report the ack or the refusal."""
+        # Bypass nats-py's publish, whose parsing of the reply costs as much as all the reporting here.
+        all_headers = dict(headers or {})
         if stream is not None:
-            said["Nats-Expected-Stream"] = stream
+            all_headers["Nats-Expected-Stream"] = stream
         if msg_ttl is not None:
-            said["Nats-TTL"] = str(int(msg_ttl))
-        ask = PendingRequest(stored=True)
-        token = asking.set(ask)
+            all_headers["Nats-TTL"] = str(int(msg_ttl))
+        request = PendingRequest(stored=True)
+        token = asking.set(request)
         try:
-            answer = await self._nc.request(
-                subject, payload, self._timeout if timeout is None else timeout, headers=said or None
+            reply = await self._nc.request(
+                subject, payload, self._timeout if timeout is None else timeout, headers=all_headers or None
             )
         except nats.errors.NoRespondersError:
             raise NoStreamResponseError from None
         finally:
             asking.reset(token)
         try:
-            ack = _acknowledged(answer.data)
+            ack = _acknowledged(reply.data)
         except APIError as e:
-            self._on_refused(ask, e.stream or "", e.err_code or 0, e.description or "")
+            self._on_refused(request, e.stream or "", e.err_code or 0, e.description or "")
             raise
-        self._tell(ask, subject, len(payload), ack)
+        self._tell(request, subject, len(payload), ack)
         return ack
 
     async def publish_async(
         self, subject: str, payload: bytes = b"", *args: Any, **options: Any
     ) -> asyncio.Future[NatsPubAck]:
-        """As nats-py's."""
-        ask = PendingRequest(stored=True)
-        token = asking.set(ask)
+        """Publish to a stream and return a future of the PubAck; report the ack or refusal later."""
+        request = PendingRequest(stored=True)
+        token = asking.set(request)
         try:
             future = await super().publish_async(subject, payload, *args, **options)
         finally:
             asking.reset(token)
 
-        def answered(done: asyncio.Future[NatsPubAck]) -> None:
+        def on_done(done: asyncio.Future[NatsPubAck]) -> None:
+            """Report the finished future's PubAck or APIError; ignore other outcomes."""
             if done.cancelled():
                 return
             error = done.exception()
             if error is None:
-                self._tell(ask, subject, len(payload), done.result())
+                self._tell(request, subject, len(payload), done.result())
             elif isinstance(error, APIError):
-                self._on_refused(ask, error.stream or "", error.err_code or 0, error.description or "")
+                self._on_refused(request, error.stream or "", error.err_code or 0, error.description or "")
 
-        future.add_done_callback(answered)
+        future.add_done_callback(on_done)
         return future
 
     async def _handle_async_reply(self, msg: Msg) -> None:
-        """An answer to one of the asynchronous publishes: the same, read faster."""
+        """Resolve the future of an asynchronous publish with its PubAck or APIError, faster than nats-py."""
         if msg.headers:
             await super()._handle_async_reply(msg)
             return
@@ -106,27 +104,28 @@ class Context(nats.js.JetStreamContext):
             future.set_exception(e)
 
     def _tell(self, ask: PendingRequest, subject: str, size: int, ack: NatsPubAck) -> None:
-        said = PubAck(ack.stream, ack.seq, bool(ack.duplicate), ack.domain or "", ack.val or "")
-        self._on_stored(ask, subject, size, said)
+        """Convert nats-py's PubAck to natslab's, and pass it to `on_stored`."""
+        converted = PubAck(ack.stream, ack.seq, bool(ack.duplicate), ack.domain or "", ack.val or "")
+        self._on_stored(ask, subject, size, converted)
 
 
 def _acknowledged(data: bytes) -> NatsPubAck:
-    """What a stream answered, as nats-py has it; raises what nats-py would raise for anything else."""
+    """Parse a stream's reply into nats-py's PubAck. For anything else, raise what nats-py would."""
     try:
-        said = DECODER.decode(data)
+        reply = DECODER.decode(data)
     except (msgspec.MsgspecError, ValueError, RecursionError):
-        said = None
-    if said is None or said.error is not None or not said.stream:
+        reply = None
+    if reply is None or reply.error is not None or not reply.stream:
         raw = load_json(data)
         if "error" in raw:
             raise APIError.from_error({**raw["error"], "stream": raw.get("stream")})
         return NatsPubAck.from_response(raw)
     return NatsPubAck(
-        said.stream,
-        said.seq,
-        said.domain or None,
-        said.duplicate or None,
-        said.batch or None,
-        said.count or None,
-        said.val or None,
+        reply.stream,
+        reply.seq,
+        reply.domain or None,
+        reply.duplicate or None,
+        reply.batch or None,
+        reply.count or None,
+        reply.val or None,
     )

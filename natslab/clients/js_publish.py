@@ -1,4 +1,4 @@
-"""Publishing to a stream: what the server answers (PubAck), typed, and told to the hub."""
+"""Publish to a stream, parse its PubAck, and report that to the client registry."""
 
 from __future__ import annotations
 
@@ -21,19 +21,19 @@ from natslab.errors import ClientError, NoResponders, Timeout
 
 @runtime_checkable
 class Tells(Protocol):
-    """A client of a lab, which tells its hub what streams answer."""
+    """A lab's client, which reports the streams' replies to its registry."""
 
     def tell_stored(self, ask: PendingRequest, subject: str, size: int, ack: PubAck) -> None:
-        """A stream has the message of `ask`, of `size` bytes."""
+        """Report that a stream acknowledged the publish `ask`, whose payload had `size` bytes."""
 
     def tell_refused(self, ask: PendingRequest, stream: str, code: int, error: str) -> None:
-        """A stream refused it, with the server's code and words."""
+        """Report that a stream refused the publish `ask`, with the server's code and description."""
 
 
 class PubAck(msgspec.Struct, frozen=True, omit_defaults=True):
-    """What a stream answers to a publish.
+    """A stream's acknowledgement of a publish.
 
-    `val` is the value of a counter; `batch` and `count` are those of a committed batch.
+    `val` is the value of a counter; `batch` and `count` are the ID and size of a committed batch.
     """
 
     stream: str
@@ -46,7 +46,7 @@ class PubAck(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _Answer(msgspec.Struct):
-    """The same, or an error, as it is on the wire."""
+    """The JSON reply to a stream publish: the fields of a PubAck, or an `error`."""
 
     stream: str = ""
     seq: int = 0
@@ -59,17 +59,17 @@ class _Answer(msgspec.Struct):
 
 
 T = TypeVar("T")
-FEW = 100  # messages of which each waits for the answer to the one before
-AT_ONCE = 100  # of more than these, so many are on their way together
+FEW = 100  # up to this many messages, each waits for the previous reply
+AT_ONCE = 100  # with more messages, this many are sent together
 
-Heard = Callable[[str, bytes, bytes], None]  # subject, payload, answer
+Heard = Callable[[str, bytes, bytes], None]  # subject, payload, reply
 
 DECODER = msgspec.json.Decoder(_Answer)
-_HEEDED = ("nats-", "kv-operation")  # what the headers that a stream heeds begin with
+_HEEDED = ("nats-", "kv-operation")  # prefixes of the headers that a stream acts on
 
 
 def stored(
-    told: records.Published,
+    published: records.Published,
     stream: str,
     seq: int,
     *,
@@ -77,17 +77,17 @@ def stored(
     code: int = 0,
     error: str = "",
 ) -> records.Stored:
-    """The report of a stream's answer, which came now, to a message that was told as `told`."""
+    """Return the Stored report, timed now, of a stream's reply to the message `published`."""
     return records.Stored(
         at=time.time(),
-        client=told.client,
-        id=told.id,
+        client=published.client,
+        id=published.id,
         stream=stream,
-        subject=told.subject,
+        subject=published.subject,
         seq=seq,
-        size=told.size,
-        payload=told.payload,
-        headers=tuple((k, v) for k, v in told.headers if k.lower().startswith(_HEEDED)),
+        size=published.size,
+        payload=published.payload,
+        headers=tuple((k, v) for k, v in published.headers if k.lower().startswith(_HEEDED)),
         duplicate=duplicate,
         code=code,
         error=error,
@@ -102,17 +102,17 @@ async def store(
     timeout: float = 5.0,
     heard: Heard | None = None,
 ) -> PubAck:
-    """As `Client.store`, for any client; the answers of a lab's client are told.
+    """Publish to a stream with any client and return the PubAck; a lab's client also reports it.
 
-    `heard` is told subject, payload and answer as they were on the wire.
+    `on_exchange` receives the raw subject, payload and reply. Raises as `Client.store` does.
     """
-    ask = PendingRequest(stored=True)
-    answer = await _ask(client, ask, subject, payload, headers, timeout)
+    request = PendingRequest(stored=True)
+    reply = await _ask(client, request, subject, payload, headers, timeout)
     if heard is not None:
-        heard(subject, payload, answer.data)
-    ack = _read(client, ask, subject, headers or {}, answer.data)
+        heard(subject, payload, reply.data)
+    ack = _read(client, request, subject, headers or {}, reply.data)
     if isinstance(client, Tells):
-        client.tell_stored(ask, subject, len(payload), ack)
+        client.tell_stored(request, subject, len(payload), ack)
     return ack
 
 
@@ -121,28 +121,29 @@ async def store_batch(
     messages: Sequence[tuple[str, bytes, dict[str, str]]],
     batch: str,
     timeout: float = 5.0,
-    heard: Heard | None = None,
+    on_exchange: Heard | None = None,
 ) -> PubAck:
-    """Publish subjects, payloads and headers as one batch: a stream takes all of them, or none (ADR-50).
+    """Publish (subject, payload, headers) messages as an atomic batch, and return the commit's PubAck.
 
-    `batch` is an id of at most 64 characters. Returns the answer to the last, which commits; raises as
-    `store`, and then nothing is stored.
+    A stream stores all of them or none (ADR-50). `batch` is an ID of at most 64 characters. Raises as `store`
+    does, and then nothing is stored.
     """
-    asks = [PendingRequest(stored=True) for _ in messages]
+    requests = [PendingRequest(stored=True) for _ in messages]
 
     async def send(number: int) -> PubAck | None:
+        """Send message `number` of the batch; return the PubAck if it is the last, else None."""
         last = number == len(messages) - 1
         subject, payload, headers = messages[number]
-        said = {**headers, "Nats-Batch-Id": batch, "Nats-Batch-Sequence": str(number + 1)}
+        all_headers = {**headers, "Nats-Batch-Id": batch, "Nats-Batch-Sequence": str(number + 1)}
         if last:
-            said["Nats-Batch-Commit"] = "1"
-        answer = await _ask(client, asks[number], subject, payload, said, timeout)
-        if heard is not None:
-            heard(subject, payload, answer.data)
-        # To all but the last the stream answers with an empty message, or with a refusal.
-        if not (last or answer.data):
+            all_headers["Nats-Batch-Commit"] = "1"
+        reply = await _ask(client, requests[number], subject, payload, all_headers, timeout)
+        if on_exchange is not None:
+            on_exchange(subject, payload, reply.data)
+        # For all but the last message, the stream replies with an empty message or an error.
+        if not (last or reply.data):
             return None
-        ack = _read(client, asks[number], subject, said, answer.data)
+        ack = _read(client, requests[number], subject, all_headers, reply.data)
         if last:
             return ack
         raise ClientError(
@@ -151,34 +152,34 @@ async def store_batch(
         )
 
     ack = None
-    async for answers in in_turn(send, len(messages)):
-        for answer in answers:
-            if isinstance(answer, BaseException):
-                raise answer
-            ack = answer
+    async for replies in in_turn(send, len(messages)):
+        for reply in replies:
+            if isinstance(reply, BaseException):
+                raise reply
+            ack = reply
     assert ack is not None
     if isinstance(client, Tells):
-        for seq, one, (subject, payload, _) in zip(
-            range(ack.seq - len(asks) + 1, ack.seq + 1), asks, messages, strict=True
+        for seq, request, (subject, payload, _) in zip(
+            range(ack.seq - len(requests) + 1, ack.seq + 1), requests, messages, strict=True
         ):
-            client.tell_stored(one, subject, len(payload), PubAck(ack.stream, seq))
+            client.tell_stored(request, subject, len(payload), PubAck(ack.stream, seq))
     return ack
 
 
 async def in_turn(
     send: Callable[[int], Awaitable[T]], count: int, alone: bool = False
 ) -> AsyncIterator[list[T | BaseException]]:
-    """What the messages 0 to count - 1 are answered, or why not, in order, part by part.
+    """Call `send(i)` for i below `count` in groups, and yield each group's results or exceptions in order.
 
-    The first goes alone, and so do all of a few; of many some are on their way before answers are waited
-    for, unless each is to go `alone`.
+    The first message is sent alone. So is every other if `sequential` or `count` is at most 100; otherwise
+    groups of 100 are sent concurrently.
     """
-    done = 0
-    while done < count:
-        some = 1 if not done or alone or count <= FEW else min(AT_ONCE, count - done)
-        tasks = [asyncio.ensure_future(send(number)) for number in range(done, done + some)]
+    sent = 0
+    while sent < count:
+        size = 1 if not sent or alone or count <= FEW else min(AT_ONCE, count - sent)
+        tasks = [asyncio.ensure_future(send(number)) for number in range(sent, sent + size)]
         yield await asyncio.gather(*tasks, return_exceptions=True)
-        done += some
+        sent += size
 
 
 async def _ask(
@@ -189,6 +190,7 @@ async def _ask(
     headers: dict[str, str] | None,
     timeout: float,
 ) -> Msg:
+    """Send a stream publish, tracked by `ask`, and return the reply. Raises NoResponders or Timeout."""
     token = asking.set(ask)
     try:
         return await client.request(subject, payload, timeout=timeout, headers=headers)
@@ -209,31 +211,38 @@ async def _ask(
 
 
 def _read(
-    client: NatsClient, ask: PendingRequest, subject: str, headers: dict[str, str], data: bytes
+    client: NatsClient, request: PendingRequest, subject: str, headers: dict[str, str], data: bytes
 ) -> PubAck:
+    """Parse a stream's reply `data` into a PubAck.
+
+    Reports a refusal and raises JetStreamError for it. Raises ClientError if the reply is not a stream's.
+    """
     try:
-        said = DECODER.decode(data)
-        if said.error is None and not said.stream:
+        reply = DECODER.decode(data)
+        if reply.error is None and not reply.stream:
             raise ValueError
     except (msgspec.MsgspecError, ValueError, RecursionError):
         raise ClientError(
             f"What answered on {subject} is no stream: {data[:60]!r}.",
             "A subscriber answers there. Publish without -J.",
         ) from None
-    if said.error is not None:
-        error = refused(subject, headers, said.error, said.stream)
+    if reply.error is not None:
+        error = refused(subject, headers, reply.error, reply.stream)
         if isinstance(client, Tells):
-            client.tell_refused(ask, said.stream, error.code, error.description)
+            client.tell_refused(request, reply.stream, error.code, error.description)
         raise error
-    return PubAck(said.stream, said.seq, said.duplicate, said.domain, said.val, said.batch, said.count)
+    return PubAck(reply.stream, reply.seq, reply.duplicate, reply.domain, reply.val, reply.batch, reply.count)
 
 
 def refused(subject: str, headers: dict[str, str], error: dict[str, Any], stream: str) -> JetStreamError:
-    """The exception for the `error` that `stream` answered with to a message with these headers."""
-    made = refusal(subject, dict(headers), error)
-    sentence = explain(made.code, subject, headers, made.description)
-    if sentence is None:
-        # The general sentences know no name.
-        sentence = made.what, made.hint.replace(" NAME ", f" {stream} ") if stream else made.hint
-    made.what, made.hint = made.args = sentence
-    return made
+    """Return the JetStreamError for the `error` with which `stream` refused a message with these headers."""
+    exception = refusal(subject, dict(headers), error)
+    explanation = explain(exception.code, subject, headers, exception.description)
+    if explanation is None:
+        # The generic hints have a placeholder for the stream's name.
+        explanation = (
+            exception.what,
+            exception.hint.replace(" NAME ", f" {stream} ") if stream else exception.hint,
+        )
+    exception.what, exception.hint = exception.args = explanation
+    return exception

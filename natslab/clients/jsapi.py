@@ -1,7 +1,7 @@
-"""The JetStream API as it is: a request with a JSON body, an answer with JSON, errors with a code.
+"""A thin client for the JetStream API: JSON requests, JSON replies, and errors with codes.
 
-Subjects and bodies are those of the server's API reference ($JS.API.>). nats-py has most of it; here
-is all of it, with the server's own field names, so that commands show what the wire says.
+Subjects and bodies are those of the server's API reference ($JS.API.>). nats-py covers most of it; this
+covers all of it with the server's own field names, so that commands show what the server sent.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from natslab.clients.jserrors import explain, named_in
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 
 PREFIX = "$JS.API"
-_PAUSE = 0.2  # seconds before a refusal that passes by itself is asked again
+_PAUSE = 0.2  # seconds before a transient error is retried
 
 _LIST_PAGE, _SUBJECTS_PAGE = 256, 100_000  # the server's fixed page sizes
 _INFO_SIZE = 2048  # bytes assumed for the info of one stream or consumer
@@ -34,10 +34,24 @@ _SNAPSHOT_CHUNK = 128 * 1024  # the server's default
 
 
 class JetStreamError(ClientError):
-    """JetStream refused a request.
+    """JetStream refused a request or a publish.
 
-    `code` is the server's own error code (e.g. 10059), `status` its HTTP-like status (e.g. 404);
-    `subject` (without the prefix) and `body` are those of the request.
+    Attributes
+    ----------
+    what, hint: an explanation of the error, and what to do about it.
+    code: the server's JetStream error code, such as 10059 (stream not found).
+    status: its HTTP-like status, such as 404.
+    description: the server's own message.
+    subject: the request's subject, without the API prefix; may be "".
+    body: the request's JSON body, or a publish's headers; may be empty.
+
+    Examples
+    --------
+    >>> try:
+    ...     lab.run("stream info MISSING")
+    ... except JetStreamError as error:
+    ...     print(error.code, error.status)
+    10059 404
     """
 
     def __init__(
@@ -59,15 +73,15 @@ class JetStreamError(ClientError):
 
 
 class Api:
-    """The JetStream API over one connection.
+    """The JetStream API of one connection's account.
 
     Parameters
     ----------
-    client: the connection; its account is asked.
-    prefix: what the subjects begin with, "$JS.API" or "$JS.<domain>.API".
-    timeout: seconds to wait for each answer.
-    heard: told (subject, request, answer) of each exchange, for `--trace`.
-    again: whether a refusal passes by itself: then it is asked again, for at most `timeout` seconds.
+    client: the connection.
+    prefix: the API's subject prefix, "$JS.API" or "$JS.<domain>.API".
+    timeout: seconds to wait for each reply.
+    heard: stored as `on_exchange`; called with (subject, request, reply) of each exchange, for `--trace`.
+    again: stored as `should_retry`; returns whether an error is transient, to retry for up to `timeout`.
     """
 
     def __init__(
@@ -87,9 +101,10 @@ class Api:
     async def call(
         self, subject: str, body: dict[str, Any] | None = None, *, timeout: float | None = None
     ) -> dict[str, Any]:
-        """Ask `subject` (without the prefix, e.g. "STREAM.INFO.ORDERS") and give back the answer.
+        """Send a request to `subject` (without the prefix: "STREAM.INFO.ORDERS"), and return the JSON reply.
 
-        Raises JetStreamError when the server refuses, NoResponders when JetStream is not there, Timeout.
+        Raises JetStreamError if the server refuses, NoResponders if JetStream is not available, Timeout, and
+        ClientError if the reply would be too large for a leafnode connection that it has to cross.
         """
         if body and self._is_remote:
             if any(c in body.get("subjects_filter", "") for c in "*>"):
@@ -105,6 +120,7 @@ class Api:
 
     @property
     def _is_remote(self) -> bool:
+        """Whether this API is reached over a leafnode connection."""
         return is_behind_leafnode(self.client, self.prefix)
 
     async def _check_subjects_fit(self, subject: str, body: dict[str, Any]) -> None:
@@ -118,6 +134,7 @@ class Api:
         self._check_fits(count, "subjects", item_size, "Use a narrower subject filter, or connect")
 
     def _check_fits(self, count: int, items: str, item_size: float, advice: str) -> None:
+        """Raise ClientError if a reply with `count` items of `item_size` bytes could exceed max_payload."""
         if count and count * item_size + _INFO_SIZE > self.client.max_payload:
             raise ClientError(
                 f"A list of {count:,} {items} could exceed max_payload ({size(self.client.max_payload)}) "
@@ -128,40 +145,41 @@ class Api:
     async def _call(
         self, subject: str, body: dict[str, Any] | None, timeout: float | None = None
     ) -> dict[str, Any]:
+        """Send a request without size checks, retrying transient errors, and return the JSON reply."""
         data = b"" if body is None else json.dumps(body).encode()
-        end = time.monotonic() + (self.timeout if timeout is None else timeout)
+        deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
         while True:
-            answer = await self.raw(subject, data, timeout=timeout)
+            message = await self.raw(subject, data, timeout=timeout)
             try:
-                said: dict[str, Any] = load_json(answer.data)
+                reply: dict[str, Any] = load_json(message.data)
             except ValueError:
                 raise ClientError(
                     f"What answered on {self.prefix}.{subject} is not JetStream.", "Is the API prefix right?"
                 ) from None
-            if "error" not in said:
-                return said
-            error = refusal(subject, body or {}, said["error"])
-            if self.again is None or not self.again(error) or time.monotonic() >= end:
+            if "error" not in reply:
+                return reply
+            error = refusal(subject, body or {}, reply["error"])
+            if self.again is None or not self.again(error) or time.monotonic() >= deadline:
                 raise await self.named(error, subject, body or {})
             await asyncio.sleep(_PAUSE)
 
     async def named(self, error: JetStreamError, subject: str, body: dict[str, Any]) -> JetStreamError:
-        """The error, with the names of what is there when it is about what is not (or is in the way).
+        """Improve an error's message in place with existing or conflicting names, and return the error.
 
-        `subject` and `body` are those of the request. Asks the server once more; where that fails the
-        error stays as it is.
+        `subject` and `body` are those of the request. This makes further API requests; if they fail, the
+        error is unchanged.
         """
-        ask = _WHAT_IS_THERE.get(error.code)
-        if ask is not None:
-            heard, self.heard = self.heard, None
+        explainer = _WHAT_IS_THERE.get(error.code)
+        if explainer is not None:
+            callback, self.heard = self.heard, None
             try:
-                sentence = await ask(self, error, subject, body)
+                explanation = await explainer(self, error, subject, body)
             except NatslabError:
-                sentence = None
+                explanation = None
             finally:
-                self.heard = heard
-            if sentence is not None:
-                error.what, error.hint = error.args = sentence
+                self.heard = callback
+            if explanation is not None:
+                error.what, error.hint = error.args = explanation
         return error
 
     async def raw(
@@ -172,64 +190,68 @@ class Api:
         timeout: float | None = None,
         headers: dict[str, str] | None = None,
     ) -> Msg:
-        """As `call`, with bytes and the whole answer; a status in it (404, 408) is left to the caller."""
+        """Send bytes to `subject` (without the prefix), and return the reply message unparsed.
+
+        A status in it (404, 408) is left to the caller. Raises NoResponders or Timeout.
+        """
         wait = self.timeout if timeout is None else timeout
-        full = f"{self.prefix}.{subject}"
+        full_subject = f"{self.prefix}.{subject}"
         try:
             with untraced():
-                answer = await self.client.request(full, data, timeout=wait, headers=headers)
+                reply = await self.client.request(full_subject, data, timeout=wait, headers=headers)
         except nats.errors.NoRespondersError:
             raise NoResponders(
-                f"JetStream does not answer on {full}.",
+                f"JetStream does not answer on {full_subject}.",
                 "It is off for this account, or the API prefix or domain is wrong.",
                 subject,
             ) from None
         except nats.errors.TimeoutError:
             raise Timeout(
-                f"JetStream did not answer on {full} within {wait:g} s.",
+                f"JetStream did not answer on {full_subject} within {wait:g} s.",
                 "Is the server frozen or without a leader? %natslab status shows.",
                 subject,
             ) from None
         if self.heard is not None:
-            self.heard(full, data, answer.data)
-        return answer
+            self.heard(full_subject, data, reply.data)
+        return reply
 
     async def pages(
         self,
         subject: str,
         key: str,
         body: dict[str, Any] | None = None,
-        silent: list[str] | None = None,
+        leaderless: list[str] | None = None,
     ) -> list[Any]:
-        """All entries of a list that the server gives in pages (STREAM.NAMES, CONSUMER.LIST.S, ...).
+        """Return all entries of a paged list (STREAM.NAMES, CONSUMER.LIST.S, ...); `key` is their field.
 
-        `key` is the field with the entries, e.g. "streams". Into `silent` go the names of those about
-        which no server of a cluster said anything, because they have no leader: their numbers are None.
+        Streams or consumers without a leader are included with None for their counters, and their names are
+        appended to `leaderless`.
         """
-        found: list[Any] = []
+        entries: list[Any] = []
         offset = 0
 
         async def names(subject: str) -> list[str]:
             return await self.pages(subject, key, body)
 
         async def info(subject: str) -> dict[str, Any] | None:
+            """Return the reply to an INFO request; None on a timeout or a JetStream error."""
             try:
                 return await self.call(subject)
             except (Timeout, JetStreamError):  # no leader, or deleted since it was listed
                 return None
 
-        whole = await list_singly(self.client, self.prefix, subject, names, info)
+        assembled = await list_singly(self.client, self.prefix, subject, names, info)
         while True:
-            said = whole or await self.call(subject, {**(body or {}), "offset": offset})
-            page, missing = said.get(key) or [], said.get("missing") or []
-            infos = {one if isinstance(one, str) else _name(one): one for one in page}
+            reply = assembled or await self.call(subject, {**(body or {}), "offset": offset})
+            page, missing = reply.get(key) or [], reply.get("missing") or []
+            infos = {entry if isinstance(entry, str) else _name(entry): entry for entry in page}
             infos |= {name: _unheard(key, name, infos.get(name)) for name in missing}
-            found += infos.values()
-            if silent is not None:
-                silent += missing
+            entries += infos.values()
+            if leaderless is not None:
+                leaderless += missing
             offset += len(infos)
-            if not infos or offset >= said.get("total", 0):
-                return found
+            if not infos or offset >= reply.get("total", 0):
+                return entries
 
 
 def is_behind_leafnode(client: Client, prefix: str) -> bool:
@@ -276,7 +298,7 @@ async def list_singly(
     }
 
 
-#: What only the leader of a stream or consumer knows of it.
+#: The fields that only the leader of a stream or consumer knows, set to None.
 _LED: dict[str, dict[str, Any]] = {
     "streams": {
         "state": dict.fromkeys(
@@ -292,61 +314,64 @@ _LED: dict[str, dict[str, Any]] = {
 
 
 def _name(info: dict[str, Any]) -> str:
+    """Return the name of a stream or consumer from the config in its info."""
     config = info["config"]
     return str(config.get("name") or config.get("durable_name"))
 
 
 def _unheard(key: str, name: str, info: dict[str, Any] | None) -> dict[str, Any]:
-    """The info of a stream or consumer without a leader, in which the server has 0 for what it does not know.
+    """Return the info of a leaderless stream or consumer, with None instead of 0 for unknown counters.
 
-    There is none when it does not know yet that the leader is gone.
+    `key` is "streams" or "consumers". `info` is None if the server has not yet noticed the leader's loss.
     """
-    named = {} if key == "streams" else {"name": name}
-    return {"config": {"name": name}, **(info or {}), **named, **_LED[key]}
+    name_field = {} if key == "streams" else {"name": name}
+    return {"config": {"name": name}, **(info or {}), **name_field, **_LED[key]}
 
 
 def refusal(subject: str, body: dict[str, Any], error: dict[str, Any]) -> JetStreamError:
-    """The exception for an `error` that JetStream answered with.
+    """Return the JetStreamError for the `error` object of an API reply.
 
-    `subject` and `body` are those of the request; their names go into the explanation.
+    `subject` and `body` are those of the request; the explanation uses the names in them.
     """
     code, status = int(error.get("err_code", 0)), int(error.get("code", 0))
     description = str(error.get("description", "no reason given"))
-    what, hint = explain(code, subject, body, description)
-    return JetStreamError(what, hint, code, status, description, subject, body)
+    problem, hint = explain(code, subject, body, description)
+    return JetStreamError(problem, hint, code, status, description, subject, body)
 
 
 _Sentence = tuple[str, str] | None
 
 
-def nearest(name: str, there: list[str], what: str, all_of_them: str) -> str:
-    """The hint for a name that is not among those that are `there`.
+def nearest(name: str, names: list[str], kind: str, list_command: str) -> str:
+    """Return a hint for an unknown `name`: a close match, up to 8 existing `names`, or `list_command`.
 
-    `what` is one of them ("stream"); `all_of_them` the line that lists them.
+    `kind` is the noun for them, such as "stream".
     """
-    if not there:
-        return f"There is no {what} yet."
-    folded = {n.lower(): n for n in reversed(there)}
-    if near := closest(name.lower(), folded):
-        return f"Did you mean {folded[near]}?"
-    if len(there) <= 8:
-        return there_are(sorted(there))
-    return f"Which there are: {all_of_them}"
+    if not names:
+        return f"There is no {kind} yet."
+    folded = {n.lower(): n for n in reversed(names)}
+    if match := closest(name.lower(), folded):
+        return f"Did you mean {folded[match]}?"
+    if len(names) <= 8:
+        return there_are(sorted(names))
+    return f"Which there are: {list_command}"
 
 
 async def _streams(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint naming existing streams or buckets); None if the request names no stream."""
     stream = named_in(subject)[0]
     if not stream:
         return None
     names = await api.pages("STREAM.NAMES", "streams")
-    for prefix, what, line in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
+    for prefix, kind, group in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
         if stream.startswith(prefix):
-            there = [n.removeprefix(prefix) for n in names if n.startswith(prefix)]
-            return error.what, nearest(stream.removeprefix(prefix), there, what, f"%js {line} ls")
+            buckets = [n.removeprefix(prefix) for n in names if n.startswith(prefix)]
+            return error.what, nearest(stream.removeprefix(prefix), buckets, kind, f"%js {group} ls")
     return error.what, nearest(stream, names, "stream", "%js stream ls")
 
 
 async def _consumers(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint naming the stream's consumers); None if the request names no consumer."""
     stream, consumer = named_in(subject)
     if not consumer:
         return None
@@ -357,23 +382,25 @@ async def _consumers(api: Api, error: JetStreamError, subject: str, body: dict[s
 
 
 async def _overlapping(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint) naming the stream whose subjects overlap the request's; None if not found."""
     stream = named_in(subject)[0]
     for wanted in body.get("subjects") or [stream]:
-        for other in await api.pages("STREAM.NAMES", "streams", {"subject": wanted}):
-            if other == stream:
+        for name in await api.pages("STREAM.NAMES", "streams", {"subject": wanted}):
+            if name == stream:
                 continue
-            config = (await api.call(f"STREAM.INFO.{other}"))["config"]
-            theirs = next((s for s in config.get("subjects") or [] if _overlap(s, wanted)), "")
-            has = f"which overlaps with {wanted}" if theirs != wanted else "too"
+            config = (await api.call(f"STREAM.INFO.{name}"))["config"]
+            taken = next((s for s in config.get("subjects") or [] if _overlap(s, wanted)), "")
+            clause = f"which overlaps with {wanted}" if taken != wanted else "too"
             return (
-                f"Stream {other} takes {theirs or wanted}, {has}, and a message can be in one stream only "
+                f"Stream {name} takes {taken or wanted}, {clause}, and a message can be in one stream only "
                 f"(error {error.code}).",
-                f"Choose subjects that do not overlap, or change those of {other}.",
+                f"Choose subjects that do not overlap, or change those of {name}.",
             )
     return None
 
 
 async def _filtered(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint listing the stream's subjects) for a filter that matches none of them."""
     stream = named_in(subject)[0]
     config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
     subjects = config.get("subjects") or []
@@ -381,6 +408,7 @@ async def _filtered(api: Api, error: JetStreamError, subject: str, body: dict[st
 
 
 async def _sharers(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint naming the work queue's existing consumers); None if it has none."""
     stream = named_in(subject)[0]
     names = sorted(await api.pages(f"CONSUMER.NAMES.{stream}", "consumers"))
     if not names:
@@ -389,20 +417,23 @@ async def _sharers(api: Api, error: JetStreamError, subject: str, body: dict[str
 
 
 async def _reserved(api: Api, error: JetStreamError, subject: str, body: dict[str, Any]) -> _Sentence:
+    """Return (message, hint) naming up to three streams with the largest max_bytes; None if none has one."""
     storage = "memory" if error.code == 10028 else "file"
     sizes = {
         str(config["name"]): int(config["max_bytes"])
-        for config in (one["config"] for one in await api.pages("STREAM.LIST", "streams"))
+        for config in (info["config"] for info in await api.pages("STREAM.LIST", "streams"))
         if config["storage"] == storage and int(config.get("max_bytes") or 0) > 0
     }
     if not sizes:
         return None
-    first, *others = sorted(sizes, key=lambda name: -sizes[name])[:3]
-    who = listed([f"{first} has reserved {size(sizes[first])}", *(f"{n} {size(sizes[n])}" for n in others)])
-    less = command("%js stream edit", first, flags="--max-bytes SIZE")
+    largest, *rest = sorted(sizes, key=lambda name: -sizes[name])[:3]
+    summary = listed(
+        [f"{largest} has reserved {size(sizes[largest])}", *(f"{n} {size(sizes[n])}" for n in rest)]
+    )
+    edit = command("%js stream edit", largest, flags="--max-bytes SIZE")
     return (
-        f"{error.what.partition(' (error')[0]}: {who} (error {error.code}).",
-        f"Let it reserve less: {less}",
+        f"{error.what.partition(' (error')[0]}: {summary} (error {error.code}).",
+        f"Let it reserve less: {edit}",
     )
 
 
@@ -421,9 +452,9 @@ _WHAT_IS_THERE: dict[
 }
 
 
-def _overlap(one: str, other: str) -> bool:
-    """Whether a message could match both subjects."""
-    a, b = one.split("."), other.split(".")
+def _overlap(first: str, second: str) -> bool:
+    """Return whether a message could match both subjects."""
+    a, b = first.split("."), second.split(".")
     for x, y in zip(a, b, strict=False):
         if ">" in (x, y):
             return True

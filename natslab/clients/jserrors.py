@@ -1,7 +1,7 @@
-"""What JetStream's error codes mean, in sentences with the names that the request used.
+"""Explanations of JetStream's error codes, filled in with the names from the request.
 
-The codes are nats-server's (server/errors.json of 2.15), all of them; the sentences are ours. Of a code
-that a newer server has, the server's own words are shown.
+All codes of nats-server 2.15 (server/errors.json) are covered. For a code of a newer server, the server's own
+description is shown.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _CLUSTER = (
     "A lab of three servers: %natslab down, and then %natslab up --servers 3",
 )
 
-#: code -> what was wrong, what to do. Names in braces come from the request, see `_Names`.
+#: Code -> (problem, hint). `{said}` is the server's description; `_placeholders` defines the other names.
 MEANINGS: dict[int, tuple[str, str]] = {
     10002: (
         "{Place} would exceed what the account may use of JetStream",
@@ -476,43 +476,44 @@ MEANINGS: dict[int, tuple[str, str]] = {
 
 
 def explain(code: int, subject: str, body: dict[str, Any], description: str) -> tuple[str, str]:
-    """What was wrong, and what to do.
+    """Return (problem, hint) sentences for a JetStream error.
 
     Parameters
     ----------
-    code: the server's error code (nats-server, errors.json), e.g. 10065; 0 when it gave none.
-    subject: of the API request without its prefix, e.g. STREAM.CREATE.ORDERS; or of a publish.
-    body: of the API request.
-    description: the server's own words.
+    code: the server's error code (errors.json), such as 10065; 0 if it gave none.
+    subject: the API request's subject without its prefix, such as STREAM.CREATE.ORDERS; or a publish's.
+    body: the API request's body.
+    description: the server's own message.
     """
-    said = " ".join(description.split()).rstrip(".")
+    text = " ".join(description.split()).rstrip(".")
     if code not in MEANINGS:
-        number = f" (error {code})" if code else ""
-        return f"JetStream refused: {said}{number}.", _NOTHING
-    what, hint = MEANINGS[code]
-    names = _names(subject, body) | {"said": said}
-    for words, whole in _BY_WORDS.get(code, ()):
-        if (found := words.search(said)) is not None:
-            what, hint = whole
-            names |= found.groupdict()
-    return f"{_fill(what, names)} (error {code}).", _hint(hint, names)
+        suffix = f" (error {code})" if code else ""
+        return f"JetStream refused: {text}{suffix}.", _NOTHING
+    problem, hint = MEANINGS[code]
+    names = _names(subject, body) | {"said": text}
+    for pattern, specific in _BY_WORDS.get(code, ()):
+        if (match := pattern.search(text)) is not None:
+            problem, hint = specific
+            names |= match.groupdict()
+    return f"{_fill(problem, names)} (error {code}).", _hint(hint, names)
 
 
-#: In a hint, a line with names from outside, and its flags.
+#: A command in a hint: its words, its placeholders for untrusted names, and its flags.
 _LINE = re.compile(r"(%js [a-z-]+ [a-z-]+)((?: \{(?:stream|consumer)\})+)((?: --?[a-z-]+(?: \w+)?)*)")
 
 
 def _hint(text: str, names: Mapping[str, str]) -> str:
+    """Return a hint with its placeholders filled from `names`, quoted where they are command arguments."""
     subject = {"subject": quoted(names["subject"])}
     return _fill(_LINE.sub(partial(_line, names), text), {**names, **subject})
 
 
-def _line(names: Mapping[str, str], found: re.Match[str]) -> str:
-    """The line with the names in it, which stay names whatever they look like."""
-    return command(found[1], *(names[one] for one in re.findall(r"\w+", found[2])), flags=found[3].strip())
+def _line(names: Mapping[str, str], match: re.Match[str]) -> str:
+    """Return a matched `%js` command with its placeholders replaced by safely quoted `names`."""
+    return command(match[1], *(names[key] for key in re.findall(r"\w+", match[2])), flags=match[3].strip())
 
 
-#: One code for several things, which only the server's words tell apart.
+#: Codes with several causes, which only the server's description distinguishes.
 _BY_WORDS: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
     10005: [
         # The server lists every reason; the last match decides, so the most specific ones come last.
@@ -547,7 +548,7 @@ _BY_WORDS: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
     ],
 }
 
-#: Where the server's words in a refusal say what was wrong, and without them hardly anything is left.
+#: Replacements for problems that would say too little without the server's description.
 _ALONE = {
     10012: "A consumer cannot be made as it was asked for; the refusal says which field it is",
     10049: "A stream cannot be made as it was asked for; the refusal says which field it is",
@@ -559,20 +560,20 @@ _ALONE = {
     "discards new messages, or writing failed",
     10157: "The server would have changed the request silently, and was told not to (pedantic)",
 }
-#: The place of the server's words.
+#: The placeholder for the server's description.
 _SAID = re.compile(r":? ?\{said\}")
 
 
 def meaning(code: int) -> tuple[str, str] | None:
-    """The same without a request, for looking a code up; None for a code that is not explained here."""
+    """Return generic (problem, hint) sentences for an error code; None if the code is unknown."""
     if code not in MEANINGS:
         return None
-    what, hint = (_SAID.sub("", text) for text in (_ALONE.get(code, MEANINGS[code][0]), MEANINGS[code][1]))
+    problem, hint = (_SAID.sub("", text) for text in (_ALONE.get(code, MEANINGS[code][0]), MEANINGS[code][1]))
     names = _names("", {})
-    return f"{_fill(what, names)}.", _fill(hint, names)
+    return f"{_fill(problem, names)}.", _fill(hint, names)
 
 
-#: Tokens of an API subject before the stream's name.
+#: The number of tokens before the stream's name in an API subject, where it is not 2.
 _BEFORE = {
     ("STREAM", "MSG"): 3, ("CONSUMER", "MSG"): 3, ("CONSUMER", "DURABLE"): 3, ("CONSUMER", "LEADER"): 3,
     ("STREAM", "LEADER"): 3, ("STREAM", "PEER"): 3,
@@ -580,26 +581,26 @@ _BEFORE = {
 
 
 def named_in(subject: str) -> tuple[str, str]:
-    """The stream and the consumer that the subject of an API request names; "" for none."""
+    """Return the (stream, consumer) names in an API subject without its prefix; "" for a missing one."""
     tokens = subject.split(".")
     if tokens[0] not in ("STREAM", "CONSUMER", "DIRECT"):
         return "", ""
-    at = _BEFORE.get((tokens[0], tokens[1] if len(tokens) > 1 else ""), 2)
-    stream = tokens[at] if len(tokens) > at else ""
-    return stream, tokens[at + 1] if tokens[0] == "CONSUMER" and len(tokens) > at + 1 else ""
+    index = _BEFORE.get((tokens[0], tokens[1] if len(tokens) > 1 else ""), 2)
+    stream = tokens[index] if len(tokens) > index else ""
+    return stream, tokens[index + 1] if tokens[0] == "CONSUMER" and len(tokens) > index + 1 else ""
 
 
 def _names(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
-    """What the request speaks of; words that stand for it where it does not say."""
+    """Return the value of each placeholder in MEANINGS for a request, with generic words for missing ones."""
     config: Mapping[str, Any] = body.get("config") or body
     stream, consumer = named_in(subject)
     if subject.startswith("CONSUMER."):
         consumer = consumer or str(config.get("durable_name") or config.get("name") or "")
     published = "" if subject.startswith(("STREAM.", "CONSUMER.", "DIRECT.")) else subject
-    kind, name, things = "stream", stream, "stream"
+    kind, name, command_group = "stream", stream, "stream"
     for prefix, word, verb in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
         if stream.startswith(prefix):
-            kind, name, things = word, stream.removeprefix(prefix), verb
+            kind, name, command_group = word, stream.removeprefix(prefix), verb
     place = f"{kind} {name}" if stream else "the stream"
     group = "the meta group" if subject.startswith("META.") else place
     if consumer:
@@ -613,7 +614,7 @@ def _names(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
         "Group": group[0].upper() + group[1:],
         "Place": place[0].upper() + place[1:],
         "stream": stream or "NAME",
-        "things": things,
+        "things": command_group,
         "name": str(config.get("name", "another")),
         "consumer": consumer or "NAME",
         "subject": published or (str(subjects[0]) if subjects else "SUBJECT"),
@@ -625,5 +626,6 @@ def _names(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _fill(text: str, names: Mapping[str, str]) -> str:
+    """Return `text` with each `{name}` replaced from `names`; unknown ones are left as they are."""
     # Not str.format: mapping functions like {{wildcard(1)}} stay as they are.
-    return re.sub(r"\{(\w+)\}", lambda found: names.get(found[1], found[0]), text)
+    return re.sub(r"\{(\w+)\}", lambda match: names.get(match[1], match[0]), text)

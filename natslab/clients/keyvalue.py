@@ -1,4 +1,4 @@
-"""A key-value bucket: a stream whose subjects are keys (ADR-8), with errors that name both revisions."""
+"""Key-value buckets: streams whose subjects are keys (ADR-8). Conflict errors name both revisions."""
 
 from __future__ import annotations
 
@@ -21,34 +21,34 @@ PUT, DEL, PURGE, EXPIRED = "PUT", "DEL", "PURGE", "EXPIRED"
 _BUCKET = re.compile(r"[A-Za-z0-9_-]+")
 _KEY = re.compile(r"[-/_=.A-Za-z0-9]+")
 _PATTERN = re.compile(r"[-/_=.A-Za-z0-9*>]+")
-_OLD = datetime.timedelta(minutes=30)  # a delete marker older than this goes too when compacted
+_OLD = datetime.timedelta(minutes=30)  # compaction also removes delete markers older than this
 _LAST = "Nats-Expected-Last-Subject-Sequence"
 
 
 class Entry:
     """One revision of a key.
 
-    `operation` is PUT, DEL, PURGE, or EXPIRED where the server left a marker because its time was over.
+    `operation` is PUT, DEL, PURGE, or EXPIRED for the marker that the server leaves when a value expires.
     """
 
-    def __init__(self, bucket: str, key: str, kept: Kept) -> None:
+    def __init__(self, bucket: str, key: str, message: Kept) -> None:
         self.bucket = bucket
         self.key = key
-        self.value = kept.data
-        self.revision = kept.seq
-        self.operation = operation(kept.headers)
-        self.created = kept.time
-        self.headers = kept.headers
-        self.pending = kept.pending
+        self.value = message.data
+        self.revision = message.seq
+        self.operation = operation(message.headers)
+        self.created = message.time
+        self.headers = message.headers
+        self.pending = message.pending
 
     @property
     def text(self) -> str:
-        """The value as text."""
+        """The value decoded as UTF-8, with invalid bytes as backslash escapes."""
         return self.value.decode("utf-8", "backslashreplace")
 
     @property
     def there(self) -> bool:
-        """Whether it is a value, and not the mark of one that is gone."""
+        """Whether this revision is a value (PUT) rather than a delete, purge or expiry marker."""
         return self.operation == PUT
 
     def __repr__(self) -> str:
@@ -56,51 +56,47 @@ class Entry:
 
 
 def operation(headers: dict[str, str]) -> str:
-    """What a message with these headers did to its key."""
-    said = headers.get(OPERATION, "")
-    if said:
-        return said.upper()
+    """Return the operation (PUT, DEL, PURGE or EXPIRED) of a bucket's message with these headers."""
+    explicit = headers.get(OPERATION, "")
+    if explicit:
+        return explicit.upper()
     return {"": PUT, "MaxAge": EXPIRED, "Remove": DEL}.get(headers.get(MARKER, ""), PURGE)
 
 
-def check_bucket(name: str, what: str = "bucket") -> str:
-    """The name. Raises CommandError for one that cannot be a bucket's."""
-    article = "an" if what[0] in "aeiou" else "a"
+def check_bucket(name: str, kind: str = "bucket") -> str:
+    """Return `name` if it is a valid bucket name, else raise CommandError. `kind` is for the message."""
+    article = "an" if kind[0] in "aeiou" else "a"
     if not _BUCKET.fullmatch(name) or len(name) > 200:
         raise CommandError(
-            f"{_short(name)} cannot be the name of {article} {what}.",
+            f"{_short(name)} cannot be the name of {article} {kind}.",
             "Use letters, digits, - and _: CONFIG",
         )
     return name
 
 
 def check_key(key: str, *, pattern: bool = False) -> str:
-    """The key, or with `pattern` what matches keys. Raises CommandError for what is none."""
+    """Return `key` if it is valid, else raise CommandError. `pattern` allows wildcards."""
     allowed = _PATTERN if pattern else _KEY
     tokens = key.split(".")
-    wrong = not allowed.fullmatch(key) or len(key) > 1000 or "" in tokens
+    invalid = not allowed.fullmatch(key) or len(key) > 1000 or "" in tokens
     if pattern:
-        wrong = wrong or any(("*" in t or ">" in t) and len(t) > 1 for t in tokens) or ">" in tokens[:-1]
-    if wrong:
-        why = "wildcards name no single key" if re.search(r"[*>]", key) and not pattern else ""
+        invalid = invalid or any(("*" in t or ">" in t) and len(t) > 1 for t in tokens) or ">" in tokens[:-1]
+    if invalid:
+        reason = "wildcards name no single key" if re.search(r"[*>]", key) and not pattern else ""
         raise CommandError(
-            f"{_short(key)} cannot be a key{f': {why}' if why else ''}.",
+            f"{_short(key)} cannot be a key{f': {reason}' if reason else ''}.",
             "Use letters, digits and - _ = / and dots between words: sue.color",
         )
     return key
 
 
 def _short(text: str) -> str:
+    """Return the repr of `text`, cut to 60 characters."""
     return repr(text if len(text) <= 60 else text[:59] + "…")
 
 
 class KeyValue:
-    """One bucket, as its stream's info describes it.
-
-    Parameters
-    ----------
-    info: STREAM.INFO of the bucket's stream.
-    """
+    """One key-value bucket. `info` is the STREAM.INFO reply for its stream."""
 
     def __init__(self, api: Api, name: str, info: dict[str, Any]) -> None:
         self.api = api
@@ -110,16 +106,16 @@ class KeyValue:
         self.reader = Reader(api, self.config)
         mirror = self.config.get("mirror") or {}
         origin = str(mirror.get("name", "")).removeprefix(STREAM) or name
-        #: What the keys' subjects begin with; a mirror keeps those of its origin.
+        #: The subject prefix of the keys; a mirror keeps that of its origin.
         self.prefix = f"$KV.{origin}."
-        outside = (mirror.get("external") or {}).get("api", "")
-        self._into = f"{outside}.{self.prefix}" if outside else self.prefix
-        if api.prefix != PREFIX and not outside:
+        external_api = (mirror.get("external") or {}).get("api", "")
+        self._into = f"{external_api}.{self.prefix}" if external_api else self.prefix
+        if api.prefix != PREFIX and not external_api:
             self._into = f"{api.prefix}.{self.prefix}"
 
     @classmethod
     async def open(cls, api: Api, name: str) -> KeyValue:
-        """The bucket of that name. Raises ClientError when there is none."""
+        """Return the bucket of that name. Raises JetStreamError if there is none."""
         check_bucket(name)
         try:
             info = await api.call(f"STREAM.INFO.{STREAM}{name}")
@@ -135,45 +131,46 @@ class KeyValue:
             ) from None
         return cls(api, name, info)
 
-    def _entry(self, kept: Kept) -> Entry:
-        return Entry(self.name, kept.subject.removeprefix(self.prefix), kept)
+    def _entry(self, message: Kept) -> Entry:
+        return Entry(self.name, message.subject.removeprefix(self.prefix), message)
 
     async def last(self, key: str) -> Entry | None:
-        """The newest revision of a key, whatever it did; None when there is none."""
-        kept = await self.reader.last(self.prefix + check_key(key))
-        return self._entry(kept) if kept is not None else None
+        """Return the newest revision of a key, even if it is a delete marker; None if there is none."""
+        message = await self.reader.last(self.prefix + check_key(key))
+        return self._entry(message) if message is not None else None
 
     async def get(self, key: str, revision: int = 0) -> Entry:
-        """The value of a key, or the one it had at a revision.
+        """Return the entry with a key's current value, or with its value at `revision`.
 
-        Raises ClientError when the key has none: never written, deleted, or its time was over.
+        Raises ClientError if it has none: the key was never written, was deleted, or has expired.
         """
         if revision:
             check_key(key)
-            kept = await self.reader.at(revision)
-            if kept is None or kept.subject != self.prefix + key:
+            message = await self.reader.at(revision)
+            if message is None or message.subject != self.prefix + key:
                 raise ClientError(
                     f"{key} has no revision {revision} in bucket {self.name}.",
                     f"Which there are: {command('%js kv history', self.name, key)}",
                 )
-            entry = self._entry(kept)
+            entry = self._entry(message)
         else:
-            found = await self.last(key)
-            if found is None:
+            latest = await self.last(key)
+            if latest is None:
                 raise ClientError(
                     f"There is no key {key} in bucket {self.name}.",
                     f"Which there are: {command('%js kv ls', self.name)}",
                 )
-            entry = found
+            entry = latest
         if not entry.there:
-            gone = {DEL: "was deleted", PURGE: "was purged", EXPIRED: "has expired"}[entry.operation]
+            fate = {DEL: "was deleted", PURGE: "was purged", EXPIRED: "has expired"}[entry.operation]
             raise ClientError(
-                f"The key {key} {gone} (revision {entry.revision} of bucket {self.name}).",
+                f"The key {key} {fate} (revision {entry.revision} of bucket {self.name}).",
                 f"Write it anew: {command('%js kv put', self.name, key, 'VALUE')}",
             )
         return entry
 
     async def _write(self, key: str, value: bytes, headers: dict[str, str] | None = None) -> int:
+        """Publish a value with these headers to a key's subject, and return the new revision."""
         subject = self._into + check_key(key)
         try:
             ack = await store(self.api.client, subject, value, headers, self.api.timeout, self.api.heard)
@@ -182,6 +179,7 @@ class KeyValue:
         return ack.seq
 
     def _full(self, error: JetStreamError, size: int, header_bytes: int) -> JetStreamError:
+        """Return `error` reworded if the bucket is full or the value too large; otherwise unchanged."""
         if error.code == 10077:
             return _changed(
                 error,
@@ -201,93 +199,96 @@ class KeyValue:
         return error
 
     async def put(self, key: str, value: bytes) -> int:
-        """Write a key; returns the revision."""
+        """Write a key's value, and return the new revision."""
         return await self._write(key, value)
 
     async def create(self, key: str, value: bytes, ttl: float = 0.0) -> int:
-        """Write a key that has no value; it lives `ttl` seconds, 0: for ever. Returns the revision.
+        """Write a key that has no value, and return the new revision. Raises JetStreamError if it has one.
 
-        Raises JetStreamError when it has one.
+        The value expires after `ttl` seconds; 0 means never.
         """
-        more = {"Nats-TTL": _ttl(ttl)} if ttl else {}
+        ttl_header = {"Nats-TTL": _ttl(ttl)} if ttl else {}
         expected = 0
         while True:
             try:
-                return await self._write(key, value, {_LAST: str(expected), **more})
+                return await self._write(key, value, {_LAST: str(expected), **ttl_header})
             except JetStreamError as e:
                 if e.code not in (10071, 10164):
                     raise _no_ttl(e, self.name) from None
-                found = await self.last(key)
-                if found is None or found.there or found.revision == expected:
-                    revision = found.revision if found is not None else "another"
+                latest = await self.last(key)
+                if latest is None or latest.there or latest.revision == expected:
+                    revision = latest.revision if latest is not None else "another"
                     raise _changed(
                         e,
                         f"The key {key} is there already: {self.name} > {key} has revision {revision}.",
                         "Somebody was first, and what is there was not touched; read it: "
                         + command("%js kv get", self.name, key),
                     ) from None
-                expected = found.revision  # a mark that it is gone: to be replaced, if it is still the last
+                expected = latest.revision  # a delete marker: replace it if it is still the last
 
     async def update(self, key: str, value: bytes, revision: int) -> int:
-        """Write a key whose newest revision is `revision`; returns the new one.
+        """Write a key if its newest revision is `revision`, and return the new revision.
 
-        Raises JetStreamError, naming both, when the newest is another.
+        Otherwise raises JetStreamError, which names both revisions.
         """
         try:
             return await self._write(key, value, {_LAST: str(revision)})
         except JetStreamError as e:
             if e.code not in (10071, 10164):
                 raise
-            found = await self.last(key)
-            if found is None:
+            latest = await self.last(key)
+            if latest is None:
                 raise _changed(
                     e,
                     f"Revision {revision} was given, and the key {key} was never written in {self.name}.",
                     f"Write it first: {command('%js kv create', self.name, key, 'VALUE')}",
                 ) from None
-            gone = "" if found.there else ", where it is gone"
+            note = "" if latest.there else ", where it is gone"
             raise _changed(
                 e,
                 f"Revision {revision} was given, but {self.name} > {key} is at revision "
-                f"{found.revision}{gone}: nothing was written.",
-                ("Somebody wrote in between. " if found.revision > revision else "")
+                f"{latest.revision}{note}: nothing was written.",
+                ("Somebody wrote in between. " if latest.revision > revision else "")
                 + f"Read it again ({command('%js kv get', self.name, key)}), "
-                f"and update revision {found.revision}.",
+                f"and update revision {latest.revision}.",
             ) from None
 
     async def delete(self, key: str) -> int:
-        """Mark a key as deleted; its older revisions stay. Returns the revision of the mark."""
+        """Write a delete marker for a key, keeping its older revisions; return the marker's revision."""
         return await self._write(key, b"", {OPERATION: DEL})
 
     async def purge(self, key: str, ttl: float = 0.0) -> int:
-        """Remove all revisions of a key and leave a mark, which lives `ttl` seconds, 0: for ever."""
-        more = {"Nats-TTL": _ttl(ttl)} if ttl else {}
+        """Replace all revisions of a key with a purge marker, and return the marker's revision.
+
+        The marker expires after `ttl` seconds; 0 means never.
+        """
+        ttl_header = {"Nats-TTL": _ttl(ttl)} if ttl else {}
         try:
-            return await self._write(key, b"", {OPERATION: PURGE, "Nats-Rollup": "sub", **more})
+            return await self._write(key, b"", {OPERATION: PURGE, "Nats-Rollup": "sub", **ttl_header})
         except JetStreamError as e:
             raise _no_ttl(e, self.name) from None
 
     async def history(self, key: str) -> list[Entry]:
-        """Every revision of a key that the bucket keeps, oldest first. Raises ClientError without any."""
-        kept = await self.reader.all(self.prefix + check_key(key))
-        if not kept:
+        """Return all stored revisions of a key, oldest first. Raises ClientError if there is none."""
+        messages = await self.reader.all(self.prefix + check_key(key))
+        if not messages:
             raise ClientError(
                 f"There is no key {key} in bucket {self.name}.",
                 f"Which there are: {command('%js kv ls', self.name)}",
             )
-        return [self._entry(one) for one in kept]
+        return [self._entry(message) for message in messages]
 
     async def entries(self, pattern: str = ">") -> list[Entry]:
-        """The newest revision of every key that matches, by key, with the marks of those that are gone."""
+        """Return the newest revision of each matching key, sorted by key, including delete markers."""
         return [
-            self._entry(one)
-            for one in await self.reader.lasts(self.prefix + check_key(pattern, pattern=True))
+            self._entry(message)
+            for message in await self.reader.lasts(self.prefix + check_key(pattern, pattern=True))
         ]
 
     async def compact(self) -> tuple[list[str], int]:
-        """Remove what deleted keys leave behind; marks younger than 30 minutes stay, as the CLI does it.
+        """Purge the history of deleted keys, and return (those keys, the number of messages removed).
 
-        Returns the keys, and how many messages went.
+        As in the nats CLI, markers younger than 30 minutes are kept.
         """
         keys, removed = [], 0
         now = datetime.datetime.now(datetime.UTC)
@@ -296,23 +297,26 @@ class KeyValue:
                 body: dict[str, Any] = {"filter": self.prefix + entry.key}
                 if now - entry.created < _OLD:
                     body["keep"] = 1
-                said = await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", body)
+                reply = await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", body)
                 keys.append(entry.key)
-                removed += int(said.get("purged", 0))
+                removed += int(reply.get("purged", 0))
         return keys, removed
 
 
 def _ttl(seconds: float) -> str:
+    """Return a Nats-TTL value such as "5s": whole seconds, at least 1."""
     return f"{max(1, round(seconds))}s"
 
 
-def _changed(error: JetStreamError, what: str, hint: str) -> JetStreamError:
+def _changed(error: JetStreamError, problem: str, hint: str) -> JetStreamError:
+    """Return a new JetStreamError with the codes of `error`, but this `problem` and `hint`."""
     return JetStreamError(
-        f"{what.rstrip('.')} (error {error.code}).", hint, error.code, error.status, error.description
+        f"{problem.rstrip('.')} (error {error.code}).", hint, error.code, error.status, error.description
     )
 
 
 def _no_ttl(error: JetStreamError, bucket: str) -> JetStreamError:
+    """Return `error` reworded if the bucket does not allow per-key TTLs; otherwise unchanged."""
     if error.code != 10166:
         return error
     return _changed(

@@ -1,8 +1,7 @@
-"""Counting the messages of a client that is too fast to report each one, exactly and nearly for free.
+"""Count, exactly and cheaply, the messages of a client that is too fast to report each one.
 
-The client's thread only ever adds to a tally; another thread reads it and remembers what it has
-read. So no lock is needed, and no message is lost or counted twice when either side goes on at any
-moment: the sum of all that was read is the sum of all that was added.
+The client's thread only adds to a tally; another thread reads it and remembers how much it has read. So no
+lock is needed, and no message is lost or counted twice, however the two threads interleave.
 """
 
 from __future__ import annotations
@@ -13,14 +12,14 @@ from collections import deque
 from natslab.clients.records import Bulk, Stored, Way
 
 WINDOW = 0.1  # seconds that one Bulk report covers
-LIMIT = 2000  # messages a second that are still reported one by one
+LIMIT = 2000  # messages a second that are still reported individually
 SAMPLES = 3  # subjects that a Bulk report names
-RUNS = 100  # runs of stored messages of one client and window that are told apart
-SUBJECTS = 64  # tallies of one client and way; the rest shares one, called ">"
+RUNS = 100  # runs of stored messages per client and window that are reported separately
+SUBJECTS = 64  # publish tallies per client; further subjects share one called ">"
 
 
 class Tally:
-    """Messages of one subject or subscription, ever increasing."""
+    """The running totals of one subject or subscription, and how much of them has been reported."""
 
     __slots__ = ("bytes", "count", "earlier", "first", "key", "queue", "read", "read_bytes", "sid", "subject")
 
@@ -38,25 +37,28 @@ class Tally:
 
 
 class Meter:
-    """One client, one way."""
+    """Counts one client's messages in one direction (`way`): published, received or dropped."""
 
     def __init__(self, client: str, way: Way) -> None:
         self.client = client
         self.way = way
         self.hot = False
         self.used = False  # whether it ever counted anything
-        # What the client's hot path looks at: tallies whose samples are complete.
+        # The tallies whose samples are complete, which the client's fast path updates directly.
         self.fast: dict[object, Tally] = {}
         self._tallies: dict[object, Tally] = {}
         self._window = 0.0
         self._singles = 0
         self._read_at = time.time()
-        # A whole window must pass before the rate is judged anew.
+        # A whole window must pass before the rate is checked again.
         self._judged_at = self._read_at
         self._sum = 0
 
     def single(self, now: float) -> bool:
-        """Whether this message, at `now` (time.time()), is to be reported by itself."""
+        """Register a message at `now` (time.time()), and return whether to report it individually.
+
+        Above 200 messages in a window, this switches to `counting` and returns False until the rate drops.
+        """
         if self.hot:
             return False
         if not 0 <= now - self._window < WINDOW:
@@ -81,9 +83,9 @@ class Meter:
         count: int = 1,
         fast: bool = True,
     ) -> None:
-        """Count `count` messages of `size` bytes in all on `subject`; the client's thread only.
+        """Add `count` messages with `size` bytes in total to the tally `key`. For the client's thread only.
 
-        `fast`: whether the next ones may be counted in `self.fast` without a call.
+        With `fast`, the tally may be put into `self.fast`, where the client updates it without a call.
         """
         if not self.used:
             self.used, self._read_at = True, time.time()
@@ -104,20 +106,21 @@ class Meter:
         tally.bytes += size
 
     def cool(self) -> None:
-        """The rush is over: judge the next messages anew."""
+        """Return to reporting messages individually, and restart the rate measurement."""
         self.hot = False
         self.fast.clear()
         self._window, self._sum = 0.0, 0
 
     def collect(self, now: float, *, force: bool = False) -> list[Bulk]:
-        """What was counted since the last time; one reading thread at a time.
+        """Return a Bulk report for each tally that has grown since the last call, and mark it as reported.
 
-        At most once in a window, unless `force`.
+        Returns [] within a window of the last call, unless `force`. Leaves `counting` mode if the rate has
+        dropped. Only one thread may call this at a time.
         """
-        passed = now - self._read_at
-        if 0 <= passed < WINDOW and not force:
+        elapsed = now - self._read_at
+        if 0 <= elapsed < WINDOW and not force:
             return []
-        out = []
+        reports = []
         for tally in tuple(self._tallies.values()):
             # The count is read before the bytes, and the client adds to them in this order, so at
             # worst the bytes of one message fall into the next report.
@@ -127,10 +130,10 @@ class Meter:
             tally.read += count
             tally.read_bytes += size
             # Messages that were counted while the previous report was made have left no sample.
-            first, tally.first = tally.first or tally.earlier, ()
-            tally.earlier = first
+            samples, tally.first = tally.first or tally.earlier, ()
+            tally.earlier = samples
             self._sum += count
-            out.append(
+            reports.append(
                 Bulk(
                     at=now,
                     client=self.client,
@@ -141,7 +144,7 @@ class Meter:
                     count=count,
                     bytes=size,
                     since=self._read_at,
-                    first=first,
+                    first=samples,
                 )
             )
         self._read_at = now
@@ -150,19 +153,19 @@ class Meter:
                 self.hot = False
             self._judged_at, self._sum = now, 0
         self.fast.clear()  # the next window has its own samples
-        return out
+        return reports
 
 
 class Run:
-    """Messages that a stream stored one after the other, ever increasing."""
+    """The running totals of messages that a stream stored with consecutive sequence numbers."""
 
     __slots__ = ("bytes", "count", "first", "last", "read", "read_bytes", "stream", "subject")
 
-    def __init__(self, stream: str, subject: str, first: int) -> None:
+    def __init__(self, stream: str, subject: str, first_seq: int) -> None:
         self.stream = stream
         self.subject = subject
-        self.first = first
-        self.last = 0  # set when there are too many runs to tell each: then only the count is exact
+        self.first = first_seq
+        self.last = 0  # set when there are too many runs to report each; only the count is then exact
         self.count = 0
         self.bytes = 0
         self.read = 0
@@ -170,26 +173,26 @@ class Run:
 
 
 class Stores:
-    """What streams answered to a client that publishes too fast to report each answer."""
+    """Counts the streams' replies to a client that publishes too fast to report each one."""
 
     def __init__(self, client: str) -> None:
         self.client = client
         self.used = False
         self._runs: deque[Run] = deque()
         self._current: dict[str, Run] = {}
-        # Nothing new was stored: (stream, code, error) -> how often, how often reported.
+        # Refusals and duplicates: (stream, code, error) -> [count, count already reported].
         self._others: dict[tuple[str, int, str], list[int]] = {}
         self._read_at = time.time()
 
     def add(self, stream: str, subject: str, seq: int, size: int) -> None:
-        """A message of `size` bytes was stored as `seq`; the client's thread only."""
+        """Count a message of `size` bytes that a stream stored as `seq`. For the client's thread only."""
         self.used = True
         run = self._current.get(stream)
         if run is None or run.last or seq != run.first + run.count:
             if run is not None and len(self._runs) > RUNS:
                 run.last = seq
             else:
-                # Known as the current one before it is queued: the reader drops all others.
+                # Make it the current run before queueing it: the reader drops all other runs.
                 run = self._current[stream] = Run(stream, subject, seq)
                 self._runs.append(run)
         if run.subject != subject:
@@ -198,28 +201,31 @@ class Stores:
         run.bytes += size
 
     def other(self, stream: str, code: int, error: str) -> None:
-        """A message was refused, or with code 0 was there already; the client's thread only."""
+        """Count a refused message, or with `code` 0 a duplicate. For the client's thread only."""
         self.used = True
         self._others.setdefault((stream, code, error), [0, 0])[0] += 1
 
     def cool(self) -> None:
-        """Whoever publishes decides what is told singly."""
+        """Do nothing: the publish meter decides which replies are reported individually."""
 
     def collect(self, now: float, *, force: bool = False) -> list[Stored]:
-        """As Meter.collect."""
+        """Return Stored reports for what was counted since the last call, and mark it as reported.
+
+        Returns [] within a window of the last call, unless `force`.
+        """
         if 0 <= now - self._read_at < WINDOW and not force:
             return []
         self._read_at = now
-        out = []
+        reports = []
         for _ in range(len(self._runs)):
             run = self._runs.popleft()
-            goes_on = self._current.get(run.stream) is run
+            is_current = self._current.get(run.stream) is run
             count, size = run.count - run.read, run.bytes - run.read_bytes
             run.read += count
             run.read_bytes += size
             if count > 0:
                 seq = run.last or run.first + run.read - 1
-                out.append(
+                reports.append(
                     Stored(
                         at=now,
                         client=self.client,
@@ -230,13 +236,13 @@ class Stores:
                         size=size,
                     )
                 )
-            if goes_on:
+            if is_current:
                 self._runs.append(run)
         for (stream, code, error), counted in tuple(self._others.items()):
             new = counted[0] - counted[1]
             if new > 0:
                 counted[1] += new
-                out.append(
+                reports.append(
                     Stored(
                         at=now,
                         client=self.client,
@@ -247,4 +253,4 @@ class Stores:
                         error=error,
                     )
                 )
-        return out
+        return reports

@@ -1,4 +1,4 @@
-"""As much of an MQTT 3.1.1 client as it takes to play a device: QoS 0 and 1, retained messages, sessions."""
+"""A minimal MQTT 3.1.1 client to simulate a device: QoS 0 and 1, retained messages, sessions."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ from natslab.errors import ClientError, Timeout
 
 _CONNECT, _CONNACK, _PUBLISH, _PUBACK = 0x10, 0x20, 0x30, 0x40
 _SUBSCRIBE, _SUBACK, _PINGREQ, _PINGRESP, _DISCONNECT = 0x82, 0x90, 0xC0, 0xD0, 0xE0
-_ID = b"\0\1"  # of a packet: only one is under way at a time
-_WAIT = 15.0  # seconds; at the first login the server makes five streams
+_ID = b"\0\1"  # constant, because only one packet is in flight at a time
+_WAIT = 15.0  # seconds; the server creates five streams at the first login
 _REFUSED = {2: "identifier rejected", 3: "server unavailable", 4: "bad user or password", 5: "not authorized"}
 _LOG = "The server's log says why: %natslab log"
 
 
 class MqttMessage(NamedTuple):
-    """What a device received."""
+    """A received MQTT message; `text` is its decoded payload."""
 
     topic: str
     text: str
@@ -25,7 +25,7 @@ class MqttMessage(NamedTuple):
 
 
 class MqttClient:
-    """One MQTT connection. Each method waits for the server's answer, and raises ClientError."""
+    """One MQTT connection. Each method waits for the server's reply, and raises ClientError on failure."""
 
     def __init__(self, name: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.name = name
@@ -36,53 +36,59 @@ class MqttClient:
         return f"MQTT client {self.name}"
 
     async def log_in(self, user: str, password: str, *, clean: bool) -> None:
-        """CONNECT, without keep-alive. Unless `clean`, the server keeps the session for this name."""
+        """Send CONNECT, without keep-alive. Unless `clean`, the server keeps the session for this name."""
         header = _string("MQTT") + bytes([4, 0xC0 | clean << 1, 0, 0])
         self._write(_CONNECT, header + _string(self.name) + _string(user) + _string(password))
         if code := (await self._until(_CONNACK))[1]:
             raise ClientError(f"The server refused {self}: {_REFUSED.get(code, code)}.", _LOG)
 
     async def publish(self, topic: str, payload: str | bytes, *, qos: int = 0, retain: bool = False) -> None:
-        """PUBLISH; with `retain` later subscribers get it too."""
+        """Publish a message and wait until the server has it. With `retain`, later subscribers get it too."""
         data = payload if isinstance(payload, bytes) else str(payload).encode()
         self._write(_PUBLISH | _qos(qos) << 1 | retain, _string(topic) + _ID * qos + data)
         await (self._until(_PUBACK) if qos else self._ping())
 
     async def subscribe(self, topic: str, *, qos: int = 0) -> None:
-        """SUBSCRIBE; + stands for one level of a topic, # for the rest."""
+        """Subscribe to a topic filter, in which + matches one level and # all remaining levels."""
         self._write(_SUBSCRIBE, _ID + _string(topic) + bytes([_qos(qos)]))
         if (await self._until(_SUBACK))[2] == 0x80:
             raise ClientError(f"The server refused the subscription to {topic!r}.", _LOG)
 
     async def received(self, at_least: int = 0) -> list[MqttMessage]:
-        """The messages that the server has sent since the last call; waits for `at_least` so many."""
+        """Return the messages received since the last call, after waiting for `at_least` that many."""
         while len(self._came) < at_least:
             await self._until(_PUBLISH)
         await self._ping()
-        came, self._came = self._came, []
-        return came
+        messages, self._came = self._came, []
+        return messages
 
     async def close(self) -> None:
-        """DISCONNECT, and wait until the server has hung up."""
+        """Send DISCONNECT, wait up to 2 s for the server to hang up, and close the socket."""
         with contextlib.suppress(OSError, ClientError):
             self._write(_DISCONNECT, b"")
             await asyncio.wait_for(self._reader.read(), 2)
         self._writer.close()
 
     async def _ping(self) -> None:
+        """Send PINGREQ and wait for PINGRESP, collecting any messages that arrive first."""
         self._write(_PINGREQ, b"")
         await self._until(_PINGRESP)
 
     def _write(self, first: int, body: bytes) -> None:
+        """Send a packet whose first header byte is `first`. Raises ClientError if the socket is closed."""
         if self._writer.is_closing():
             raise ClientError(f"{self} is closed.", "Connect again: await lab.mqtt.connect(NAME)")
-        header, left = [first], len(body)
-        while left > 127:
-            header.append(left & 127 | 128)
-            left >>= 7
-        self._writer.write(bytes([*header, left]) + body)
+        header, length = [first], len(body)
+        while length > 127:
+            header.append(length & 127 | 128)
+            length >>= 7
+        self._writer.write(bytes([*header, length]) + body)
 
     async def _until(self, kind: int) -> bytes:
+        """Read packets until one of type `kind`, and return its body. PUBLISH packets are collected.
+
+        Raises Timeout after 15 s, and ClientError if the server disconnects.
+        """
         try:
             async with asyncio.timeout(_WAIT):
                 while True:
@@ -97,6 +103,7 @@ class MqttClient:
             raise ClientError(f"The server closed the connection of {self}.", _LOG) from None
 
     async def _packet(self) -> tuple[int, bytes]:
+        """Read one packet, and return (its first header byte, its body)."""
         (first,) = await self._reader.readexactly(1)
         length = 0
         for shift in (0, 7, 14, 21):
@@ -107,6 +114,7 @@ class MqttClient:
         return first, await self._reader.readexactly(length)
 
     def _take(self, qos: int, body: bytes) -> None:
+        """Append a received PUBLISH to the inbox, and acknowledge it if its QoS is above 0."""
         end = 2 + int.from_bytes(body[:2])
         topic, payload = body[2:end], body[end:]
         if qos:
@@ -116,11 +124,13 @@ class MqttClient:
 
 
 def _string(text: str) -> bytes:
+    """Return `text` as an MQTT string: a two-byte length followed by UTF-8."""
     data = text.encode()
     return len(data).to_bytes(2) + data
 
 
 def _qos(qos: int) -> int:
+    """Return `qos` if it is 0 or 1, else raise ClientError."""
     if qos not in (0, 1):
         raise ClientError(f"This client has no QoS {qos!r}.", "Take 0 or 1; a library like paho-mqtt has 2.")
     return qos

@@ -26,37 +26,39 @@ from natslab.clients.keyvalue import check_bucket
 from natslab.errors import ClientError, CommandError, NatslabError
 
 STREAM = "OBJ_"
-CHUNK = 128 * 1024  # bytes of a chunk, as all clients have it
-_BATCH = 64  # chunks that are asked for at once
+CHUNK = 128 * 1024  # bytes; the default of all NATS clients
+_BATCH = 64  # chunks fetched per request
 _ROLLUP = {"Nats-Rollup": "sub"}
 
 
 class DamagedDescription(ClientError):
-    """The message that should describe an object does not."""
+    """An object's metadata message is invalid."""
 
 
 class ObjectInfo:
-    """What a store says of one object; `facts` is its JSON."""
+    """The metadata of one object; `fields` is its raw JSON."""
 
-    def __init__(self, bucket: str, facts: dict[str, Any], stored: datetime.datetime, seq: int = 0) -> None:
+    def __init__(
+        self, bucket: str, fields: dict[str, Any], modified: datetime.datetime, seq: int = 0
+    ) -> None:
         self.bucket = bucket
-        self.facts = facts
-        self.name = str(facts.get("name", ""))
-        self.description = str(facts.get("description") or "")
-        self.size = int(facts.get("size") or 0)
-        self.chunks = int(facts.get("chunks") or 0)
-        self.digest = str(facts.get("digest") or "")
-        self.deleted = bool(facts.get("deleted"))
-        self.nuid = str(facts.get("nuid", ""))
+        self.facts = fields
+        self.name = str(fields.get("name", ""))
+        self.description = str(fields.get("description") or "")
+        self.size = int(fields.get("size") or 0)
+        self.chunks = int(fields.get("chunks") or 0)
+        self.digest = str(fields.get("digest") or "")
+        self.deleted = bool(fields.get("deleted"))
+        self.nuid = str(fields.get("nuid", ""))
         self.headers: dict[str, str] = {
-            k: v if isinstance(v, str) else ", ".join(v) for k, v in (facts.get("headers") or {}).items()
+            k: v if isinstance(v, str) else ", ".join(v) for k, v in (fields.get("headers") or {}).items()
         }
-        self.modified = stored
+        self.modified = modified
         self.revision = seq
 
     @property
     def sha256(self) -> str:
-        """The digest in hexadecimal; "" where there is none."""
+        """The SHA-256 digest in hexadecimal; "" if it is missing or malformed."""
         with contextlib.suppress(ValueError):
             return base64.urlsafe_b64decode(self.digest.removeprefix("SHA-256=")).hex()
         return ""
@@ -67,7 +69,7 @@ class ObjectInfo:
 
 
 def check_name(name: str) -> str:
-    """The name of an object. Raises CommandError for one that cannot be."""
+    """Return `name` if it is a valid object name, else raise CommandError."""
     if not name or len(name.encode()) > 500 or any(ord(c) < 32 for c in name):
         raise CommandError(
             f"{name[:60]!r} cannot be the name of an object.", "Use a text of 500 bytes at most, on one line."
@@ -76,7 +78,7 @@ def check_name(name: str) -> str:
 
 
 class ObjectStore:
-    """One bucket, as its stream's info describes it."""
+    """One object store bucket. `info` is the STREAM.INFO reply for its stream."""
 
     def __init__(self, api: Api, name: str, info: dict[str, Any]) -> None:
         self.api = api
@@ -87,7 +89,7 @@ class ObjectStore:
 
     @classmethod
     async def open(cls, api: Api, name: str) -> ObjectStore:
-        """The store of that name. Raises ClientError when there is none."""
+        """Return the object store of that name. Raises JetStreamError if there is none."""
         check_bucket(name, "object store")
         try:
             info = await api.call(f"STREAM.INFO.{STREAM}{name}")
@@ -105,50 +107,55 @@ class ObjectStore:
 
     @property
     def chunk(self) -> int:
-        """Bytes of a chunk where nobody says how many: those of all clients, or what the server takes."""
+        """The default chunk size in bytes: 128 KiB, or the server's max_payload if that is smaller."""
         return min(CHUNK, self.api.client.max_payload)
 
     def _meta(self, name: str) -> str:
+        """Return the subject of the named object's metadata."""
         return f"$O.{self.name}.M.{base64.urlsafe_b64encode(name.encode()).decode()}"
 
     def _chunks(self, nuid: str) -> str:
+        """Return the subject of the chunks of the object with this `nuid`."""
         return f"$O.{self.name}.C.{nuid}"
 
-    def described(self, kept: Kept) -> ObjectInfo:
-        """Parse the description of an object. Raises DamagedDescription."""
+    def described(self, message: Kept) -> ObjectInfo:
+        """Parse an object's metadata message. Raises DamagedDescription if it is invalid."""
         with contextlib.suppress(ValueError, TypeError, AttributeError, OverflowError):
-            info = ObjectInfo(self.name, load_json(kept.data), kept.time, kept.seq)
+            info = ObjectInfo(self.name, load_json(message.data), message.time, message.seq)
             link = (info.facts.get("options") or {}).get("link") or {}
             # A wildcard in the id would select the chunks of other objects, also for a purge.
             if info.name and isinstance(link, dict) and not re.search(r"[*>\s]", info.nuid):
                 return info
         raise DamagedDescription(
-            f"Message {kept.seq} of the object store {self.name} is not a valid description of an object.",
-            f"Remove it: {command('%js stream rmm', STREAM + self.name, kept.seq, flags='-f')}",
+            f"Message {message.seq} of the object store {self.name} is not a valid description of an object.",
+            f"Remove it: {command('%js stream rmm', STREAM + self.name, message.seq, flags='-f')}",
         )
 
     async def find(self, name: str) -> ObjectInfo | None:
-        """What is known of an object, also of a deleted one; None when there never was one."""
-        kept = await self.reader.last(self._meta(check_name(name)))
-        return self.described(kept) if kept is not None else None
+        """Return an object's metadata, even if it is deleted; None if it never existed."""
+        message = await self.reader.last(self._meta(check_name(name)))
+        return self.described(message) if message is not None else None
 
     async def get(self, name: str) -> ObjectInfo:
-        """What is known of an object that is there. Raises ClientError when it is not."""
-        found = await self.find(name)
-        if found is None or found.deleted:
-            gone = "was deleted from" if found is not None else "is not in"
+        """Return an object's metadata. Raises ClientError if it does not exist or is deleted."""
+        info = await self.find(name)
+        if info is None or info.deleted:
+            status = "was deleted from" if info is not None else "is not in"
             raise ClientError(
-                f"{name} {gone} the object store {self.name}.",
+                f"{name} {status} the object store {self.name}.",
                 f"What there is: {command('%js object ls', self.name)}",
             )
-        return found
+        return info
 
     async def objects(self, problems: list[str] | None = None) -> list[ObjectInfo]:
-        """Return the objects, sorted by name. Damaged descriptions are skipped and named in `problems`."""
+        """Return the metadata of all undeleted objects, sorted by name.
+
+        Damaged metadata is skipped, and an explanation is appended to `problems`.
+        """
         objects = []
-        for kept in await self.reader.lasts(f"$O.{self.name}.M.>"):
+        for message in await self.reader.lasts(f"$O.{self.name}.M.>"):
             try:
-                objects.append(self.described(kept))
+                objects.append(self.described(message))
             except DamagedDescription as e:
                 if problems is not None:
                     problems.append(f"{e.what} {e.hint}")
@@ -163,15 +170,12 @@ class ObjectStore:
         headers: dict[str, str] | None = None,
         chunk: int = CHUNK,
     ) -> ObjectInfo:
-        """Store an object, in place of one with that name.
+        """Store an object, replacing any of that name, and return its metadata.
 
-        Parameters
-        ----------
-        pieces: the content, each piece at most `chunk` bytes.
-
-        When it fails, what was stored of it is removed, and what was there stays.
+        `pieces` is the content, in pieces of at most `chunk` bytes. On failure the new chunks are removed and
+        the old object stays.
         """
-        before = await self.find(name)
+        previous = await self.find(name)
         nuid = NUID().next().decode()
         digest, size, chunks = hashlib.sha256(), 0, 0
         try:
@@ -180,7 +184,7 @@ class ObjectStore:
                 digest.update(piece)
                 size += len(piece)
                 chunks += 1
-            facts: dict[str, Any] = {
+            fields: dict[str, Any] = {
                 "name": name,
                 **({"description": description} if description else {}),
                 **({"headers": {k: [v] for k, v in headers.items()}} if headers else {}),
@@ -192,54 +196,58 @@ class ObjectStore:
                 "chunks": chunks,
                 "digest": "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode(),
             }
-            await self._store(self._meta(name), json.dumps(facts, separators=(",", ":")).encode(), _ROLLUP)
+            await self._store(self._meta(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP)
         except BaseException:
             with contextlib.suppress(NatslabError):
                 await self._purge(nuid)
             raise
-        if before is not None and before.nuid and not before.deleted:
-            await self._purge(before.nuid)
+        if previous is not None and previous.nuid and not previous.deleted:
+            await self._purge(previous.nuid)
         return await self.get(name)
 
-    async def read(self, found: ObjectInfo) -> AsyncIterator[bytes]:
-        """The content of an object, piece by piece.
+    async def read(self, info: ObjectInfo) -> AsyncIterator[bytes]:
+        """Yield an object's content, chunk by chunk.
 
-        Raises ClientError at the end when its digest or size is not what the description says; what
-        came before is then not to be used.
+        Raises ClientError at the end if the digest or size differs from `info`; discard the chunks in that
+        case.
         """
         digest, size = hashlib.sha256(), 0
-        async for kept in self.reader.each(self._chunks(found.nuid), _BATCH):
-            digest.update(kept.data)
-            size += len(kept.data)
-            yield kept.data
-        told = "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode()
+        async for message in self.reader.each(self._chunks(info.nuid), _BATCH):
+            digest.update(message.data)
+            size += len(message.data)
+            yield message.data
+        actual = "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode()
         # Some clients leave out the padding.
-        if size != found.size or (found.digest and told.rstrip("=") != found.digest.rstrip("=")):
-            wrong = f"{size:,} of {found.size:,} bytes" if size != found.size else "another digest"
+        if size != info.size or (info.digest and actual.rstrip("=") != info.digest.rstrip("=")):
+            mismatch = f"{size:,} of {info.size:,} bytes" if size != info.size else "another digest"
             raise ClientError(
-                f"{found.name} of {self.name} is damaged: its chunks have {wrong}.",
+                f"{info.name} of {self.name} is damaged: its chunks have {mismatch}.",
                 "Nothing was written. Put the object again.",
             )
 
     async def delete(self, name: str) -> ObjectInfo:
-        """Remove an object; a mark that it is gone stays. Returns what it was."""
-        found = await self.get(name)
-        facts = {**found.facts, "deleted": True, "size": 0, "chunks": 0, "digest": "", "mtime": _now()}
-        await self._store(self._meta(name), json.dumps(facts, separators=(",", ":")).encode(), _ROLLUP)
-        await self._purge(found.nuid)
-        return found
+        """Mark an object as deleted, purge its chunks, and return its former metadata."""
+        info = await self.get(name)
+        fields = {**info.facts, "deleted": True, "size": 0, "chunks": 0, "digest": "", "mtime": _now()}
+        await self._store(self._meta(name), json.dumps(fields, separators=(",", ":")).encode(), _ROLLUP)
+        await self._purge(info.nuid)
+        return info
 
     async def _store(self, subject: str, data: bytes, headers: dict[str, str] | None = None) -> None:
+        """Publish a message to the bucket's stream, and wait for its PubAck."""
         await store(self.api.client, subject, data, headers, self.api.timeout, self.api.heard)
 
     async def _purge(self, nuid: str) -> None:
+        """Purge the chunks of the object with this `nuid`."""
         await self.api.call(f"STREAM.PURGE.{STREAM}{self.name}", {"filter": self._chunks(nuid)})
 
 
 async def _asynchronous(pieces: Iterable[bytes]) -> AsyncIterator[bytes]:
+    """Yield the pieces of an ordinary iterable asynchronously."""
     for piece in pieces:
         yield piece
 
 
 def _now() -> str:
+    """Return the current UTC time in RFC 3339 format."""
     return datetime.datetime.now(datetime.UTC).isoformat().replace("+00:00", "Z")

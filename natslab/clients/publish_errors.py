@@ -1,4 +1,4 @@
-"""What a stream means when it refuses a message: sentences with what the message said and what is so."""
+"""Explain why a stream refused a publish, by comparing its Nats-Expected headers with the actual state."""
 
 from __future__ import annotations
 
@@ -10,59 +10,60 @@ _NUMBER = re.compile(r"(\d+)\s*$")
 
 
 def explain(code: int, subject: str, headers: dict[str, str], description: str) -> tuple[str, str] | None:
-    """What was wrong, and what to do; None where there is nothing to add to the server's words.
+    """Return (problem, hint) sentences for a failed Nats-Expected check; None for other errors.
 
     Parameters
     ----------
-    code: the server's error code (nats-server, errors.json).
-    subject, headers: of the message.
-    description: the server's own words.
+    code: the server's error code (errors.json).
+    subject, headers: those of the message.
+    description: the server's own message.
     """
-    said = {k.lower(): v for k, v in headers.items()}
-    found = _NUMBER.search(description)
-    real = found[1] if found else ""
+    lowered = {k.lower(): v for k, v in headers.items()}
+    match = _NUMBER.search(description)
+    actual = match[1] if match else ""
     if code in (10071, 10164):
-        per_subject = said.get("nats-expected-last-subject-sequence")
-        want = per_subject if per_subject is not None else said.get("nats-expected-last-sequence", "?")
-        what = (
+        per_subject = lowered.get("nats-expected-last-subject-sequence")
+        expected = per_subject if per_subject is not None else lowered.get("nats-expected-last-sequence", "?")
+        target = (
             f"the last message on {subject}" if per_subject is not None else "the last message of the stream"
         )
-        filtered = said.get("nats-expected-last-subject-sequence-subject")
+        filtered = lowered.get("nats-expected-last-subject-sequence-subject")
         if filtered:
-            what = f"the last message on {filtered}"
-        is_so = f"but {what} has sequence {real}" if real else f"and {what} has another sequence"
-        if real == "0":
-            is_so = f"but there is no{what.removeprefix('the last')}"
+            target = f"the last message on {filtered}"
+        contrast = f"but {target} has sequence {actual}" if actual else f"and {target} has another sequence"
+        if actual == "0":
+            contrast = f"but there is no{target.removeprefix('the last')}"
         return (
-            f"Sequence {want} was expected, {is_so}: the message was not stored (error {code}).",
-            _what_to_do(want, real),
+            f"Sequence {expected} was expected, {contrast}: the message was not stored (error {code}).",
+            _what_to_do(expected, actual),
         )
     if code == 10070:
         last = description.rpartition(":")[2].strip()
-        is_so = f"but it is {last}" if last else "but its last message has none"
+        contrast = f"but it is {last}" if last else "but its last message has none"
         return (
             f"The last Nats-Msg-Id of the stream was expected to be "
-            f"{said.get('nats-expected-last-msg-id', '?')}, {is_so}: "
+            f"{lowered.get('nats-expected-last-msg-id', '?')}, {contrast}: "
             f"the message was not stored (error {code}).",
             "Read the last message, and publish with its id.",
         )
     if code == 10060:
         return (
-            f"The message was meant for the stream {said.get('nats-expected-stream', '?')}, and another "
+            f"The message was meant for the stream {lowered.get('nats-expected-stream', '?')}, and another "
             f"stream takes {subject}: it was not stored (error {code}).",
             f"Which one does? %js stream find --subject {quoted(subject)}",
         )
     return None
 
 
-def _what_to_do(want: str, real: str) -> str:
-    again = "Read again, and publish with the sequence that is there now."
-    if not (want.isdecimal() and real):
-        return again
-    if int(real) > int(want):
-        return f"Somebody published in between. {again}"
+def _what_to_do(expected: str, actual: str) -> str:
+    """Return the hint for a sequence mismatch; `actual` is "" if the server did not state it."""
+    retry = "Read again, and publish with the sequence that is there now."
+    if not (expected.isdecimal() and actual):
+        return retry
+    if int(actual) > int(expected):
+        return f"Somebody published in between. {retry}"
     return (
-        f"Nothing with sequence {want} was stored there yet. {again}"
-        if int(real)
-        else f"Expect 0 there. {again}"
+        f"Nothing with sequence {expected} was stored there yet. {retry}"
+        if int(actual)
+        else f"Expect 0 there. {retry}"
     )

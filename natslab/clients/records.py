@@ -1,6 +1,6 @@
-"""What the clients of a lab report: plain immutable records with the wall-clock time `at`.
+"""The reports of a lab's clients: immutable records with the wall-clock time `at`.
 
-`client` is the label of the client. Payloads, subjects and headers are foreign text.
+`client` is the client's label. Payloads, subjects and headers are untrusted input.
 """
 
 from __future__ import annotations
@@ -9,33 +9,33 @@ from typing import Literal, TypeAlias
 
 import msgspec
 
-# "drop": delivered, and thrown away by the client because its handler is too slow.
+# "drop": delivered, but discarded by the client because its handler is too slow.
 Way: TypeAlias = Literal["pub", "recv", "drop"]
 
 
 class Base(msgspec.Struct, frozen=True, kw_only=True, gc=False):
-    """What every report has."""
+    """The fields of every report."""
 
     at: float  # time.time()
     client: str
 
 
 class Connection(Base, frozen=True, kw_only=True, gc=False):
-    """A connection opened, broke, or closed for good; open again with a `why`: an error it survived.
+    """A connection opened, was lost, or closed permanently. "open" with a `why` is a non-fatal error.
 
-    A subscription ends with its connection's `closed`, and lives through `lost`.
+    Subscriptions survive "lost", and end with "closed".
     """
 
     no: int
     state: Literal["open", "lost", "closed"]
     server: str = ""
     cid: int = 0
-    account: str = ""  # where it is known: the lab's own login
+    account: str = ""  # known only for the lab's own users
     why: str = ""
 
 
 class Subscription(Base, frozen=True, kw_only=True, gc=False):
-    """A subscription began, got a limit, or ended."""
+    """A subscription was opened, got a message limit, or was closed."""
 
     sid: int
     subject: str
@@ -45,7 +45,7 @@ class Subscription(Base, frozen=True, kw_only=True, gc=False):
 
 
 class Published(Base, frozen=True, kw_only=True, gc=False):
-    """One message was handed to the connection."""
+    """One message was published. `dry` means Nats-Trace-Only: it is traced but not delivered."""
 
     id: str
     subject: str
@@ -69,14 +69,14 @@ class Delivered(Base, frozen=True, kw_only=True, gc=False):
     reply: str = ""
     size: int = 0
     status: str = ""
-    held: bool = False  # from a consumer, and the client keeps it until a person answers
-    overheard: bool = False  # from a consumer, which sent it to another client
+    held: bool = False  # a consumer delivery that the client holds until the user acknowledges it
+    overheard: bool = False  # a consumer delivery that was meant for another client
 
 
 class Stored(Base, frozen=True, kw_only=True, gc=False):
-    """A stream answered a publish: it took the message, had it already, or refused it.
+    """A stream replied to a publish: it stored the message, found it a duplicate, or refused it.
 
-    Of more than are told singly, `count` messages `seq - count + 1` ... `seq` were stored.
+    For a fast publisher, one report covers the `count` messages from `seq - count + 1` to `seq`.
     """
 
     stream: str
@@ -86,14 +86,14 @@ class Stored(Base, frozen=True, kw_only=True, gc=False):
     count: int = 1
     size: int = 0  # bytes of payload, of all `count` together
     payload: bytes = b""  # at most the first 256 bytes
-    headers: tuple[tuple[str, str], ...] = ()  # those that a stream heeds
+    headers: tuple[tuple[str, str], ...] = ()  # only those that a stream acts on
     duplicate: bool = False
     code: int = 0  # the server's error code when it refused
     error: str = ""
 
 
 class Bulk(Base, frozen=True, kw_only=True, gc=False):
-    """So many messages passed between `since` and `at`; exact."""
+    """The exact number of messages between `since` and `at`. `first` has up to three sample subjects."""
 
     way: Way
     subject: str
@@ -106,13 +106,13 @@ class Bulk(Base, frozen=True, kw_only=True, gc=False):
 
 
 class Outcome(Base, frozen=True, kw_only=True, gc=False):
-    """How the request `id` ended, `took` seconds after it was asked."""
+    """How the request `id` ended, with `count` replies, `took` seconds after it was sent."""
 
     id: str
     outcome: Literal["answered", "error", "no responders", "timeout"]
     count: int = 0
     took: float = 0.0
-    error: str = ""  # the responder's words, of an answer that says it failed
+    error: str = ""  # the responder's message, if its reply reports a failure
 
 
 Report: TypeAlias = Connection | Subscription | Published | Delivered | Stored | Bulk | Outcome

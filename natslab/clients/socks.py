@@ -1,4 +1,4 @@
-"""SOCKS5 (RFC 1928, 1929): a way to a server through a proxy, such as `ssh -D` makes one."""
+"""Reach a server through a SOCKS5 proxy (RFC 1928, 1929), such as that of `ssh -D`."""
 
 from __future__ import annotations
 
@@ -17,42 +17,45 @@ _PART = 64 * 1024  # bytes
 _going: set[asyncio.Task[None]] = set()
 
 
-async def port_to(proxy: str, host: str, port: int, patience: float) -> int:
-    """A port on 127.0.0.1 for one connection, which the proxy takes on to that host. Raises ClientError."""
+async def port_to(proxy: str, host: str, port: int, timeout: float) -> int:
+    """Connect to `host:port` through the proxy; return a port on 127.0.0.1 for one connection to it.
+
+    `timeout` is in seconds, for each step. Raises ClientError.
+    """
     hint = "Write it as --socks-proxy socks5://HOST:PORT"
     malformed = ClientError(f"{without_credentials(proxy)!r} is not the address of a proxy.", hint)
     try:
-        said = urlsplit(proxy if "://" in proxy else f"socks5://{proxy}")
-        there = said.hostname, said.port or 1080
+        url = urlsplit(proxy if "://" in proxy else f"socks5://{proxy}")
+        address = url.hostname, url.port or 1080
     except ValueError:
         raise malformed from None
     # An @ behind the host: the password has a / ? or #, and the "host" is really the user.
-    if said.scheme not in ("socks5", "socks5h") or not there[0] or proxy.count("@") > said.netloc.count("@"):
+    if url.scheme not in ("socks5", "socks5h") or not address[0] or proxy.count("@") > url.netloc.count("@"):
         raise malformed
     try:
-        async with asyncio.timeout(patience):
-            reader, writer = await asyncio.open_connection(*there)
+        async with asyncio.timeout(timeout):
+            reader, writer = await asyncio.open_connection(*address)
     except (OSError, TimeoutError) as e:
         raise ClientError(
-            f"The proxy {there[0]}:{there[1]} does not answer: {e or 'it took too long'}.", hint
+            f"The proxy {address[0]}:{address[1]} does not answer: {e or 'it took too long'}.", hint
         ) from None
     try:
-        async with asyncio.timeout(patience):
-            login = unquote(said.username or ""), unquote(said.password or "")
+        async with asyncio.timeout(timeout):
+            login = unquote(url.username or ""), unquote(url.password or "")
             await _ask(reader, writer, login, host, port)
     except (OSError, EOFError, TimeoutError):
         writer.close()
-        raise ClientError(f"{there[0]}:{there[1]} is no SOCKS5 proxy.", hint) from None
+        raise ClientError(f"{address[0]}:{address[1]} is no SOCKS5 proxy.", hint) from None
     except BaseException:  # also a cancellation
         writer.close()
         raise
-    return await _listen(reader, writer, patience)
+    return await _listen(reader, writer, timeout)
 
 
 async def _ask(
     reader: asyncio.StreamReader, writer: asyncio.StreamWriter, login: tuple[str, str], host: str, port: int
 ) -> None:
-    """Ask the proxy to connect to the host."""
+    """Authenticate to the SOCKS5 proxy and have it connect to `host:port`. Raises ClientError if refused."""
     writer.write(b"\5\2\0\2" if login[0] else b"\5\1\0")
     version, method = await reader.readexactly(2)
     if version != 5:
@@ -68,38 +71,43 @@ async def _ask(
         raise ClientError("The proxy wants a login.", "Put it into the address: socks5://USER:PASSWORD@HOST")
     name = host.encode("idna")
     writer.write(b"\5\1\0\3" + bytes([len(name)]) + name + port.to_bytes(2, "big"))
-    _, answer, _, kind = await reader.readexactly(4)
-    if answer != 0:
-        why = _WHY.get(answer, f"it says {answer}")
-        raise ClientError(f"The proxy does not connect to {host}:{port}: {why}.", "Is the address right?")
+    _, status, _, kind = await reader.readexactly(4)
+    if status != 0:
+        reason = _WHY.get(status, f"it says {status}")
+        raise ClientError(f"The proxy does not connect to {host}:{port}: {reason}.", "Is the address right?")
     size = (await reader.readexactly(1))[0] if kind == 3 else 16 if kind == 4 else 4
     await reader.readexactly(size + 2)
 
 
-async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, patience: float) -> int:
-    """The port where one connection is taken on."""
+async def _listen(reader: asyncio.StreamReader, writer: asyncio.StreamWriter, timeout: float) -> int:
+    """Listen on 127.0.0.1 for one connection to relay to these streams, and return the port.
 
-    async def came(mine: asyncio.StreamReader, back: asyncio.StreamWriter) -> None:
+    If none arrives within `timeout` seconds, close the listener and the tunnel.
+    """
+
+    async def on_connect(client_reader: asyncio.StreamReader, client_writer: asyncio.StreamWriter) -> None:
+        """Stop listening, and start copying data between the client and the tunnel."""
         timer.cancel()
         server.close()
-        for task in (_pass(mine, writer), _pass(reader, back)):
-            going = asyncio.ensure_future(task)
-            _going.add(going)
-            going.add_done_callback(_going.discard)
+        for copy in (_pass(client_reader, writer), _pass(reader, client_writer)):
+            task = asyncio.ensure_future(copy)
+            _going.add(task)
+            task.add_done_callback(_going.discard)
 
-    def nobody() -> None:
+    def on_timeout() -> None:
+        """Close the listener and the tunnel."""
         server.close()
         writer.close()
 
-    server = await asyncio.start_server(came, "127.0.0.1", 0)
-    timer = asyncio.get_running_loop().call_later(patience, nobody)
+    server = await asyncio.start_server(on_connect, "127.0.0.1", 0)
+    timer = asyncio.get_running_loop().call_later(timeout, on_timeout)
     return int(server.sockets[0].getsockname()[1])
 
 
 async def _pass(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Hand on what comes, until one of the two ends."""
+    """Copy data from `reader` to `writer` until either ends, then close `writer`."""
     with contextlib.suppress(OSError):
-        while part := await reader.read(_PART):
-            writer.write(part)
+        while data := await reader.read(_PART):
+            writer.write(data)
             await writer.drain()
     writer.close()

@@ -1,4 +1,4 @@
-"""A client's TLS context, from PEM files."""
+"""Create a client's TLS context from PEM files, and work around TLS quirks of nats-py."""
 
 from __future__ import annotations
 
@@ -13,13 +13,16 @@ from natslab.errors import ClientError
 
 
 class ClientContext(ssl.SSLContext):
-    """One that knows its `files` (ca, cert, key), so that another process can make the same."""
+    """An SSL context that remembers its `files` (ca, cert, key), so that another process can rebuild it."""
 
     files: dict[str, str]
 
 
 def client_context(ca: Path | None, cert: Path | None = None, key: Path | None = None) -> ClientContext:
-    """Trusts `ca`, or the system's CAs, and shows `cert`. Raises ClientError."""
+    """Return an SSL context that trusts `ca` (None: the system's CAs) and presents `cert` with `key`.
+
+    Also silences asyncio's eof_received warning. Raises ClientError if the files cannot be used.
+    """
     if key and not cert:
         raise ClientError("A private key is given without its certificate.", "Add --tlscert FILE")
     logging.getLogger("asyncio").addFilter(_worth_logging)
@@ -45,7 +48,7 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
 
 
 def _refuse_encrypted(key: Path) -> NoReturn:
-    """Called for the pass phrase, which OpenSSL would otherwise request on the terminal."""
+    """Raise ClientError for an encrypted key, whose pass phrase OpenSSL would request on the terminal."""
     raise ClientError(
         f"The private key in {key.name} is encrypted, and natslab does not ask for a pass phrase.",
         "Write a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
@@ -53,10 +56,10 @@ def _refuse_encrypted(key: Path) -> NoReturn:
 
 
 def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) -> None:
-    """Shake hands and only listen. Raises the SSLError with which the server refuses the certificate.
+    """Do a TLS handshake and then only read, to raise the SSLError if the server rejects the certificate.
 
-    In TLS 1.3 that alert comes after the client's half of the handshake, and a client that writes at once
-    may get a broken pipe in its place.
+    In TLS 1.3 that alert follows the client's half of the handshake, so a client that writes at once may get
+    a broken pipe instead.
     """
     with socket.create_connection((host, port), timeout=1) as plain:
         with plain.makefile("rb") as greeting:
@@ -69,11 +72,11 @@ def raise_alert(host: str, port: int, context: ssl.SSLContext, hostname: str) ->
 
 
 def limit_shutdown(transport: Any) -> None:
-    """Let closing nats-py's transport wait a second for a frozen server's close_notify, and not 30."""
+    """Make closing a nats-py TLS transport wait 1 s instead of 30 for a frozen server's close_notify."""
     with contextlib.suppress(AttributeError):  # no TLS; nats-py has no option for it
         transport._io_writer.transport._ssl_protocol._ssl_shutdown_timeout = 1.0
 
 
 def _worth_logging(record: logging.LogRecord) -> bool:
-    """Not the warning that the end of each of nats-py's TLS connections would put into some cell."""
+    """Return False for asyncio's warning at the end of each nats-py TLS connection, else True."""
     return not str(record.msg).startswith("returning true from eof_received()")

@@ -15,13 +15,13 @@ _UNKNOWN_CA = (
     "Trust that CA with --tlsca FILE; or, if an intermediate CA signed, add it to the server's cert_file.",
 )
 _WRONG_SAN = "Dial one of its subject alternative names (SAN), or issue a certificate that has this one."
-#: What the client found, by OpenSSL's X509_V_ERR number.
+#: (problem, hint) for a failed check of the server's certificate, by OpenSSL's X509_V_ERR number.
 _FOUND = {
     9: ("its certificate is not valid yet", f"Wait until it is. {_CLOCK}"),
     10: ("its certificate has expired", f"Give the server a new one, and reload. {_CLOCK}"),
     **dict.fromkeys((2, 7, 18, 19, 20, 21), _UNKNOWN_CA),
 }
-#: What the server answered, by OpenSSL's reason.
+#: (problem, hint) for the server's response, by OpenSSL's reason.
 _ANSWERED = {
     "TLSV13_ALERT_CERTIFICATE_REQUIRED": (
         "it asks for a client certificate (mutual TLS), and none was shown",
@@ -40,17 +40,17 @@ _ANSWERED = {
 }
 
 
-def handshake_error(error: BaseException, where: str) -> ClientError | None:
-    """The error for a failed handshake with the server `where`; None if `error` is not about TLS."""
+def handshake_error(error: BaseException, server: str) -> ClientError | None:
+    """Return a ClientError that explains a failed TLS handshake with `server`; None for other errors."""
     if isinstance(error, nats.errors.SecureConnWantedError):
-        return ClientError(f"{where} offers no TLS.", "Leave out what asks for it, or turn it on there.")
+        return ClientError(f"{server} offers no TLS.", "Leave out what asks for it, or turn it on there.")
     if not isinstance(error, ssl.SSLError):
         return None
-    why, hint = (
+    reason, hint = (
         _FOUND.get(getattr(error, "verify_code", 0))
         or _ANSWERED.get(getattr(error, "reason", ""))
         or (str(error).rstrip("."), "Check --tlsca, --tlscert and the address.")
     )
     if dialled := getattr(error, "verify_message", "").partition("not valid for ")[2].rstrip("."):
-        why, hint = f"its certificate is not valid for {dialled}", _WRONG_SAN
-    return ClientError(f"{where}: the TLS handshake failed: {why}.", hint)
+        reason, hint = f"its certificate is not valid for {dialled}", _WRONG_SAN
+    return ClientError(f"{server}: the TLS handshake failed: {reason}.", hint)

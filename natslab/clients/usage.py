@@ -1,43 +1,50 @@
-"""Which subjects a client has used, from which follow the permissions that it needs."""
+"""Record which subjects a client has used, to derive the permissions that it needs."""
 
 from __future__ import annotations
 
-MOST = 2000  # different subjects that are kept of one client, and requests that it may still answer
+MOST = 2000  # distinct subjects kept per client, and likewise requests that it may still reply to
 
 
 class Usage:
-    """Of all connections of one name. Written on the client's loop, so a reader takes copies."""
+    """The subjects used by all connections of one name. Written on the client's loop, so read copies.
+
+    `complete` becomes False when a subject is left out because of the size limit.
+    """
 
     def __init__(self) -> None:
         self.clear()
 
     def clear(self) -> None:
-        """Forget it all."""
+        """Forget everything that was recorded."""
         self.published: set[str] = set()
-        self.acks: dict[str, str] = {}  # one for each consumer
+        self.acks: dict[str, str] = {}  # one ack subject per consumer
         self.subscribed: set[tuple[str, str]] = set()  # subject and queue group
-        self.inboxes: dict[str, str] = {}  # one for each prefix
-        self.replies: dict[str, int] = {}  # of requests that it got, and how often it answered
-        self.responses = 0  # the most answers to one request
-        self.request = ""  # the subject of its last one
+        self.inboxes: dict[str, str] = {}  # one inbox subject per prefix
+        self.replies: dict[str, int] = {}  # reply subject of a received request -> replies sent
+        self.responses = 0  # the largest number of replies to one request
+        self.request = ""  # the subject of its last request
         self.complete = True
 
     def asked(self, reply: str) -> None:
-        """It got a request."""
+        """Record the reply subject of a received request; at the limit, forget the older half."""
         if len(self.replies) >= MOST:
             self.replies = dict(list(self.replies.items())[MOST // 2 :])
         self.replies[reply] = 0
 
     def answers(self, subject: str) -> bool:
-        """Whether a publish there is an answer. Of a fast subscription not every request is known."""
+        """Return whether a publish to `subject` is a reply to a received request.
+
+        After any request every _INBOX subject counts, because a fast subscription does not record all
+        requests.
+        """
         return subject in self.replies or (bool(self.replies) and subject.startswith("_INBOX"))
 
     def ack(self, subject: str) -> None:
-        """It answered a consumer's delivery."""
+        """Record an ack subject, replacing the previous one of the same consumer."""
         self.acks[subject.rsplit(".", 5)[0]] = subject
 
     def publish(self, subject: str, count: int = 1) -> None:
-        """It published there."""
+        """Record `count` publishes to a subject: as an ack, as replies, or in `published`."""
         if subject in self.published:
             return
         if subject.startswith("$JS.ACK."):
@@ -52,7 +59,7 @@ class Usage:
             self.complete = False
 
     def subscribe(self, subject: str, queue: str, inbox_prefix: str) -> None:
-        """It subscribed there."""
+        """Record a subscription: in `inboxes` if it is under `inbox_prefix`, else in `subscribed`."""
         if subject.startswith(f"{inbox_prefix}."):
             self.inboxes[inbox_prefix] = subject
         elif len(self.subscribed) < MOST:

@@ -1,4 +1,4 @@
-"""A WebSocket to a server, opened as a web page would. By tornado, which every kernel has."""
+"""A raw NATS client over WebSocket that connects as a web page would. Uses tornado, as kernels do."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _WAIT = 5.0  # seconds
 
 
 async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) -> WebSocketClientConnection:
-    """The HTTP request that becomes a WebSocket. Raises ClientError."""
+    """Open and return a WebSocket to `url`, with `origin` as its Origin header. Raises ClientError."""
     headers = {"Origin": origin} if origin else {}
     request = HTTPRequest(url, headers=headers, ssl_options=tls, connect_timeout=_WAIT, request_timeout=_WAIT)
     try:
@@ -37,7 +37,7 @@ async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) ->
 
 
 def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
-    """The CONNECT of the protocol, for a login as nats.connect takes it. A seed only signs the nonce."""
+    """Return the CONNECT line for the credentials in `nats.connect` options. A seed only signs `nonce`."""
     fields = {"user": "user", "password": "pass", "token": "auth_token"}
     sent = {field: login[option] for option, field in fields.items() if login.get(option)}
     file = login.get("user_credentials") or login.get("nkeys_seed")
@@ -52,7 +52,7 @@ def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
 
 
 class WebSocketClient:
-    """Speaks the NATS protocol by hand, line by line; for payloads that are one line of text."""
+    """Sends and receives raw NATS protocol lines over a WebSocket; for payloads of one line of text."""
 
     def __init__(self, socket: WebSocketClientConnection) -> None:
         self._socket = socket
@@ -64,21 +64,21 @@ class WebSocketClient:
         return f"WebSocket to {self.info.get('server_name')}"
 
     async def log_in(self, name: str, login: dict[str, Any]) -> None:
-        """Answer the server's INFO. Raises ClientError."""
+        """Read the server's INFO into `info`, and send CONNECT. Raises ClientError if it is refused."""
         self.info = json.loads((await self._line()).removeprefix("INFO"))
         line = connect_line(name, login, self.info.get("nonce", ""))
         attempt = Attempt(self.info, json.loads(line.removeprefix("CONNECT")), "WEBSOCKET")
         try:
             await self.send(line)
         except ClientError as e:
-            said = REFUSED.search(e.what)
-            raise review(dataclasses.replace(attempt, answer=said[0] if said else CLOSED)) or e from None
+            match = REFUSED.search(e.what)
+            raise review(dataclasses.replace(attempt, answer=match[0] if match else CLOSED)) or e from None
         review(attempt)
 
     async def send(self, *lines: str) -> None:
-        """Send lines such as "SUB news 1", and wait until the server has read them.
+        """Send protocol lines such as "SUB news 1", and wait until the server has processed them.
 
-        Raises ClientError with the server's -ERR.
+        Messages that arrive meanwhile are kept for `received`. Raises ClientError if the server sends -ERR.
         """
         await self._write(*lines, "PING")
         error = None
@@ -96,23 +96,24 @@ class WebSocketClient:
             raise error
 
     async def received(self) -> list[str]:
-        """The lines of the messages that the server has sent since the last call."""
+        """Return the messages received since the last call, each as its MSG line followed by its payload."""
         await self.send()
-        came, self._came = self._came, []
-        return came
+        lines, self._came = self._came, []
+        return lines
 
     async def close(self) -> None:
-        """End the connection."""
+        """Close the WebSocket."""
         self._socket.close()
 
     async def _write(self, *lines: str) -> None:
+        """Send the lines, each ending in CRLF, as one binary frame. Raises ClientError if it is closed."""
         try:
             await self._socket.write_message("".join(f"{line}\r\n" for line in lines).encode(), binary=True)
         except WebSocketError:
             raise _closed() from None
 
     async def _line(self, skip: int = 0) -> str:
-        """Read up to the first line end after `skip` bytes: a payload may contain line ends itself."""
+        """Read and return the text up to the first CRLF after `skip` bytes, as a payload may contain CRLF."""
         while (end := self._buffer.find(b"\r\n", skip)) < 0:  # a frame may end anywhere
             try:
                 frame = await asyncio.wait_for(self._socket.read_message(), _WAIT)

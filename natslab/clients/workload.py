@@ -1,4 +1,4 @@
-"""A workload: what made-up applications do again and again, whatever NATS answers."""
+"""Simulated applications: actions that repeat in the background, ignoring NATS errors."""
 
 from __future__ import annotations
 
@@ -10,25 +10,28 @@ import nats.errors
 
 
 class Workload:
-    """Background tasks that end together. Use it on one loop."""
+    """Repeating background tasks that are stopped together. Use it on one loop."""
 
     def __init__(self, pause: float) -> None:
         self._pause = pause
         self._tasks: list[asyncio.Task[None]] = []
 
     def repeat(self, work: Callable[[], Awaitable[object]], pause: float | None = None) -> None:
-        """Await `work()` until `stop`, with so many seconds in between."""
+        """Start a task that awaits `work()` repeatedly until `stop`, ignoring NATS errors and timeouts.
 
-        async def again() -> None:
+        `pause` is the seconds between calls; by default the workload's.
+        """
+
+        async def run_forever() -> None:
             while True:
                 with contextlib.suppress(nats.errors.Error, TimeoutError):
                     await work()
                 await asyncio.sleep(self._pause if pause is None else pause)
 
-        self._tasks.append(asyncio.create_task(again()))
+        self._tasks.append(asyncio.create_task(run_forever()))
 
     async def stop(self) -> None:
-        """End all of them."""
+        """Cancel all tasks, and wait until they have ended."""
         while self._tasks:
             task = self._tasks.pop()
             while task.cancel():  # more than once: nats-py may swallow it
