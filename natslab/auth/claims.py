@@ -1,4 +1,4 @@
-"""Claims: what an operator, an account or a user may do, signed as a JWT of version 2."""
+"""Create, sign and read the claims of operators, accounts and users as version 2 JWTs."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class OldVersion(CommandError):
 
 
 def operator(name: str, subject: str) -> Claims:
-    """Those of a new operator."""
+    """Return the claims of a new operator, whose public key is `subject`."""
     return {"name": name, "sub": subject, "nats": {"type": "operator"}}
 
 
 def account(name: str, subject: str) -> Claims:
-    """Those of a new account: no limits, and no JetStream."""
+    """Return the claims of a new account without limits or JetStream; `subject` is its public key."""
     limits = {**_NONE, "imports": -1, "exports": -1, "wildcards": True, "conn": -1, "leaf": -1}
     return {
         "name": name,
@@ -44,52 +44,59 @@ def account(name: str, subject: str) -> Claims:
 
 
 def permissions() -> Claims:
-    """Those of a user, or of the users of a role, before anything is limited."""
+    """Return unrestricted permissions and limits, for a user or for a role's template."""
     return {"pub": {}, "sub": {}, **_NONE}
 
 
 def user(name: str, subject: str, *, scoped: bool = False) -> Claims:
-    """Those of a new user; one of a role (`scoped`) has none of its own."""
-    may = {"pub": {}, "sub": {}} if scoped else permissions()
-    return {"name": name, "sub": subject, "nats": {**may, "type": "user"}}
+    """Return the claims of a new, unrestricted user; a `scoped` one has no limits of its own."""
+    limits = {"pub": {}, "sub": {}} if scoped else permissions()
+    return {"name": name, "sub": subject, "nats": {**limits, "type": "user"}}
 
 
 def signed(claims: Claims, seed: str, issued: int | None = None) -> str:
-    """The token; `claims` gets its issuer, its time (`issued`, or now) and its id."""
+    """Sign `claims` with `seed` and return the JWT.
+
+    Sets the version, issuer, ID and issue time (`issued`, or now) in `claims`.
+    """
     claims["nats"]["version"] = 2
     claims |= {"iss": keys.public(seed), "iat": issued or int(time.time()), "jti": ""}
     digest = hashlib.sha256(json.dumps(claims, sort_keys=True).encode()).digest()
     claims["jti"] = base64.b32encode(digest).decode().rstrip("=")
-    said = ".".join(_packed(json.dumps(part, separators=(",", ":")).encode()) for part in (_HEADER, claims))
-    return f"{said}.{_packed(keys.sign(seed, said.encode()))}"
+    content = ".".join(
+        _packed(json.dumps(part, separators=(",", ":")).encode()) for part in (_HEADER, claims)
+    )
+    return f"{content}.{_packed(keys.sign(seed, content.encode()))}"
 
 
 def read(token: str) -> Claims:
-    """What a token says. Raises CommandError when it is none, or not signed by its issuer."""
+    """Verify a JWT's signature and return its claims. Raises CommandError if it is malformed or forged."""
     token = token.strip()
     try:
-        said, _, signature = token.rpartition(".")
-        header, _, payload = said.partition(".")
+        content, _, signature = token.rpartition(".")
+        header, _, payload = content.partition(".")
         claims = load_json(_unpacked(payload))
         if load_json(_unpacked(header))["alg"] == "ed25519":
             raise OldVersion("That JWT has version 1, which natslab does not read.", "Run: nsc upgrade-jwt")
         issuer = claims["iss"]
-        good = bool(keys.kind_of(issuer)) and keys.verified(issuer, said.encode(), _unpacked(signature))
+        valid = bool(keys.kind_of(issuer)) and keys.verified(issuer, content.encode(), _unpacked(signature))
     except LimitError as error:
         raise CommandError(f"That JWT cannot be read: {error}.", "Get a fresh copy of it.") from None
     except (ValueError, KeyError, TypeError):
-        good = False
-    if not good:
+        valid = False
+    if not valid:
         raise CommandError("That is no NATS JWT, or it was changed after it was signed.", "Take it anew.")
-    found: Claims = claims
-    return found
+    result: Claims = claims
+    return result
 
 
 def _packed(data: bytes) -> str:
+    """Return `data` as URL-safe base64 without padding."""
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
 
 def _unpacked(text: str) -> bytes:
+    """Decode URL-safe base64 without padding. Raises ValueError."""
     try:
         return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))
     except binascii.Error:

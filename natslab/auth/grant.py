@@ -1,4 +1,4 @@
-"""What the function behind an auth callout is asked, and what it answers."""
+"""The argument and the result of an auth callout's decision function."""
 
 from __future__ import annotations
 
@@ -8,9 +8,20 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True)
 class AuthRequest:
-    """An authorization request: what a client sent to log in. Nobody has checked any of it.
+    """What a client sent to log in, as passed to the function of `lab.callout.use`. None of it is verified.
 
-    `name` is the connection's, `type` is nats, websocket or mqtt. What was not sent is "".
+    Attributes
+    ----------
+    token, user, password: the credentials; "" for those that were not sent.
+    name: the connection's name, or the MQTT client ID; may be "".
+    type: the kind of connection: "nats", "websocket" or "mqtt".
+
+    Examples
+    --------
+    >>> def decide(request: AuthRequest) -> Grant | None:
+    ...     claims = lab.callout.introspect(request.token)
+    ...     return Grant(claims["sub"]) if claims else None
+    >>> lab.callout.use(decide)
     """
 
     token: str = field(default="", repr=False)
@@ -22,14 +33,22 @@ class AuthRequest:
 
 @dataclass(frozen=True)
 class Grant:
-    """Lets a client in, as `user` of `account`.
+    """The result with which the function of `lab.callout.use` admits a client.
 
     Parameters
     ----------
-    pub_allow, sub_allow: the only subjects that it may use; all when left out, none when empty.
-    pub_deny, sub_deny: exceptions from those.
-    allow_responses: it may answer each request once, whatever the reply subject.
-    expires: seconds after which the server closes the connection; never when left out.
+    user: the name under which the client is logged in.
+    account: the account that it joins; by default the learner's.
+    pub_allow, sub_allow: the only subjects that it may use; all if omitted, none if empty.
+    pub_deny, sub_deny: subjects that it may not use, even if they are allowed.
+    allow_responses: whether it may reply once to each request, whatever the reply subject.
+    expires: seconds until the server closes the connection; by default never.
+
+    The login is refused if the user is empty, the account does not exist, or a subject is invalid.
+
+    Examples
+    --------
+    >>> lab.callout.use(lambda request: Grant("guest", pub_allow="orders.*", expires=3600))
     """
 
     user: str

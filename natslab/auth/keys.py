@@ -1,6 +1,6 @@
-"""Nkeys: ed25519 keys, and curve keys to encrypt with, in NATS's own spelling.
+"""Nkeys: ed25519 signing keys and curve encryption keys in NATS's encoding.
 
-Written here and not with the package `nkeys` because that knows no curve keys and makes none of its own.
+The package `nkeys` is not used, because it has no curve keys and cannot generate keys.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from nacl.signing import SigningKey, VerifyKey
 
 from natslab.errors import CommandError
 
-#: The first letter of the public keys of each kind, as the first byte of the encoded key.
+#: The first byte of each kind's public keys, which determines their first letter.
 KINDS = {
     "operator": 14 << 3, "account": 0, "user": 20 << 3, "server": 13 << 3, "cluster": 2 << 3,
     "curve": 23 << 3,
@@ -28,13 +28,13 @@ _WORD = re.compile(r"\b[A-Z2-7]{56,58}\b")
 
 
 def fresh(kind: str) -> str:
-    """A new seed for a key of that kind."""
+    """Return a new random seed for a key of that kind (see KINDS)."""
     prefix = KINDS[kind]
     return _encoded(bytes([_SEED | prefix >> 5, (prefix & 31) << 3]) + secrets.token_bytes(32))
 
 
 def kind_of(key: str) -> str:
-    """What a public key or a seed is of; "" for what is neither."""
+    """Return the kind of a public key or seed, such as "user"; "" if it is neither."""
     try:
         raw = _decoded(key)
     except CommandError:
@@ -44,32 +44,32 @@ def kind_of(key: str) -> str:
 
 
 def is_seed(key: str) -> bool:
-    """Whether it is a seed, and not a public key."""
+    """Return whether `key` is a valid seed."""
     return key.startswith("S") and len(key) == 58 and bool(kind_of(key))
 
 
 def is_public(key: str, kind: str) -> bool:
-    """Whether `key` is a public key of that kind."""
+    """Return whether `key` is a valid public key of that kind."""
     return len(key) == 56 and kind_of(key) == kind
 
 
 def public(seed: str) -> str:
-    """The public key of a seed. Raises CommandError for what is no seed."""
+    """Return the public key of a seed. Raises CommandError if it is not a seed."""
     kind, raw = _parts(seed)
-    secret = PrivateKey(raw).public_key if kind == "curve" else SigningKey(raw).verify_key
-    return _encoded(bytes([KINDS[kind]]) + bytes(secret))
+    key = PrivateKey(raw).public_key if kind == "curve" else SigningKey(raw).verify_key
+    return _encoded(bytes([KINDS[kind]]) + bytes(key))
 
 
-def found_in(text: str, what: str) -> str:
-    """The first key in a file's text. Raises CommandError, with `what` for the file's name."""
-    for word in _WORD.findall(text):
-        if kind_of(word):
-            return str(word)
-    raise CommandError(f"{what} holds no nkey.", "Make one: %nats auth nkey gen user --output user.nk")
+def found_in(text: str, source: str) -> str:
+    """Return the first seed or public key in `text`. Raises CommandError, naming `source`, if none."""
+    for candidate in _WORD.findall(text):
+        if kind_of(candidate):
+            return str(candidate)
+    raise CommandError(f"{source} holds no nkey.", "Make one: %nats auth nkey gen user --output user.nk")
 
 
 def sign(seed: str, data: bytes) -> bytes:
-    """The signature of `data`. Raises CommandError for a key that cannot sign."""
+    """Return the ed25519 signature of `data`. Raises CommandError for a curve key or an invalid seed."""
     kind, raw = _parts(seed)
     if kind == "curve":
         raise CommandError("A curve key encrypts and cannot sign.", "Use another kind of key.")
@@ -77,7 +77,7 @@ def sign(seed: str, data: bytes) -> bytes:
 
 
 def verified(key: str, data: bytes, signature: bytes) -> bool:
-    """Whether the holder of that key, public or seed, signed `data`."""
+    """Return whether `signature` is a valid signature of `data` by `key`, a public key or a seed."""
     raw = _decoded(public(key) if is_seed(key) else key)[1:]
     try:
         VerifyKey(raw).verify(data, signature)
@@ -87,13 +87,16 @@ def verified(key: str, data: bytes, signature: bytes) -> bool:
 
 
 def seal(seed: str, data: bytes, recipient: str) -> bytes:
-    """`data` encrypted for the holder of a public curve key. Raises CommandError."""
+    """Return `data` encrypted with a curve `seed` for the public curve key `recipient`.
+
+    Raises CommandError for other kinds of keys.
+    """
     nonce = secrets.token_bytes(_NONCE)
     return _SEALED + nonce + _box(seed, recipient).encrypt(data, nonce).ciphertext
 
 
 def unseal(seed: str, data: bytes, sender: str) -> bytes:
-    """What was sealed for this key by the holder of that one. Raises CommandError."""
+    """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
     if not data.startswith(_SEALED):
         raise CommandError("That is not sealed with nkeys.", "Was it written with --no-b64? Say so here too.")
     start = len(_SEALED) + _NONCE
@@ -106,28 +109,32 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
         ) from None
 
 
-def _box(seed: str, other: str) -> Box:
+def _box(seed: str, peer: str) -> Box:
+    """Return the NaCl Box for a curve seed and the peer's public curve key. Raises CommandError."""
     kind, raw = _parts(seed)
-    if kind != "curve" or kind_of(other) != "curve" or is_seed(other):
+    if kind != "curve" or kind_of(peer) != "curve" or is_seed(peer):
         raise CommandError(
             "Encrypting takes curve keys: a seed (SX…) and the public key of the other side (X…).",
             "Make one: %nats auth nkey gen curve --public",
         )
-    return Box(PrivateKey(raw), PublicKey(_decoded(other)[1:]))
+    return Box(PrivateKey(raw), PublicKey(_decoded(peer)[1:]))
 
 
 def _parts(seed: str) -> tuple[str, bytes]:
+    """Return a seed's (kind, 32 raw bytes). Raises CommandError if it is not a seed."""
     if not is_seed(seed):
         raise CommandError("That is no nkey seed.", "A seed has 58 letters and begins with S.")
     return kind_of(seed), _decoded(seed)[2:]
 
 
 def _encoded(raw: bytes) -> str:
+    """Return `raw` and its CRC-16 as base32 without padding."""
     checked = raw + binascii.crc_hqx(raw, 0).to_bytes(2, "little")
     return base64.b32encode(checked).decode().rstrip("=")
 
 
 def _decoded(key: str) -> bytes:
+    """Return an nkey's prefix and key bytes, without the checksum. Raises CommandError if it is invalid."""
     try:
         raw = base64.b32decode(key + "=" * (-len(key) % 8))
     except (binascii.Error, ValueError):

@@ -46,6 +46,7 @@ def credentials(uri: str) -> str:
 
 @contextlib.contextmanager
 def _naming(uri: str) -> Iterator[None]:
+    """Re-raise a CommandError from the block as a ClientError that names `uri`."""
     try:
         yield
     except CommandError as error:
@@ -53,19 +54,21 @@ def _naming(uri: str) -> Iterator[None]:
 
 
 def _parse(uri: str) -> tuple[list[str], dict[str, str]]:
+    """Return an nsc:// URI's (path names, query options with lower-case keys)."""
     path, _, query = uri.partition("://")[2].partition("?")
     options = {name.lower(): value for name, value in parse_qsl(query)}
     return [unquote(name) for name in path.rstrip("/").split("/")], options
 
 
 def _operator(uri: str) -> store.Operator:
+    """Load the operator that an nsc:// URI names. Raises CommandError if there is none."""
     names, options = _parse(uri)
     stores = Path(os.path.expanduser(options.get("store") or _configured_stores()))
     return _find(store.Operator.in_folder(stores), names[0], "operator")
 
 
 def _configured_stores() -> str:
-    """The folder of operators that `nsc env --store` has set, or the default one."""
+    """Return the folder of operators that `nsc env --store` has set, or the default one."""
     config = xdg_home("CONFIG") / "nats" / "nsc"
     with contextlib.suppress(OSError, ValueError, AttributeError):
         folder = read_json(Path(os.environ.get("NSC_HOME") or config) / "nsc.json", MB).get("store_root")
@@ -74,11 +77,11 @@ def _configured_stores() -> str:
     return str(store.root() / "stores")
 
 
-def _find(holders: Sequence[T], name: str, kind: str) -> T:
-    """As in nsc, a name matches in any case, and a public key matches too."""
-    for holder in sorted(holders, key=lambda holder: holder.name != name):
-        if name.lower() in (holder.name.lower(), holder.subject.lower()):
-            return holder
+def _find(entities: Sequence[T], name: str, kind: str) -> T:
+    """Return the entity with this name (in any case, as in nsc) or public key. Raises CommandError."""
+    for entity in sorted(entities, key=lambda entity: entity.name != name):
+        if name.lower() in (entity.name.lower(), entity.subject.lower()):
+            return entity
     raise CommandError(
-        f"The nsc store has no readable {kind} {name[:60]!r}.", available(holder.name for holder in holders)
+        f"The nsc store has no readable {kind} {name[:60]!r}.", available(entity.name for entity in entities)
     )

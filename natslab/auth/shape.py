@@ -46,7 +46,10 @@ _SHAPES = {
 
 
 def problem(claims: dict[str, Any], kind: str) -> str:
-    """Return a clause that says why these are not claims of an operator, account or user; "" if they are."""
+    """Return a clause that says why these are not valid claims of that `kind`; "" if they are.
+
+    `kind` is "operator", "account" or "user".
+    """
     if path := _mismatch(claims, _SHAPES[kind], "claims"):
         return f"{path.removeprefix('claims.')[:200]!r} is missing or has the wrong type"
     if not keys.is_public(claims["sub"], kind):
@@ -55,7 +58,7 @@ def problem(claims: dict[str, Any], kind: str) -> str:
 
 
 def _mismatch(value: Any, shape: Any, path: str) -> str:
-    """Return the path of the first value that does not fit, or ""."""
+    """Return the path of the first value that does not fit `shape`; "" if all do."""
     if isinstance(shape, tuple):
         return path if all(_mismatch(value, option, path) for option in shape) else ""
     if isinstance(shape, type):

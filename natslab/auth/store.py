@@ -1,4 +1,4 @@
-"""The folders of `nsc`, which the nats command line uses too: signed claims, and the seeds of their keys.
+"""Read and write nsc's folders, which the nats CLI uses too: signed claims and their keys' seeds.
 
 stores/OP/OP.jwt, stores/OP/accounts/A/A.jwt, stores/OP/accounts/A/users/U.jwt, keys/keys/U/AB/UAB….nk
 
@@ -26,7 +26,7 @@ MAX_JWT_SIZE = 1 * MB  # as in the jwt library
 
 
 def root() -> Path:
-    """Where `nsc` keeps it all: the `home` of everything here, unless another is given."""
+    """Return nsc's data folder, the default `home` in this module."""
     return xdg_home("DATA") / "nats" / "nsc"
 
 
@@ -36,7 +36,7 @@ def seed(public: str, home: Path | None = None) -> str:
 
 
 def read_seed(public: str, keystore: Path) -> str:
-    """As `seed`, from the folder that nsc calls its keystore."""
+    """Return the seed of a public key from an nsc keystore. Raises CommandError if missing or damaged."""
     path = keystore / _key_path(public)
     if not os.path.exists(path):
         raise CommandError(f"The seed of {public} is not on this machine.", f"It would lie in {path}.")
@@ -51,22 +51,24 @@ def read_seed(public: str, keystore: Path) -> str:
     )
 
 
-def keep(new: str, home: Path | None = None) -> str:
-    """Store a seed; returns its public key."""
-    writing.write_files(_seed_files([new], home))
-    return keys.public(new)
+def keep(new_seed: str, home: Path | None = None) -> str:
+    """Write a seed to the keystore in `home`, and return its public key."""
+    writing.write_files(_seed_files([new_seed], home))
+    return keys.public(new_seed)
 
 
 def _key_path(public: str) -> Path:
+    """Return the path of a public key's seed file, relative to the keystore."""
     return Path("keys", public[:1], public[1:3], f"{public}.nk")
 
 
 def _seed_files(seeds: Iterable[str], home: Path | None) -> dict[Path, str]:
-    return {(home or root()) / "keys" / _key_path(keys.public(new)): new for new in seeds}
+    """Return path -> seed for storing these seeds in the keystore of `home`."""
+    return {(home or root()) / "keys" / _key_path(keys.public(value)): value for value in seeds}
 
 
 def label(name: str) -> str:
-    """What `nsc` writes into the folder of an operator."""
+    """Return the JSON text of the `.nsc` file in an operator's folder."""
     return json.dumps({"managed": False, "name": name, "kind": "operator", "version": "1"})
 
 
@@ -103,40 +105,41 @@ T = TypeVar("T", bound="Holder")
 
 
 class Holder:
-    """An operator, account or user with its claims. `.nats` is what NATS adds to a JWT."""
+    """An operator, account or user with its claims. `nats` is the NATS-specific part of the claims."""
 
     kind = ""
     _depth = 0  # folders between `home` and its file
 
-    def __init__(self, path: Path, said: claims.Claims | None = None) -> None:
+    def __init__(self, path: Path, content: claims.Claims | None = None) -> None:
+        """Use the claims `content`, or if that is None load them from the JWT at `path`."""
         self.path = path
-        self.claims = parse(self.token, self.kind, path) if said is None else said
+        self.claims = parse(self.token, self.kind, path) if content is None else content
         self._new_seeds: dict[str, str] = {}  # by public key, until they are stored with the claims
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The entity's name, from its file name."""
         return self.path.stem
 
     @property
     def home(self) -> Path:
-        """The folder that has its claims and its keys."""
+        """The nsc folder that holds the entity's claims and keys."""
         return self.path.parents[self._depth]
 
     @property
     def subject(self) -> str:
-        """Its public key."""
+        """The entity's public key."""
         return str(self.claims["sub"])
 
     @property
     def nats(self) -> dict[str, Any]:
-        """The part of the claims that NATS reads."""
+        """The `nats` object of the claims; changes to it are stored by `save`."""
         part: dict[str, Any] = self.claims["nats"]
         return part
 
     @property
     def token(self) -> str:
-        """The JWT as it is stored. Raises CommandError."""
+        """The stored JWT, read from its file. Raises CommandError if that fails."""
         try:
             return decoded(read_bytes(self.path, MAX_JWT_SIZE)).strip()
         except (OSError, ValueError) as error:
@@ -160,23 +163,27 @@ class Holder:
 
     def new_key(self, kind: str) -> str:
         """Generate a key pair and return its public key; `save` stores the seed."""
-        new = keys.fresh(kind)
-        self._new_seeds[keys.public(new)] = new
-        return keys.public(new)
+        new_seed = keys.fresh(kind)
+        self._new_seeds[keys.public(new_seed)] = new_seed
+        return keys.public(new_seed)
 
     def issuer(self) -> str:
-        """The public key that has signed it."""
+        """Return the public key that signed the claims."""
         return str(self.claims["iss"])
 
     def _signers(self) -> list[str]:
-        """The public keys that may sign it next, best first. Raises CommandError if there is none."""
+        """Return the public keys that may sign this entity, best first. Raises CommandError if none."""
         raise NotImplementedError
 
     def _seed(self, public: str) -> str:
+        """Return the seed of a public key, from the unsaved ones or the keystore. Raises CommandError."""
         return self._new_seeds.get(public) or seed(public, self.home)
 
     def _signing_seed(self) -> str:
-        """Return the seed of the best signer that is on this machine. Raises CommandError."""
+        """Return the seed of the best signer on this machine, warning if it differs from the current issuer.
+
+        Raises CommandError if no signer's seed is available.
+        """
         errors = []
         for public in self._signers():
             try:
@@ -191,15 +198,18 @@ class Holder:
         raise CommandError(f"The {self.kind} {self.name} cannot be signed. {errors[0].what}", errors[0].hint)
 
     def _validate(self) -> None:
-        """Refuse new problems. Those that the stored version has only warn, so that it can be repaired."""
+        """Raise CommandError if the claims have a problem that the stored version does not have.
+
+        Existing problems only cause a warning, so that they can be repaired.
+        """
         problems = Counter(validation.problems(self.claims, self.kind))
         if not problems:
             return
         try:
-            known = Counter(validation.problems(claims.read(self.token), self.kind))
+            existing = Counter(validation.problems(claims.read(self.token), self.kind))
         except CommandError:
-            known = Counter()
-        if new := problems - known:
+            existing = Counter()
+        if new := problems - existing:
             raise CommandError(
                 f"The {self.kind} {self.name} would not be valid: {next(iter(new))[:400]}.",
                 "Nothing was signed or changed. Correct the command, or first remove what conflicts with it.",
@@ -209,6 +219,7 @@ class Holder:
         )
 
     def _sign(self, issued: int | None = None) -> str:
+        """Validate and sign the claims, and return the JWT without storing it. Raises CommandError."""
         self._validate()
         token = claims.signed(self.claims, self._signing_seed(), issued)
         if len(token) > MAX_JWT_SIZE:
@@ -216,29 +227,31 @@ class Holder:
         return token
 
     def save(self, issued: int | None = None) -> None:
-        """Validate, sign and store the claims and any new seeds. Raises CommandError and changes nothing."""
+        """Validate, sign and store the claims and any new seeds. On CommandError nothing is stored."""
         self._store(self._sign(issued), {})
 
-    def _store(self, token: str, more: writing.Files) -> None:
-        def committed() -> bool:
+    def _store(self, token: str, extra_files: writing.Files) -> None:
+        """Write the JWT, the new seeds and `extra_files`, all or nothing."""
+
+        def is_committed() -> bool:
             return os.path.isfile(self.path) and self.token == token
 
-        with writing.with_seeds(_seed_files(self._new_seeds.values(), self.home), committed):
-            writing.write_files({self.path: token, **more})
+        with writing.with_seeds(_seed_files(self._new_seeds.values(), self.home), is_committed):
+            writing.write_files({self.path: token, **extra_files})
         self._new_seeds.clear()
 
     def tagged(self, add: tuple[str, ...], remove: tuple[str, ...] = ()) -> None:
-        """Add and remove tags. New ones are stored in lower case."""
+        """Add and remove tags in the claims, without saving. New tags are put in lower case."""
         if not add and not remove:
             return
-        gone = {tag.strip().lower() for tag in remove}
+        removed = {tag.strip().lower() for tag in remove}
         tags = [*(self.nats.pop("tags", None) or []), *(tag.strip().lower() for tag in add)]
-        if kept := [tag for tag in dict.fromkeys(tags) if tag and tag.lower() not in gone]:
+        if kept := [tag for tag in dict.fromkeys(tags) if tag and tag.lower() not in removed]:
             self.nats["tags"] = kept
 
 
 def checked(name: str, kind: str) -> str:
-    """The name, which becomes that of a file. Raises CommandError for one that cannot."""
+    """Return `name` if it is usable as a file name, else raise CommandError. `kind` is for the message."""
     if (
         not name.strip()
         or name.startswith(".")
@@ -252,24 +265,24 @@ def checked(name: str, kind: str) -> str:
 
 
 class Operator(Holder):
-    """The signer of accounts."""
+    """An operator, which signs accounts."""
 
     kind = "operator"
     _depth = 2
 
     @staticmethod
     def paths(home: Path | None = None) -> dict[str, Path]:
-        """The JWT files of all operators by name, damaged ones included."""
+        """Return the JWT files of all operators by name, including damaged ones."""
         return _jwts_in_folders((home or root()) / "stores")
 
     @classmethod
     def all(cls, home: Path | None = None) -> list[Operator]:
-        """The operators that can be read."""
+        """Return the operators in `home`, skipping damaged ones with a warning."""
         return cls.in_folder((home or root()) / "stores")
 
     @classmethod
     def in_folder(cls, stores: Path) -> list[Operator]:
-        """As `all`, for a folder of operators that need not be called `stores`."""
+        """Return the operators in the folder `stores`, skipping damaged ones with a warning."""
         return _readable(_jwts_in_folders(stores), cls)
 
     @classmethod
@@ -290,7 +303,7 @@ class Operator(Holder):
 
     @classmethod
     def new(cls, name: str, home: Path | None = None, *, system: str = "SYSTEM") -> Operator:
-        """Store a new operator with its system account. Raises CommandError for a name that is taken."""
+        """Create, store and return an operator and its system account. Raises CommandError if it exists."""
         operator = cls.draft(name, home)
         operator.create(system)
         return operator
@@ -299,10 +312,13 @@ class Operator(Holder):
     def install(
         cls, name: str, token: str, seeds: Iterable[str], files: writing.Files, home: Path
     ) -> Operator:
-        """Store a signed operator, `seeds` and `files` in its folder in one step. Raises CommandError."""
+        """Store a signed operator with its `seeds` and `files` in one step, and return it.
+
+        `files` are relative to the operator's folder. Raises CommandError.
+        """
         folder = _free_folder(name, home)
-        own = {Path(f"{name}.jwt"): token, Path(".nsc"): label(name)}
-        writing.create_folder(folder, {**files, **own}, _seed_files(seeds, home))
+        operator_files = {Path(f"{name}.jwt"): token, Path(".nsc"): label(name)}
+        writing.create_folder(folder, {**files, **operator_files}, _seed_files(seeds, home))
         return cls(folder / f"{name}.jwt")
 
     @property
@@ -316,18 +332,19 @@ class Operator(Holder):
         return [*([] if self.strict else [self.subject]), *self.signing_keys]
 
     def _signers(self) -> list[str]:
+        """Return a list of the operator's own public key: it signs itself."""
         return [self.subject]
 
     def account_paths(self) -> dict[str, Path]:
-        """The JWT files of its accounts by name, damaged ones included."""
+        """Return the JWT files of the operator's accounts by name, including damaged ones."""
         return _jwts_in_folders(self.path.parent / "accounts")
 
     def accounts(self) -> list[Account]:
-        """Its accounts that can be read, by name."""
+        """Return the operator's accounts sorted by name, skipping damaged ones with a warning."""
         return _readable(self.account_paths(), lambda path: Account(path, operator=self))
 
     def account(self, name: str) -> Account:
-        """The account of that name or public key. Raises CommandError when it is missing or damaged."""
+        """Return the account with this name or public key. Raises CommandError if missing or damaged."""
         missing = f"The operator {self.name} has no account"
         return _lookup(self.account_paths(), name, lambda path: Account(path, operator=self), missing)
 
@@ -352,27 +369,32 @@ class Operator(Holder):
         return account
 
     def add(self, name: str) -> Account:
-        """Store a new account. Raises CommandError for a name that is taken."""
+        """Create, store and return an account. Raises CommandError if the name is taken."""
         account = self.draft_account(name)
         account.save()
         return account
 
 
 class Account(Holder):
-    """The signer of users, which share one subject space."""
+    """An account, which signs users that share one subject namespace."""
 
     kind = "account"
     _depth = 4
     _required_signer = ""
 
-    def __init__(self, path: Path, said: claims.Claims | None = None, *, operator: Operator) -> None:
-        super().__init__(path, said)
+    def __init__(self, path: Path, content: claims.Claims | None = None, *, operator: Operator) -> None:
+        super().__init__(path, content)
         self.operator = operator
 
     def _seed(self, public: str) -> str:
+        """Return the seed of a public key, also from the operator's unsaved seeds. Raises CommandError."""
         return self.operator._new_seeds.get(public) or super()._seed(public)
 
     def _signers(self) -> list[str]:
+        """Return the required signer, or the operator's trusted keys with the current issuer first.
+
+        Raises CommandError if there is none.
+        """
         if self._required_signer:
             return [self._required_signer]
         if not self.operator.trusted_keys:
@@ -384,7 +406,7 @@ class Account(Holder):
 
     @property
     def roles(self) -> list[dict[str, Any]]:
-        """Its scoped signing keys: role, key, and the template of what its users may do."""
+        """The account's scoped signing keys, each with `role`, `key` and its users' permission `template`."""
         return [key for key in self.nats.get("signing_keys") or [] if isinstance(key, dict)]
 
     @property
@@ -393,7 +415,7 @@ class Account(Holder):
         return [key for key in self.nats.get("signing_keys") or [] if isinstance(key, str)]
 
     def role(self, name: str) -> dict[str, Any]:
-        """The scoped signing key of that role or public key. Raises CommandError when it is not one."""
+        """Return the one scoped signing key with this role or public key, or raise CommandError."""
         matches = [role for role in self.roles if name in (role.get("role"), role["key"])]
         if len(matches) != 1:
             count = f"{len(matches)} keys" if matches else "no key"
@@ -405,15 +427,16 @@ class Account(Holder):
         return matches[0]
 
     def _user_paths(self) -> dict[str, Path]:
+        """Return the JWT files of the account's users by name, including damaged ones."""
         files = sorted((self.path.parent / "users").glob("*.jwt"))
         return {path.stem: path for path in files if not path.name.startswith(".") and os.path.isfile(path)}
 
     def users(self) -> list[User]:
-        """Its users that can be read, by name."""
+        """Return the account's users sorted by name, skipping damaged ones with a warning."""
         return _readable(self._user_paths(), lambda path: User(path, account=self))
 
     def user(self, name: str) -> User:
-        """The user of that name or public key. Raises CommandError when it is missing or damaged."""
+        """Return the user with this name or public key. Raises CommandError if it is missing or damaged."""
         missing = f"The account {self.name} has no user"
         return _lookup(self._user_paths(), name, lambda path: User(path, account=self), missing)
 
@@ -439,31 +462,35 @@ class Account(Holder):
 
 
 class User(Holder):
-    """A client's identity."""
+    """A user of an account: a client's identity."""
 
     kind = "user"
     _depth = 5
     _required_signer = ""
 
-    def __init__(self, path: Path, said: claims.Claims | None = None, *, account: Account) -> None:
-        super().__init__(path, said)
+    def __init__(self, path: Path, content: claims.Claims | None = None, *, account: Account) -> None:
+        super().__init__(path, content)
         self.account = account
 
     @property
     def role(self) -> dict[str, Any] | None:
-        """The scoped signing key that has signed it, if one has."""
+        """The scoped signing key that signed this user; None if another key did."""
         return next((role for role in self.account.roles if role["key"] == self.claims.get("iss")), None)
 
     @property
     def scoped(self) -> bool:
-        """Whether its role says what it may do."""
+        """Whether the user was signed by a scoped signing key, whose role sets its permissions."""
         return self.role is not None
 
     def _signers(self) -> list[str]:
-        account, before = self.account, self.claims.get("iss")
+        """Return the public keys that may sign this user, current issuer first. Raises CommandError if none.
+
+        A user of a role, or of a signing key that was removed, keeps its issuer; the latter causes a warning.
+        """
+        account, issuer = self.account, self.claims.get("iss")
         if self._required_signer or self.scoped:
             return [self.issuer()]
-        if before not in (None, account.subject, *account.plain_keys):
+        if issuer not in (None, account.subject, *account.plain_keys):
             # Another key would let the user in again, and without the limits of its former role.
             notices.warn(f"servers refuse {self.name}: its signing key is no longer one of {account.name}.")
             return [self.issuer()]
@@ -474,9 +501,10 @@ class User(Holder):
                 "has none without a role.",
                 f"Sign with a role (--key ROLE): {command('%nats auth account keys ls', account.name)}",
             )
-        return sorted(unscoped, key=lambda key: key != before)
+        return sorted(unscoped, key=lambda key: key != issuer)
 
     def _sign(self, issued: int | None = None) -> str:
+        """Update `issuer_account`, warn if the user was revoked, and return the newly signed JWT."""
         if keys.public(self._signing_seed()) != self.account.subject:
             self.nats["issuer_account"] = self.account.subject
         elif self.claims.get("iss") != self.account.subject:
@@ -491,25 +519,29 @@ class User(Holder):
         return super()._sign(issued)
 
     def save_with_credentials(self, path: Path) -> None:
-        """As `save`, and write a credentials file; if that cannot be written, nothing is stored."""
+        """Sign and store the user, and write its credentials file to `path`; if that fails, store nothing."""
         token = self._sign()
         self._store(token, {path: credentials_text(token, self._seed(self.subject))})
 
-    def credentials(self, lasting: float = 0.0) -> str:
-        """The text of a file that logs in; valid for so many seconds, 0 for ever."""
+    def credentials(self, valid_for: float = 0.0) -> str:
+        """Return the text of the user's credentials file.
+
+        With `valid_for` seconds, it holds a newly signed JWT that expires then; with 0, the stored JWT.
+        """
         token = self.token
-        if lasting:
-            expiring = {**self.claims, "nats": dict(self.nats), "exp": int(time.time() + lasting)}
+        if valid_for:
+            expiring = {**self.claims, "nats": dict(self.nats), "exp": int(time.time() + valid_for)}
             token = User(self.path, expiring, account=self.account)._sign()
         return credentials_text(token, self._seed(self.subject))
 
     def remove(self) -> None:
-        """Delete its claims and its seed."""
+        """Delete the user's JWT file and its seed."""
         self.path.unlink(missing_ok=True)
         (self.home / "keys" / _key_path(self.subject)).unlink(missing_ok=True)
 
 
 def _free_folder(name: str, home: Path | None) -> Path:
+    """Return the folder for a new operator, without creating it. Raises CommandError if it is in use."""
     folder = (home or root()) / "stores" / checked(name, "an operator")
     if os.path.exists(folder) and (not folder.is_dir() or any(folder.iterdir())):
         raise CommandError(
@@ -519,25 +551,31 @@ def _free_folder(name: str, home: Path | None) -> Path:
 
 
 def _jwts_in_folders(parent: Path) -> dict[str, Path]:
+    """Return name -> path for each file NAME/NAME.jwt in `parent`, sorted by name."""
     folders = sorted(parent.iterdir()) if os.path.isdir(parent) else []
     paths = {folder.name: folder / f"{folder.name}.jwt" for folder in folders}
     return {name: path for name, path in paths.items() if os.path.isfile(path)}
 
 
 def _readable(paths: dict[str, Path], load: Callable[[Path], T]) -> list[T]:
-    holders = []
+    """Return `load(path)` for each path, skipping with a warning those that raise CommandError."""
+    entities = []
     for path in paths.values():
         try:
-            holders.append(load(path))
+            entities.append(load(path))
         except CommandError as error:
             notices.warn(f"a file was skipped: {error.what}")
-    return holders
+    return entities
 
 
 def _lookup(paths: dict[str, Path], name: str, load: Callable[[Path], T], missing: str) -> T:
+    """Load and return the entity with this name or public key.
+
+    Raises CommandError, whose message begins with `missing`, if there is none.
+    """
     if name in paths:
         return load(paths[name])
-    for holder in _readable(paths, load):
-        if holder.subject == name:
-            return holder
+    for entity in _readable(paths, load):
+        if entity.subject == name:
+            return entity
     raise CommandError(f"{missing} {name[:60]}.", available(paths))

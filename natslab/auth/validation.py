@@ -26,16 +26,17 @@ _TIME = re.compile(r"([01]?[0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]([.,][0-9]+)?")
 Problems = Iterator[str]
 
 
-def problems(signed: Claims, kind: str) -> list[str]:
+def problems(content: Claims, kind: str) -> list[str]:
     """Return one clause for each rule that the claims of an operator, account or user break."""
-    if malformed := shape.problem(signed, kind):
+    if malformed := shape.problem(content, kind):
         return [malformed]
     if kind == "account":
-        return list(_account(signed["nats"], signed["sub"]))
-    return list(_operator(signed["nats"]) if kind == "operator" else _user(signed["nats"]))
+        return list(_account(content["nats"], content["sub"]))
+    return list(_operator(content["nats"]) if kind == "operator" else _user(content["nats"]))
 
 
 def _operator(operator: Claims) -> Problems:
+    """Yield a clause for each invalid URL, key or version in an operator's `nats` claims."""
     if (url := operator.get("account_server_url")) and not _url(url)[0]:
         yield f"the account server {url!r} is not a URL with a scheme"
     for url in filter(None, operator.get("operator_service_urls") or []):
@@ -63,10 +64,12 @@ def _url(text: str) -> tuple[str, str, bool]:
 
 
 def _keys(values: Iterable[str], kind: str) -> Problems:
+    """Yield a clause for each value that is not a public key of that kind."""
     return (f"{key[:60]!r} is not a public {kind} key" for key in values if not keys.is_public(key, kind))
 
 
 def _user(user: Claims) -> Problems:
+    """Yield a clause for each invalid permission, network, time or issuer in a user's `nats` claims."""
     yield from _permissions(user)
     networks = user.get("src") or []
     for network in networks.split(",") if isinstance(networks, str) else networks:
@@ -81,6 +84,7 @@ def _user(user: Claims) -> Problems:
 
 
 def _is_cidr(text: str) -> bool:
+    """Return whether `text` is an IP network with a numeric prefix length, such as 10.0.0.0/8."""
     try:
         ipaddress.ip_network(text, strict=False)
     except ValueError:
@@ -89,24 +93,28 @@ def _is_cidr(text: str) -> bool:
 
 
 def _is_time_zone(name: str) -> bool:
+    """Return whether `name` is an IANA time zone; True if this machine has no time zone database."""
     try:
         zoneinfo.ZoneInfo(name)
     except (LookupError, ValueError, OSError):
-        return not zoneinfo.available_timezones()  # without a database, the server has to judge
+        # without a time zone database, leave it to the server
+        return not zoneinfo.available_timezones()
     return True
 
 
 def _permissions(permissions: Claims) -> Problems:
+    """Yield a clause for each invalid entry in the pub and sub allow and deny lists."""
     for direction, rule in itertools.product(("pub", "sub"), ("allow", "deny")):
         for entry in (permissions.get(direction) or {}).get(rule) or []:
-            words = entry.split(" ")  # a subscribe permission may name a queue group
-            if len(words) > (2 if direction == "sub" else 1):
+            parts = entry.split(" ")  # a subscribe permission may name a queue group
+            if len(parts) > (2 if direction == "sub" else 1):
                 yield f"the permission {entry!r} has too many spaces"
             else:
-                yield from itertools.chain.from_iterable(map(_subject, words))
+                yield from itertools.chain.from_iterable(map(_subject, parts))
 
 
 def _subject(subject: str, *, wildcards: bool = True) -> Problems:
+    """Yield a clause if a subject has a space or empty token, and one if it has forbidden wildcards."""
     if " " in subject or "" in subject.split("."):
         yield f"the subject {subject!r} has a space or an empty token"
     if not wildcards and _has_wildcards(subject):
@@ -119,7 +127,10 @@ def _has_wildcards(subject: str) -> bool:
 
 
 def _contains(outer: str, inner: str) -> bool:
-    """As jwt's IsContainedIn, for which `a.*` contains `a.>`, unlike for `subjects.covers`."""
+    """Return whether the subject `outer` contains `inner`, by the rule of jwt's IsContainedIn.
+
+    Unlike in `subjects.covers`, `a.*` contains `a.>`.
+    """
     wide, narrow = outer.split("."), inner.split(".")
     if wide[-1] == ">" and len(narrow) >= len(wide):
         wide, narrow = wide[:-1], narrow[: len(wide) - 1]
@@ -135,6 +146,7 @@ def _overlaps(subjects: list[str]) -> Iterator[tuple[str, str]]:
 
 
 def _account(account: Claims, public_key: str) -> Problems:
+    """Yield a clause for each rule that the `nats` claims of the account `public_key` break."""
     exports, imports = account.get("exports") or [], account.get("imports") or []
     for export in exports:
         yield from _export(export)
@@ -166,6 +178,7 @@ def _account(account: Claims, public_key: str) -> Problems:
 
 
 def _limits(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Problems:
+    """Yield a clause for each inconsistent JetStream limit, and each export or import beyond the limits."""
     if tiers := limits.get("tiered_limits"):
         if any(map(limits.get, JETSTREAM_LIMITS)):
             yield "it has both tiered and untiered JetStream limits"
@@ -182,6 +195,7 @@ def _limits(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Pro
 
 
 def _export(export: Claims) -> Problems:
+    """Yield a clause for each rule that an export breaks."""
     subject, kind = export["subject"], export["type"]
     yield from _subject(subject)
     yield from _info(export)
@@ -205,6 +219,7 @@ def _export(export: Claims) -> Problems:
 
 
 def _import(entry: Claims, public_key: str) -> Problems:
+    """Yield a clause for each rule that an import of the account `public_key` breaks."""
     subject, kind = entry["subject"], entry["type"]
     yield from _subject(subject)
     if kind not in ("stream", "service"):
@@ -224,10 +239,12 @@ def _import(entry: Claims, public_key: str) -> Problems:
 
 
 def _without_references(subject: str) -> str:
+    """Return a local subject with each `$N` reference replaced by `*`."""
     return ".".join("*" if _REFERENCE.fullmatch(token) else token for token in subject.split("."))
 
 
 def _renaming(subject: str, local: str) -> Problems:
+    """Yield a clause if an import's `local` subject is invalid or its wildcards do not match `subject`'s."""
     yield from _subject(local)
     remote_tokens, tokens = subject.split("."), local.split(".")
     stars = remote_tokens.count("*")
@@ -239,10 +256,14 @@ def _renaming(subject: str, local: str) -> Problems:
 
 
 def _is_activated(entry: Claims, public_key: str) -> bool:
+    """Return whether an import's activation token authorizes it for the account `public_key`.
+
+    A version 1 token is assumed to.
+    """
     try:
         activation = claims.read(entry["token"])
     except claims.OldVersion:
-        return True  # its fields have other names, so the server has to judge
+        return True  # its fields have other names, so leave it to the server
     except CommandError:
         return False
     details = activation.get("nats")
@@ -257,6 +278,7 @@ def _is_activated(entry: Claims, public_key: str) -> bool:
 
 
 def _mappings(mappings: Claims) -> Problems:
+    """Yield a clause for each invalid subject, negative weight or total above 100 % in the mappings."""
     for source, targets in mappings.items():
         yield from _subject(source)
         totals: Counter[str] = Counter()
@@ -271,6 +293,7 @@ def _mappings(mappings: Claims) -> Problems:
 
 
 def _callout(callout: Claims) -> Problems:
+    """Yield a clause for each invalid key of an auth callout, and if it has accounts but no users."""
     users, accounts = callout.get("auth_users") or [], callout.get("allowed_accounts") or []
     if accounts and not users:
         yield "its auth callout has allowed accounts but no users"
@@ -280,6 +303,7 @@ def _callout(callout: Claims) -> Problems:
 
 
 def _info(info: Claims) -> Problems:
+    """Yield a clause if a description or info URL is too long, or the URL lacks a scheme or host."""
     for field in ("description", "info_url"):
         if len((info.get(field) or "").encode(errors="replace")) > _MAX_INFO:
             yield f"a {field} is longer than {_MAX_INFO:,} bytes"

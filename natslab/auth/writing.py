@@ -1,4 +1,4 @@
-"""Writes to an nsc store that happen completely or not at all."""
+"""All-or-nothing writes to an nsc store."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def write_files(files: Files) -> None:
                 out.flush()
     except BaseException as error:
         for folder in reversed(folders):
-            with contextlib.suppress(OSError):  # only empty ones go
+            with contextlib.suppress(OSError):  # removes only empty ones
                 folder.rmdir()
         if isinstance(error, OSError):
             raise _unwritable(path, error) from None
@@ -77,6 +77,7 @@ def create_folder(folder: Path, files: Files, seeds: Files) -> None:
 
 
 def _unwritable(path: Path, error: OSError) -> CommandError:
+    """Return the CommandError for a failed write to `path`."""
     return CommandError(
         f"{path} cannot be written: {error.strerror}.", "Check the free space and who may write there."
     )

@@ -1,1 +1,1 @@
-"""Authentication, explained: a server says only "Authorization Violation", so its checks are repeated."""
+"""Explain refused logins by repeating the server's checks; it says only "Authorization Violation"."""

@@ -1,4 +1,4 @@
-"""A login attempt: what a client sent in CONNECT, what the server answered, and why."""
+"""A login attempt (the client's CONNECT and the server's answer), and the verdict on it."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from typing import Any
 
 from natslab.errors import CommandError
 
-TIMEOUT, CLOSED = "timeout", "connection closed"  # in place of an answer
-#: A server's words when it refuses a login, or ends one that was good.
+TIMEOUT, CLOSED = "timeout", "connection closed"  # stand in for an answer
+#: Matches the error with which a server refuses a login, or ends an accepted one.
 REFUSED = re.compile(
     r"authorization violation|(\w+ )?authentication (expired|revoked)|maximum [a-z ]*connections exceeded",
     re.IGNORECASE,
@@ -22,7 +22,7 @@ _METHODS = {"jwt": "JWT", "nkey": "nkey", "user": "password", "auth_token": "tok
 
 @dataclass(frozen=True)
 class Reason:
-    """Why a login fails: a `label` of a few words, a clause that says it, and the smallest change."""
+    """Why a login fails: a short `label`, an explanatory clause (`why`), and the smallest `fix`."""
 
     label: str
     why: str
@@ -31,28 +31,31 @@ class Reason:
 
 @dataclass(frozen=True)
 class Attempt:
-    """`info` is the server's INFO, `sent` the client's CONNECT; `answer` is "" when it was accepted."""
+    """A login attempt: the server's INFO, the client's CONNECT (`sent`), and the error (`answer`).
+
+    `answer` is "" if the login was accepted.
+    """
 
     info: dict[str, Any]
     sent: dict[str, Any] = field(repr=False)
     connection_type: str = "STANDARD"
     answer: str = ""
     closed: Callable[[], bool] = bool  # whether the client has closed since
-    certificate: str = ""  # the PEM file of the one that it showed, if that is known
+    certificate: str = ""  # the PEM file of the client's certificate, if known
 
     @property
     def method(self) -> str:
-        """JWT, nkey, password, token, or none."""
+        """The authentication method: "JWT", "nkey", "password", "token" or "none"."""
         return next((method for key, method in _METHODS.items() if self.sent.get(key)), "none")
 
     def repeats(self, other: Attempt) -> bool:
-        """Whether the same user got the same answer."""
+        """Return whether `other` sent the same user, nkey, JWT or token, and got the same answer."""
         return self.answer == other.answer and all(
             self.sent.get(key) == other.sent.get(key) for key in _METHODS
         )
 
     def signed_by(self, public: str) -> bool:
-        """Whether the client signed the server's nonce with the seed of that key."""
+        """Return whether the client signed the server's nonce with the seed of the public key `public`."""
         from natslab.auth import keys  # slow to import
 
         try:
@@ -62,8 +65,8 @@ class Attempt:
             return False
 
     def wrong_type(self, allowed: list[str] | str | None) -> Reason | None:
-        """The reason, if a user's `allowed_connection_types` leave this connection out."""
-        types = [one.upper() for one in ([allowed] if isinstance(allowed, str) else allowed or [])]
+        """Return a Reason if the `allowed` connection types exclude this connection's type; else None."""
+        types = [name.upper() for name in ([allowed] if isinstance(allowed, str) else allowed or [])]
         if not types or self.connection_type in types:
             return None
         return Reason(
@@ -75,7 +78,7 @@ class Attempt:
 
 @dataclass(frozen=True)
 class Verdict:
-    """Who tried to log in, as far as is known, and what stands against it."""
+    """The user and account of a login attempt, if known, and the `reason` why it fails, if any."""
 
     user: str = ""
     account: str = ""

@@ -1,4 +1,4 @@
-"""The chain of trust: operator signs account, account signs user, user signs the nonce. Each link checked."""
+"""Check the chain of trust: operator signs account, account signs user, user signs the nonce."""
 
 from __future__ import annotations
 
@@ -23,29 +23,31 @@ _FORGED = Reason("bad signature", "its JWT is none, or was changed after it was 
 
 
 class Chain:
-    """What a server believes now: the JWT of its `operator`, and the accounts in its `resolver` folder.
+    """What a server currently trusts: the JWT of its `operator`, and the accounts in its `resolver` folder.
 
-    `signed` are the accounts in the nsc folder `home`, of which it knows nothing until they are pushed.
+    `signed` has the accounts in the nsc folder `home`, which the server does not know until they are pushed.
     """
 
     def __init__(self, operator: str, resolver: Path, home: Path) -> None:
         self.operator = claims.read(operator)
         self._resolver = resolver
-        self.signed = {one.subject: one for owner in Operator.all(home) for one in owner.accounts()}
+        self.signed = {
+            account.subject: account for owner in Operator.all(home) for account in owner.accounts()
+        }
 
     def kept(self, key: str) -> Claims | None:
-        """The claims of an account as the server has them, their signature verified."""
+        """Return an account's verified claims from the server's resolver; None if they are not there."""
         with contextlib.suppress(OSError, ValueError, CommandError):
             if keys.kind_of(key) == "account":
                 return claims.read((self._resolver / f"{key}.jwt").read_text(encoding="ascii"))
         return None
 
     def account(self, key: str) -> Claims | None:
-        """The same, or else as they are signed."""
+        """Return an account's claims from the resolver, or else from the nsc folder; None if unknown."""
         return self.kept(key) or (self.signed[key].claims if key in self.signed else None)
 
     def account_fault(self, key: str) -> Reason | None:
-        """What breaks the link from the operator to that account."""
+        """Return why the server rejects an account (unknown, wrong issuer, not pushed, expired), or None."""
         account, trusted = self.account(key), self.operator["name"]
         if account is None:
             why = f"it is signed by an account that neither the server nor the operator {trusted} knows"
@@ -63,11 +65,12 @@ class Chain:
         return None
 
     def user_fault(self, user: Claims) -> Reason | None:
-        """What breaks the link from its account to that user."""
+        """Return the first reason why the server rejects a user's JWT (expired, revoked, ...), or None."""
         account = self.account(account_key(user))
         return _validity(user) or (next(self._user_faults(user, account), None) if account else None)
 
     def _user_faults(self, user: Claims, account: Claims) -> Iterator[Reason]:
+        """Yield each reason why `account` rejects `user`: wrong issuer, revoked, out of scope, or bearer."""
         name, newest = account.get("name", ""), self.signed.get(account["sub"])
         if user["iss"] not in _signers(account):
             if newest and user["iss"] in _signers(newest.claims):
@@ -78,7 +81,7 @@ class Chain:
         revoked = account["nats"].get("revocations", {})
         if any(revoked.get(key, -1) >= user.get("iat", 0) for key in (user["sub"], "*")):
             yield Reason("revoked", f"its account {name} has revoked it", _new_user(name))
-        if role(user, account) and any(user["nats"].get(part) for part in _LIMITS):
+        if role(user, account) and any(user["nats"].get(field) for field in _LIMITS):
             why = "it is signed by a scoped signing key, and has limits or permissions of its own"
             yield Reason("out of scope", why, "Sign it without them: its role says what it may do.")
         no_bearer = account["nats"].get("limits", {}).get("disallow_bearer")
@@ -89,7 +92,10 @@ class Chain:
 
 
 def judge(attempt: Attempt, chain: Chain | None) -> Verdict:
-    """Whose login it is, and the first link that fails; without a `chain`, as far as its JWT tells."""
+    """Return the Verdict on a login in operator mode: its user and account, and the first failing check.
+
+    Without a `chain`, only the user's JWT and the connection are checked.
+    """
     if attempt.method != "JWT":
         label = "no login" if attempt.method == "none" else "wrong method"
         why = "no JWT was sent, and a server in operator mode takes nothing else"
@@ -107,7 +113,7 @@ def judge(attempt: Attempt, chain: Chain | None) -> Verdict:
 
 
 def presented(attempt: Attempt) -> Claims | None:
-    """The claims of the user JWT that was sent, if its signature holds."""
+    """Return the claims of the user JWT that was sent; None if it is missing or its signature is invalid."""
     with contextlib.suppress(CommandError):
         user = claims.read(attempt.sent.get("jwt", ""))
         if "sub" in user and "nats" in user:
@@ -116,35 +122,40 @@ def presented(attempt: Attempt) -> Claims | None:
 
 
 def account_key(user: Claims) -> str:
-    """The account that a user says it belongs to."""
+    """Return the public key of the account that a user's claims name."""
     return str(user["nats"].get("issuer_account") or user["iss"])
 
 
 def role(user: Claims, account: Claims) -> Claims:
-    """The scoped signing key that issued a user; empty when another key did."""
+    """Return the entry of the account's scoped signing key that issued a user; {} if another key did."""
     signing = account.get("nats", {}).get("signing_keys", [])
     return next((key for key in signing if isinstance(key, dict) and key["key"] == user["iss"]), {})
 
 
 def _limits(user: Claims, account: Claims) -> Claims:
-    found: Claims = role(user, account).get("template") or user["nats"]
-    return found
+    """Return a user's permissions and limits: its role's template if it has one, else its own."""
+    limits: Claims = role(user, account).get("template") or user["nats"]
+    return limits
 
 
-def _signers(holder: Claims) -> list[str]:
-    signing = holder["nats"].get("signing_keys", [])
-    return [holder["sub"], *(key["key"] if isinstance(key, dict) else key for key in signing)]
+def _signers(entity: Claims) -> list[str]:
+    """Return the public keys that may sign for an operator or account: its own and its signing keys."""
+    signing = entity["nats"].get("signing_keys", [])
+    return [entity["sub"], *(key["key"] if isinstance(key, dict) else key for key in signing)]
 
 
 def _push(account: str) -> str:
+    """Return the hint to push an account."""
     return f"Push it: {command('%nats auth account push', account)}"
 
 
 def _new_user(account: str) -> str:
+    """Return the hint to create a new user in an account."""
     return f"Make a new user: {command('%nats auth user add NAME', account, flags='--credential FILE')}"
 
 
 def _validity(user: Claims) -> Reason | None:
+    """Return a Reason if a user's JWT has expired or is not yet valid; else None."""
     now = time.time()
     if 0 < user.get("exp", 0) <= now:
         return Reason("expired", "these credentials have expired", _ANEW)
@@ -160,29 +171,30 @@ def _validity(user: Claims) -> Reason | None:
 
 
 def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Iterator[Reason]:
-    """What is wrong with this connection of a user whose JWT is good."""
-    may = _limits(user, account)
-    if not may.get("bearer_token") and not attempt.signed_by(user["sub"]):
+    """Yield each reason why a valid user may not connect: signature, connection type, network or time."""
+    limits = _limits(user, account)
+    if not limits.get("bearer_token") and not attempt.signed_by(user["sub"]):
         why = "the nonce was not signed with this user's seed, and its JWT is no bearer token"
         yield Reason("wrong seed", why, "Use the JWT and the seed of one credentials file.")
-    if wrong := attempt.wrong_type(may.get("allowed_connection_types")):
-        yield wrong
-    networks, here = may.get("src") or [], attempt.info.get("client_ip")
+    if fault := attempt.wrong_type(limits.get("allowed_connection_types")):
+        yield fault
+    networks, client_ip = limits.get("src") or [], attempt.info.get("client_ip")
     networks = networks.split(",") if isinstance(networks, str) else networks
-    if networks and here:
-        address = ipaddress.ip_address(here)
-        if not any(address in ipaddress.ip_network(one.strip(), strict=False) for one in networks):
-            why = f"it may connect only from {', '.join(networks)}, and the server sees it at {here}"
-            fix = f"Add {here}/{address.max_prefixlen} to its source networks (src), and sign it anew."
+    if networks and client_ip:
+        address = ipaddress.ip_address(client_ip)
+        if not any(address in ipaddress.ip_network(cidr.strip(), strict=False) for cidr in networks):
+            why = f"it may connect only from {', '.join(networks)}, and the server sees it at {client_ip}"
+            fix = f"Add {client_ip}/{address.max_prefixlen} to its source networks (src), and sign it anew."
             yield Reason("source network", why, fix)
-    if times := may.get("times"):
-        zone = may.get("times_location")
+    if times := limits.get("times"):
+        zone = limits.get("times_location")
         clock = f"{datetime.now(ZoneInfo(zone) if zone else None):%H:%M:%S}"
-        if not any(_between(one["start"], clock, one["end"]) for one in times):
-            hours = ", ".join(f"from {one['start']} to {one['end']}" for one in times)
+        if not any(_between(span["start"], clock, span["end"]) for span in times):
+            hours = ", ".join(f"from {span['start']} to {span['end']}" for span in times)
             why = f"it may connect only {hours} ({zone or 'local time of the server'})"
             yield Reason("time of day", why, "Connect then, or widen its times and sign it anew.")
 
 
 def _between(start: str, clock: str, end: str) -> bool:
+    """Return whether the time `clock` (HH:MM:SS) is in [start, end), which may span midnight."""
     return start <= clock < end if start <= end else not end <= clock < start

@@ -1,4 +1,4 @@
-"""Centralised authentication: a login held against the users or the token of a server's configuration."""
+"""Check a login against the users or the token in a server's configuration."""
 
 from __future__ import annotations
 
@@ -9,46 +9,49 @@ from natslab._util.text import command, did_you_mean
 from natslab.auth.logins.attempt import Attempt, Reason, Verdict
 
 Settings = dict[str, Any]
-GLOBAL = "$G"  # the account of users that stand in none
+GLOBAL = "$G"  # the account of users that are in no other
 HAS_AN_NKEY = Reason(
     "wrong method", "it has an nkey, and no password", "Leave out the password: the lab signs with its seed."
 )
 
 
 def users(settings: Settings) -> Iterator[tuple[str, Settings]]:
-    """Each user's account, and its entry."""
+    """Yield (account name, entry) for each user in a server's settings."""
     for account, block in {GLOBAL: settings.get("authorization", {}), **settings.get("accounts", {})}.items():
         for entry in block.get("users", []):
             yield account, entry
 
 
 def identity(entry: Settings) -> str:
-    """What the server knows a user by: its name or its public nkey."""
+    """Return the name or else the public nkey by which the server identifies a user entry."""
     return str(entry.get("user") or entry.get("username") or entry.get("nkey", ""))
 
 
 def method(entry: Settings) -> str:
-    """How a user proves who it is: nkey, password, bcrypt, or none."""
+    """Return how a user entry authenticates: "nkey", "password", "bcrypt" or "none"."""
     if "nkey" in entry:
         return "nkey"
     return "bcrypt" if _hashed(_password(entry)) else "password" if _password(entry) else "none"
 
 
 def types(entry: Settings) -> list[str] | str | None:
-    """The connection types to which a user is limited."""
+    """Return the connection types to which a user entry is limited; None if it is not limited."""
     return entry.get("allowed_connection_types") or entry.get("connection_types")
 
 
 def judge(attempt: Attempt, settings: Settings) -> Verdict:
-    """Whose login it is; and, if it was refused, the first check that it fails."""
+    """Return the Verdict on a login: its user and account, and the first check that it fails, if any.
+
+    A password for a bcrypt user is always judged wrong, so the reason is meaningful only after a refusal.
+    """
     if token := settings.get("authorization", {}).get("token"):
         return Verdict("", GLOBAL, _token(attempt, str(token)))
-    known = {identity(entry): (account, entry) for account, entry in users(settings)}
+    entries = {identity(entry): (account, entry) for account, entry in users(settings)}
     default = settings.get("no_auth_user", "") if attempt.method == "none" else ""
     name = str(attempt.sent.get("nkey") or attempt.sent.get("user") or default)
-    if name not in known:
-        return Verdict(name, "", _stranger(attempt, name, list(known)))
-    account, entry = known[name]
+    if name not in entries:
+        return Verdict(name, "", _stranger(attempt, name, list(entries)))
+    account, entry = entries[name]
     reason = attempt.wrong_type(types(entry))
     if attempt.method == "password":
         reason = reason or _secret("password", attempt.sent.get("pass", ""), _password(entry))
@@ -56,6 +59,7 @@ def judge(attempt: Attempt, settings: Settings) -> Verdict:
 
 
 def _password(entry: Settings) -> str:
+    """Return a user entry's password or hash; "" if it has none."""
     return str(entry.get("password") or entry.get("pass") or "")
 
 
@@ -64,6 +68,7 @@ def _hashed(secret: str) -> bool:
 
 
 def _token(attempt: Attempt, token: str) -> Reason | None:
+    """Return why a login fails at a server that requires `token`; None if it sent that token."""
     if attempt.method == "token":
         return _secret("token", attempt.sent["auth_token"], token)
     return Reason(
@@ -73,25 +78,30 @@ def _token(attempt: Attempt, token: str) -> Reason | None:
     )
 
 
-def _secret(kind: str, sent: str, kept: str) -> Reason | None:
-    """A hash is not computed again: that is slow on purpose, and no other check is left."""
+def _secret(kind: str, sent: str, stored: str) -> Reason | None:
+    """Return why the `sent` password or token does not match the `stored` one; None if it matches.
+
+    A bcrypt hash is not recomputed but assumed not to match: that is slow by design, and no other check
+    remains.
+    """
     label = f"wrong {kind}"
-    if sent == kept and _hashed(kept):
+    if sent == stored and _hashed(stored):
         return Reason(label, "the bcrypt hash was sent", f"Send the {kind} itself; the hash is the server's.")
-    if sent == kept:
+    if sent == stored:
         return None
-    if sent.strip() == kept:
+    if sent.strip() == stored:
         return Reason(label, f"the {kind} has a space or a line end around it", "Strip it after reading it.")
     return Reason(label, f"the {kind} is wrong", f"Send the {kind} that the server was configured with.")
 
 
-def _stranger(attempt: Attempt, name: str, known: list[str]) -> Reason:
+def _stranger(attempt: Attempt, name: str, names: list[str]) -> Reason:
+    """Return the Reason for a login whose `name` is none of the configured `names`, by its method."""
     as_user = "Log in as a user: --user with --password, or lab.login in Python."
     unknown_nkey = "Add its public key, not its seed, to an account with %%natslab conf: users: [{nkey: U…}]"
     match attempt.method:
         case "password":
             add = command("%natslab user add", name[:60])
-            guess = did_you_mean(name, known, 0.7)
+            guess = did_you_mean(name, names, 0.7)
             fix = f"{guess} Or add it: {add}" if guess else f"Add it: {add}"
             return Reason("unknown user", "no account has a user of that name with a password", fix)
         case "nkey":

@@ -1,4 +1,4 @@
-"""What an auth callout decided about a login, and what that means for the client."""
+"""An auth callout's decision on a login, and the explanation for the client."""
 
 from __future__ import annotations
 
@@ -31,7 +31,10 @@ _DROPPED = Reason(
 
 @dataclass
 class Decision:
-    """On connection `cid` of the `server` with that id; slow for as long as there is no answer."""
+    """An auth callout's decision on connection `cid` of the server with ID `server`.
+
+    `outcome` is "slow" until the function has answered. `client` is the connection's name.
+    """
 
     server: str
     cid: int
@@ -40,11 +43,11 @@ class Decision:
     why: str = ""
     user: str = ""
     account: str = ""
-    #: As in a server's configuration.
+    #: In the format of a server's configuration.
     permissions: dict[str, Any] = field(default_factory=dict)
 
     def verdict(self, answer: str) -> Verdict:
-        """Whose login it is, and why the server gave that `answer` ("": it was accepted)."""
+        """Return the Verdict on this login, given the server's `answer` to the client ("": accepted)."""
         if self.outcome == "granted":
             ended = _EXPIRED if "expired" in answer.lower() else _DROPPED
             return Verdict(self.user, self.account, ended if answer else None)

@@ -1,4 +1,4 @@
-"""Certificate mapping (`verify_and_map`): a client's certificate held against a server's users."""
+"""Check a client's certificate against a server's users, as `verify_and_map` does."""
 
 from __future__ import annotations
 
@@ -16,21 +16,21 @@ _FIX = "Issue one with a user's name as --san, or add a user of its name."
 
 
 def judge(attempt: Attempt, settings: Settings) -> Verdict:
-    """Why a login was refused after a good handshake."""
-    known = {identity(entry): (account, entry) for account, entry in users(settings)}
+    """Return the Verdict on a refused login: the user that the certificate maps to, or why none matches."""
+    entries = {identity(entry): (account, entry) for account, entry in users(settings)}
     names = _names(attempt.certificate)
     for name in names:
-        if name in known:
-            account, entry = known[name]
+        if name in entries:
+            account, entry = entries[name]
             return Verdict(name, account, attempt.wrong_type(types(entry)))
     fault = f"none of its names is a user: {listed(names[:5])}" if names else "it has to name a user"
-    guess = next(filter(None, (did_you_mean(name, known, 0.8) for name in names)), "")
+    guess = next(filter(None, (did_you_mean(name, entries, 0.8) for name in names)), "")
     fix = f"{guess} {_FIX}" if guess else _FIX
     return Verdict(reason=Reason("unknown user", f"{_RULE}, and {fault}", fix))
 
 
 def _names(file: str) -> list[str]:
-    """In the order in which the server tries them; none if the file cannot be read."""
+    """Return a PEM certificate's SANs and subject in the order the server tries them; [] if unreadable."""
     try:
         certificate = x509.load_pem_x509_certificate(Path(file).read_bytes())
     except (OSError, ValueError):
