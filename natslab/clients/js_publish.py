@@ -236,13 +236,13 @@ def _read(
 
 def refused(subject: str, headers: dict[str, str], error: dict[str, Any], stream: str) -> JetStreamError:
     """Return the JetStreamError for the `error` with which `stream` refused a message with these headers."""
-    exception = refusal(subject, dict(headers), error)
-    explanation = explain(exception.code, subject, headers, exception.description)
+    exc = refusal(subject, dict(headers), error)
+    explanation = explain(exc.code, subject, headers, exc.description)
     if explanation is None:
         # The generic hints have a placeholder for the stream's name.
         explanation = (
-            exception.what,
-            exception.hint.replace(" NAME ", f" {stream} ") if stream else exception.hint,
+            exc.what,
+            exc.hint.replace(" NAME ", f" {stream} ") if stream else exc.hint,
         )
-    exception.what, exception.hint = exception.args = explanation
-    return exception
+    exc.what, exc.hint = exc.args = explanation
+    return exc

@@ -69,17 +69,17 @@ class Backlogs:
         """
         for sub, backlog in self._followed.copy().items():
             at_drop, backlog.full = backlog.full, None
-            current = _backlog(sub, backlog)
-            pending, closed = current.data["pending_msgs"], current.data["gone"]
+            now = _backlog(sub, backlog)
+            pending, closed = now.data["pending_msgs"], now.data["gone"]
             behind = (
                 backlog.told
                 or backlog.dropped
-                or (pending and backlog.first and current.at - backlog.first.at >= BRIEF)
+                or (pending and backlog.first and now.at - backlog.first.at >= BRIEF)
             )
-            previous = backlog.told if exact else backlog.told | {"received": current.data["received"]}
-            if behind and current.data != previous:
-                yield from filter(None, (backlog.first, at_drop, current))
-                backlog.first, backlog.told = None, current.data
+            previous = backlog.told if exact else backlog.told | {"received": now.data["received"]}
+            if behind and now.data != previous:
+                yield from filter(None, (backlog.first, at_drop, now))
+                backlog.first, backlog.told = None, now.data
             evictable = not backlog.told or len(self._followed) >= MOST
             if closed or (evictable and not pending and not backlog.dropped):
                 del self._followed[sub]

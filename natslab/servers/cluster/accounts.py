@@ -135,9 +135,7 @@ class Accounts:
         tenancy.check_name(name, "user")
         async with self._changing() as accounts:
             owner = accounts[self.user(name)[0]]
-            accounts[owner.name] = replace(
-                owner, users=tuple(user for user in owner.users if user.name != name)
-            )
+            accounts[owner.name] = replace(owner, users=tuple(u for u in owner.users if u.name != name))
 
     async def add_export(self, account: str, export: Export) -> None:
         """Add an export to an account, replacing any earlier export of the same subject."""
@@ -194,13 +192,11 @@ class Accounts:
         """Remove an account's import of `subject` from `source`. Raises LabError if there is none."""
         async with self._changing() as accounts:
             importer = self._tenant(account)
-            kept = tuple(
-                entry for entry in importer.imports if (entry.account, entry.subject) != (source, subject)
-            )
+            kept = tuple(imp for imp in importer.imports if (imp.account, imp.subject) != (source, subject))
             if kept == importer.imports:
                 raise LabError(
                     f"{account} does not import {subject[:60]!r} from {source[:60]!r}.",
-                    available(f"{entry.subject} from {entry.account}" for entry in kept),
+                    available(f"{imp.subject} from {imp.account}" for imp in kept),
                 )
             accounts[account] = replace(importer, imports=kept)
 
@@ -226,15 +222,10 @@ class Accounts:
             await self._fleet.ask(server.name, "jsz", accounts=True, streams=True)
             for server in rollout.running(self._fleet)
         ]
-        details = [
-            account
-            for report in reports
-            for account in report.get("account_details") or []
-            if account["name"] == name
+        matches = [
+            acc for report in reports for acc in report.get("account_details") or [] if acc["name"] == name
         ]
-        return sorted(
-            {stream["name"] for account in details for stream in account.get("stream_detail") or []}
-        )
+        return sorted({stream["name"] for acc in matches for stream in acc.get("stream_detail") or []})
 
     def _tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""

@@ -122,11 +122,7 @@ class Callout:
     def decision(self, server: str, cid: int) -> Decision | None:
         """Return the decision on connection `cid` of the server with ID `server`; None if there is none."""
         return next(
-            (
-                decision
-                for decision in tuple(self.decisions)
-                if (decision.server, decision.cid) == (server, cid)
-            ),
+            (d for d in tuple(self.decisions) if (d.server, d.cid) == (server, cid)),
             None,
         )
 

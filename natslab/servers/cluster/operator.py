@@ -138,19 +138,15 @@ def _sign(signed: dict[str, Account], old: config.Account | None, new: config.Ac
             if new.jetstream or not name.startswith("js_"):
                 account.nats["limits"][_LIMITS[name]] = limit
     old = old or new
-    exported = {entry.subject for entry in (*old.exports, *new.exports)}
+    exported = {e.subject for e in (*old.exports, *new.exports)}
     account.nats["exports"] = [
-        *(entry for entry in account.nats.get("exports", []) if entry["subject"] not in exported),
+        *(e for e in account.nats.get("exports", []) if e["subject"] not in exported),
         *map(_export, new.exports),
     ]
-    imported = {(signed[entry.account].subject, entry.subject) for entry in (*old.imports, *new.imports)}
+    imported = {(signed[e.account].subject, e.subject) for e in (*old.imports, *new.imports)}
     account.nats["imports"] = [
-        *(
-            entry
-            for entry in account.nats.get("imports", [])
-            if (entry["account"], entry["subject"]) not in imported
-        ),
-        *(_import(entry, signed[entry.account], account) for entry in new.imports),
+        *(e for e in account.nats.get("imports", []) if (e["account"], e["subject"]) not in imported),
+        *(_import(e, signed[e.account], account) for e in new.imports),
     ]
 
 

@@ -172,16 +172,12 @@ async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
 async def _missing_of_leafs(fleet: ServerGroup) -> str:
     """Return a phrase naming the running leafnodes that are not connected to their hub; "" if none."""
     leafs = running(fleet, list(fleet.topology.hubs))
-    pending = []
+    late = []
     for name in leafs:
         hubs = running(fleet, list(fleet.topology.hubs[name]))
         if hubs and not await _exchanged_interest(fleet, name, hubs):
-            pending.append(name)
-    return (
-        f"{listed(pending)} {'is' if len(pending) == 1 else 'are'} not connected to the hub yet"
-        if pending
-        else ""
-    )
+            late.append(name)
+    return f"{listed(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
 
 
 async def _exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:

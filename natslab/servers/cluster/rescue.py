@@ -64,13 +64,13 @@ async def _elect(fleet: Fleet, survivors: list[str]) -> None:
     deadline = time.monotonic() + _WITHIN
     while time.monotonic() < deadline:
         reports = [await meta(fleet, name) for name in survivors]
-        if any(report and "quorum_needed" not in report for report in reports):
+        if any(meta_info and "quorum_needed" not in meta_info for meta_info in reports):
             raise LabError("A rescue needs nats-server 2.15.", "Start a dead server: %natslab restart SERVER")
-        lowered = all(report and report["quorum_needed"] <= len(survivors) for report in reports)
-        if lowered and all(report.get("leader") in survivors for report in reports):
+        lowered = all(meta_info and meta_info["quorum_needed"] <= len(survivors) for meta_info in reports)
+        if lowered and all(meta_info.get("leader") in survivors for meta_info in reports):
             return
         # Every server receives the request, and refuses it while it still knows a leader.
-        if not lowered and not any(report.get("leader") for report in reports):
+        if not lowered and not any(meta_info.get("leader") for meta_info in reports):
             connection = await fleet.system(survivors[0])
             await connection.publish("$JS.API.META.RESCUE", body, reply=connection.new_inbox())
         await asyncio.sleep(_PAUSE)

@@ -92,10 +92,8 @@ class ServerGroup(abc.ABC):
                 f"Server {server} is frozen: it does not answer.", f"`%natslab thaw {server}` ends that."
             )
         # The endpoints name this option differently, and the wrong name would silently select all accounts.
-        account_option = "acc" if what.lower() == "connz" else "account"
-        options = {
-            account_option if key in ("acc", "account") else key: value for key, value in options.items()
-        }
+        acc_key = "acc" if what.lower() == "connz" else "account"
+        options = {acc_key if key in ("acc", "account") else key: value for key, value in options.items()}
         subject = f"$SYS.REQ.SERVER.{target.id}.{what.upper()}"
         reply = await self._request(
             server, subject, json.dumps(self.names.keyed(options)).encode() if options else b""

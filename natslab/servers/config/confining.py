@@ -98,9 +98,7 @@ class Confined:
         accounts = settings.get("accounts", {})
         if isinstance(accounts, list) and all(isinstance(name, str) for name in accounts):
             accounts = settings["accounts"] = {name: {} for name in accounts}
-        if not isinstance(accounts, dict) or not all(
-            isinstance(account, dict) for account in accounts.values()
-        ):
+        if not isinstance(accounts, dict) or not all(isinstance(acc, dict) for acc in accounts.values()):
             raise LabError(
                 "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
             )
