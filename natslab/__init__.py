@@ -101,4 +101,5 @@ def unload_ipython_extension(ip: Any) -> None:
 
 
 def _jupyter_labextension_paths() -> list[dict[str, str]]:
+    """Return where JupyterLab finds the workbench extension in this package."""
     return [{"src": "labextension", "dest": "natslab"}]

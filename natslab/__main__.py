@@ -1,12 +1,12 @@
-"""`natslab`, and the same as `python -m natslab`."""
+"""The entry point of the `natslab` program and of `python -m natslab`."""
 
 import gc
 import sys
 
 
 def start() -> None:
-    """Run the command; an interrupt while it is loaded ends it without a word."""
-    gc.set_threshold(100_000)  # looking for garbage took a tenth of a line's time, and there is little
+    """Import and run the `natslab` program; an interrupt during the import exits silently with 130."""
+    gc.set_threshold(100_000)  # garbage collection took a tenth of a command's time, for little gain
     try:
         from natslab.cli import main
     except KeyboardInterrupt:

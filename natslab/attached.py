@@ -1,4 +1,4 @@
-"""An attached NATS: one that is not ours, with a tape and views that come from its monitoring reports."""
+"""`Attached`: an external NATS deployment, with a tape and views built from its monitoring reports."""
 
 from __future__ import annotations
 
@@ -28,13 +28,32 @@ if TYPE_CHECKING:
     from natslab.metrics import Metrics
     from natslab.playback.view import View
 
-FRESH = 10.0  # seconds for which a still is drawn from the last round of reports
+FRESH = 10.0  # seconds for which the last poll is fresh enough to draw a static image
 
 
 class Attached(Recording):
-    """Made by `natslab.attach`; a context manager, or kept until `detach`.
+    """An external NATS deployment that natslab observes by polling its monitoring endpoints.
 
-    `flags` say where and as whom lines connect.
+    `natslab.attach` creates it. It keeps polling until `detach` is called or its `with` block ends. `events`,
+    `save` and `export` work as for any `Recording`.
+
+    Attributes
+    ----------
+    name: its name in views and for `%natslab use`.
+    tape: the event log.
+    flags: the connection options (address and credentials) that commands use.
+    jobs: the running background commands, such as subscriptions, by job number.
+    session: the `Session` that it belongs to.
+    survey: the source that polls the servers.
+    traces: the source that records message traces.
+    served: the `Metrics` that `metrics` started, if any.
+    recording: the `Block` that `%natslab record` started, if any.
+
+    Examples
+    --------
+    >>> with natslab.attach("nats://127.0.0.1:4222", creds="viewer.creds") as shop:
+    ...     for finding in shop.look().findings:
+    ...         print(finding.name, finding.sentence)
     """
 
     def __init__(self, name: str, tape: Tape, survey: Survey, flags: Mapping[str, Any]) -> None:
@@ -45,13 +64,13 @@ class Attached(Recording):
         self.flags = flags
         self.served: Metrics | None = None
         self.jobs: dict[int, Any] = {}
-        self.recording: Block | None = None  # by %natslab record
-        self._changed = False  # by a line, since the last look
+        self.recording: Block | None = None  # started by %natslab record
+        self._changed = False  # a command may have changed something since the last poll
         clients = Clients(tape)
         self.traces = Traces(tape, clients)
         survey.polled.add(Servers(tape).heard)
         self._load = Load(tape)
-        survey.polled.add(lambda now: self._load.heard(now.varz))
+        survey.polled.add(lambda snapshot: self._load.heard(snapshot.varz))
         survey.polled.add(clients.heard)
         survey.polled.add(Services(tape).heard)
         survey.polled.add(Counters(tape).heard)
@@ -66,39 +85,53 @@ class Attached(Recording):
         self.detach()
 
     def detach(self) -> None:
-        """End its live verbs and close its connections; its views stay readable."""
+        """Stop its jobs and polling, and close its connections. Its tape and views stay readable."""
         if self.session.attached is self:
             self.session.set_attached(None)
-        for handle in list(self.jobs.values()):
-            handle.stop()
+        for job in list(self.jobs.values()):
+            job.stop()
         run(self._close())
 
     async def _close(self) -> None:
+        """Stop the metrics, traces and polling, then close the connections and the tape."""
         if self.served:
             await self.served.stop()
         await self.traces.stop()
         await self.survey.stop()
-        await asyncio.gather(*(one.client.close() for one in self.survey.observers), return_exceptions=True)
+        await asyncio.gather(
+            *(observer.client.close() for observer in self.survey.observers), return_exceptions=True
+        )
         self.tape.close()
 
     def look(self) -> Overview:
-        """Ask for all reports now, and give the verdict: `findings`, `troubles`, `servers`, `counts`."""
+        """Poll all monitoring reports now, and return the overview; after `detach`, return the last one.
+
+        The overview has `findings`, `troubles` (findings that are more than notes), `servers` and `counts`.
+
+        >>> problems = [finding.sentence for finding in shop.look().troubles]
+        """
         self._changed = False
         return self.survey.overview if self.tape.over else run(self.survey.poll())
 
     def settle(self) -> None:
-        """Have reports that are fresh, and newer than the last line that changed something."""
+        """Poll if the reports are older than MAX_REPORT_AGE or than the last command that changed something.
+
+        Does nothing after `detach`, or when called on natslab's loop.
+        """
         if loop().inside() or self.tape.over:
             return
         if self._changed:
             self.look()
-        elif self.survey.round.seen:  # a first round that is slow is not waited for
+        elif self.survey.round.seen:  # do not wait for a slow first poll
             run(self.survey.poll(whole=False, older=FRESH))
 
     def sample(self, *subjects: str, count: int = COUNT, seconds: float = SECONDS) -> Sample:
-        """Listen to `subjects`, or to the prefixes in use, for at most so many messages and seconds.
+        """Subscribe briefly and return a sample of the messages on `subjects`, or on the prefixes in use.
 
-        Raises ClientError without an account's login that may subscribe there.
+        Stops after `count` messages or `seconds` seconds. Raises ClientError without the credentials of an
+        account that may subscribe there; the system account receives no messages of other accounts.
+
+        >>> sample = shop.sample("orders.>", count=100, seconds=2)
         """
         if self.survey.account is None:
             raise ClientError(
@@ -108,19 +141,29 @@ class Attached(Recording):
         return run(self.survey.sample(self.survey.account, subjects, count, seconds))
 
     def metrics(self, *, speed: float | None = None, port: int | None = None) -> Metrics:
-        """Serve Prometheus metrics and evaluate the alerting rules, as `%natslab metrics`."""
+        """Start serving Prometheus metrics and evaluating alerting rules, and return the `Metrics`.
+
+        Works like `Lab.metrics`, but `speed` is 1 to 15, by default 1. Raises ClientError without credentials
+        of the system account.
+        """
         from natslab.metrics import Metrics
 
         self.served = self.served or Metrics(self.tape, self.survey.system)
         return self.served.serve(speed, port)
 
     def mark(self, what: Literal["run", "fault", "check", "bet"], text: str = "", ok: bool = True) -> None:
-        """Put a sign on the tape, as `Lab.mark`."""
+        """Append a `Mark` event to the tape, like `Lab.mark`, and make the next `settle` poll again."""
         self._changed = True
         loop().post(self.tape.append, Mark(what=what, text=text, ok=ok, t=self.tape.now(), source="lab"))
 
     def view(self, name: str, *of: str) -> View:
-        """The view called `name`, as `Lab.view`."""
+        """Return the view called `name`, limited by the filters in `of`; equal arguments give the same
+        object.
+
+        Raises CommandError for an unknown name.
+
+        >>> print(shop.view("overview").text())
+        """
         from natslab.playback.view import View
 
         key = (name, *of)
@@ -134,9 +177,9 @@ class Attached(Recording):
 
     @property
     def views(self) -> list[View]:
-        """The views that were asked for so far."""
+        """The views that `view` has created so far."""
         return list(self._views.values())
 
     def record(self, path: str | Path | None = None) -> Block:
-        """Records exactly one block, as `Lab.record`."""
+        """Return a `Block` that records a `with` block's events, and saves them to `path` if given."""
         return Block(self.tape, self.settle, path)

@@ -1,21 +1,20 @@
-"""Every way natslab says no.
+"""The exceptions that natslab raises.
 
     NatslabError
-    |- CommandError      the line cannot be understood or makes no sense
+    |- CommandError      the command is malformed, or its arguments are invalid
     |- LabError          there is no lab, or it cannot do this now
-    |  |- ServerError    one server refused, failed to start or is down
-    |  `- NobodyLeads    a RAFT group has no leader who could be meant
-    |- ClientError       the broker or the connection said no
-    |  `- Unanswered
-    |     |- NoResponders   nobody subscribes to the subject of a request
-    |     `- Timeout        nobody answered in time
-    |- HandlerError      the learner's own reply handler raised
-    `- NotProved         what a lesson proves does not hold here (also an AssertionError)
+    |  |- ServerError    a server refused, failed to start or is down
+    |  `- NobodyLeads    a RAFT group has no leader
+    |- ClientError       the server rejected an operation, or the connection failed
+    |  `- Unanswered     a request got no reply
+    |     |- NoResponders   its subject has no subscribers
+    |     `- Timeout        no reply arrived in time
+    |- HandlerError      the user's own reply handler raised an exception
+    `- NotProved         an assertion of a lesson does not hold here (also an AssertionError)
+    Cancelled            the user interrupted a command (also a KeyboardInterrupt)
 
-    Cancelled            an interrupt (also a KeyboardInterrupt)
-
-Each is one sentence that says what was wrong with this input and one that says what to do.
-In a notebook they print as these two lines, never as a traceback, and still fail the cell.
+Each has one sentence that states the problem (`what`) and one that suggests a remedy (`hint`). A notebook
+shows these two lines instead of a traceback, and the cell still fails.
 """
 
 from __future__ import annotations
@@ -27,16 +26,23 @@ from natslab._util.redaction import hidden
 
 
 class NatslabError(Exception):
-    """Something natslab refuses or cannot do.
+    """The base class of natslab's errors: a problem and a suggested remedy.
 
-    Parameters
+    Attributes
     ----------
-    what: one sentence about this input.
-    hint: one sentence that says what to do next; may be empty.
+    what: a sentence that states the problem, with credentials redacted.
+    hint: a sentence that suggests what to do next; may be empty.
+
+    Examples
+    --------
+    >>> try:
+    ...     lab.server("n9")
+    ... except natslab.NatslabError as error:
+    ...     print(error.what, error.hint)
     """
 
     def __init__(self, what: str, hint: str = "") -> None:
-        what = hidden(what)  # it quotes the input, and outputs are stored with a notebook
+        what = hidden(what)  # it may quote credentials, and notebooks store their outputs
         super().__init__(what, hint)
         self.what = what
         self.hint = hint
@@ -45,14 +51,16 @@ class NatslabError(Exception):
         return "\n".join(render(self))
 
     def _render_traceback_(self) -> list[str]:
-        """IPython shows these lines in place of a traceback."""
+        """Return the problem and the hint, which IPython shows instead of a traceback."""
         return render(self)
 
 
 class CommandError(NatslabError):
-    """The line cannot be understood, or asks for something that makes no sense.
+    """A command is malformed, or an argument is invalid.
 
-    `word` is the word of the line that it is about, where there is one.
+    `word` is the word of the command that caused the error, or "".
+
+    >>> lab.run("pub --no-such-flag")  # raises CommandError
     """
 
     def __init__(self, what: str, hint: str = "", word: str = "") -> None:
@@ -61,17 +69,28 @@ class CommandError(NatslabError):
 
 
 class LabError(NatslabError):
-    """There is no lab, or it cannot do this in its present state."""
+    """There is no lab, or it cannot do this in its current state.
+
+    >>> lab.down()
+    >>> lab.run("rtt")  # raises LabError
+    """
 
 
 class ServerError(LabError):
-    """One nats-server refused, failed to start, or is down."""
+    """A nats-server process refused an operation, failed to start, or is down.
+
+    >>> lab.server("n1").kill()
+    >>> lab.server("n1").stop()  # raises ServerError
+    """
 
 
 class NobodyLeads(LabError):
-    """A RAFT group has no leader now.
+    """A RAFT group currently has no leader, for example during an election or without a quorum.
 
-    `group`: "JetStream" or "Stream ORDERS"; `members`: the servers that are in it, as far as is known.
+    Attributes
+    ----------
+    group: the group's display name, such as "JetStream" or "Stream ORDERS".
+    members: the names of its servers, as far as they are known.
     """
 
     def __init__(self, what: str, hint: str = "", group: str = "", members: Iterable[str] = ()) -> None:
@@ -81,13 +100,14 @@ class NobodyLeads(LabError):
 
 
 class ClientError(NatslabError):
-    """The broker or the connection to it said no."""
+    """The server rejected a client's operation, or the connection to it failed."""
 
 
 class Unanswered(ClientError):
-    """A request has no answer.
+    """A request got no reply; the base class of `NoResponders` and `Timeout`.
 
-    `subject`: of a request to JetStream, without the API prefix, or of a publish to a stream; else "".
+    `subject` is the subject of a JetStream API request (without the API prefix) or of a publish to a stream;
+    for other requests it is "".
     """
 
     def __init__(self, what: str, hint: str = "", subject: str = "") -> None:
@@ -96,23 +116,29 @@ class Unanswered(ClientError):
 
 
 class NoResponders(Unanswered):
-    """Nobody subscribes to the subject of a request; the server says so at once (status 503)."""
+    """The subject of a request has no subscribers; the server reports this at once (status 503).
+
+    >>> lab.run("request nobody.here hello")  # raises NoResponders
+    """
 
 
 class Timeout(Unanswered):
-    """Nobody answered in time; the work may still be done."""
+    """No reply arrived in time. The request may still have been carried out."""
 
 
 class HandlerError(NatslabError):
-    """The learner's own handler raised."""
+    """The user's own reply handler raised an exception."""
 
 
 class NotProved(NatslabError, AssertionError):
-    """An assert of `%%natslab proves` fails, or cannot be tried."""
+    """An assert in a `%%natslab proves` cell failed, or could not be evaluated."""
 
 
 class Cancelled(KeyboardInterrupt):
-    """The person interrupted a command; the lab is as it was."""
+    """The user interrupted a command. The lab keeps running, and messages already sent stay sent.
+
+    It is a KeyboardInterrupt, not a NatslabError, but has the same `what` and `hint`.
+    """
 
     def __init__(
         self,
@@ -127,6 +153,7 @@ class Cancelled(KeyboardInterrupt):
         return f"{self.what}\n{self.hint}"
 
     def _render_traceback_(self) -> list[str]:
+        """Return the message and the hint, which IPython shows instead of a traceback."""
         return render(self)
 
 

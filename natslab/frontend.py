@@ -84,6 +84,7 @@ def show_note(text: str) -> None:
 
 
 def _show_progress(text: str) -> None:
+    """Show a progress message, or clear it with "", if the frontend can."""
     if _active.show_progress is not None:
         _active.show_progress(text)
 
@@ -122,6 +123,7 @@ class Progress:
                 _show_progress("")
 
     def _show(self, elapsed: float) -> None:
+        """Show the latest status if it is new and `elapsed` seconds exceed PROGRESS_DELAY."""
         if elapsed > PROGRESS_DELAY and self._status not in ("", self._shown):
             self._shown = self._status
             _show_progress(f"Waiting: {self._status}.")

@@ -1,4 +1,4 @@
-"""The lab: what a person holds. Real servers, their tape, its sources and its views."""
+"""`Lab`: managed local nats-server processes, with their tape, event sources and views."""
 
 from __future__ import annotations
 
@@ -65,11 +65,11 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-_LONG = 30  # characters of a notebook's name that a picture has room for
+_LONG = 30  # characters of a notebook's name that fit into a view's header
 
 
 def _called(name: str) -> str:
-    """What pictures call a lab: one that nobody named, by its notebook, as Jupyter tells the kernel."""
+    """Return a lab's name in views: `name`, or for the default "lab" the notebook's name, if known."""
     notebook = Path(os.environ.get("JPY_SESSION_NAME", "")).stem
     return notebook[:_LONG] if notebook and name == "lab" else name
 
@@ -113,11 +113,11 @@ class Lab:
         self.hub = hub
         self.tape = tape
         self.jobs: dict[int, Any] = {}
-        #: What `consumer next --hold` fetched and nobody answered: (stream, consumer, sequence) -> message.
+        #: Unacknowledged messages of `consumer next --hold`, by (stream, consumer, sequence).
         self.held: dict[tuple[str, str, int], Any] = {}
-        self._clients: dict[str, Client] = {}  # those of natslab's own loop, by the name they were asked for
+        self._clients: dict[str, Client] = {}  # the clients on natslab's loop, by requested name
         self._connecting = asyncio.Lock()
-        self.recording: Block | None = None  # by %natslab record
+        self.recording: Block | None = None  # started by %natslab record
         self._views: dict[tuple[str, ...], View] = {}
         self._followers = Servers(fleet, hub, tape)
         self._wires = Links(fleet, hub, tape)
@@ -206,11 +206,11 @@ class Lab:
         )  # fmt: skip
         count = 1 if servers is None else servers
         if count == 1 and not clustered:
-            wanted = single(**options, **topology)
+            layout = single(**options, **topology)
         else:
-            wanted = cluster(count, wires=wires, **options, **topology)
-        any_lab = servers is None and (name, watch, wires) == ("lab", True, True) and wanted == single()
-        return cls._up(wanted, name, watch, reuse_any=any_lab)
+            layout = cluster(count, wires=wires, **options, **topology)
+        any_lab = servers is None and (name, watch, wires) == ("lab", True, True) and layout == single()
+        return cls._up(layout, name, watch, reuse_any=any_lab)
 
     @classmethod
     def start(
@@ -315,9 +315,12 @@ class Lab:
             return lab
 
     @classmethod
-    async def _start(cls, topology: Topology, name: str, watch: bool, waits: Callable[[str], None]) -> Lab:
+    async def _start(
+        cls, topology: Topology, name: str, watch: bool, on_progress: Callable[[str], None]
+    ) -> Lab:
+        """Start the servers and sources, and return the lab once it is ready; clean up on failure."""
         tape = Tape(lab=_called(name))
-        waits(f"nats-server {topology.version} is fetched" if topology.version else "")
+        on_progress(f"nats-server {topology.version} is fetched" if topology.version else "")
         try:
             fleet = await Fleet.start(topology)
         except BaseException:
@@ -325,20 +328,21 @@ class Lab:
             raise
         lab = cls(fleet, ClientRegistry(trace=watch), tape, name, watch)
         try:
-            # Together: what the servers do to get ready is worth seeing.
-            together = asyncio.ensure_future(fleet.ready(waits))
+            # Start the sources concurrently, so that the tape shows the servers getting ready.
+            ready = asyncio.ensure_future(fleet.ready(on_progress))
             try:
                 await lab._open()
-                await together
+                await ready
             finally:
-                together.cancel()
+                ready.cancel()
         except BaseException:
             await lab._close()
             raise
         return lab
 
     async def _open(self) -> None:
-        await self._logins.start()  # refusals are explained in a lab that nobody watches, too
+        """Start the login source and, if the lab is watched, all other event sources."""
+        await self._logins.start()  # refused logins are explained even with watch=False
         if self._watch:
             clustered = bool(self.fleet.topology.clusters)
             sources: tuple[Any, ...] = (
@@ -357,11 +361,12 @@ class Lab:
                 self._started.append(source)
 
     async def _close(self) -> None:
+        """Stop the metrics, jobs, sources, clients and servers, and close the tape."""
         if self.served:
             await self.served.stop()
-        for handle in list(self.jobs.values()):
-            handle.stop()
-        # Who follows the servers comes first and stays to the end: that they went down is on the tape.
+        for job in list(self.jobs.values()):
+            job.stop()
+        # The server-state source starts first and stops last, so that the tape records the shutdown.
         for source in reversed(self._started[1:]):
             await source.stop()
         await self._logins.stop()
@@ -373,7 +378,10 @@ class Lab:
         self.tape.close()
 
     def down(self) -> None:
-        """Stop every server and remove what the lab kept; its tape and views stay readable."""
+        """Stop all servers, clients and jobs, and remove the lab's temporary folders.
+
+        The tape and the views stay readable, but the tape can no longer be saved.
+        """
         for view in self.views:
             view._lab_ends()
         self.running = False
@@ -403,15 +411,21 @@ class Lab:
 
     @property
     def url(self) -> str:
-        """One server with the learner's credentials: any NATS client connects with it.
+        """The URL of the first server, with the default user's credentials, for any NATS client.
 
-        With nkeys or JWTs only the address, because a URL cannot carry them: use `login`.
+        With nkeys or JWTs it has only the address, because a URL cannot carry them: use `login`.
+
+        >>> client = await nats.connect(lab.url)
         """
         return self.fleet.url()
 
     @property
     def login(self) -> dict[str, Any]:
-        """For `await nats.connect(**lab.login)`; such a client fails over to other servers."""
+        """Keyword arguments for `nats.connect`: the servers, for failover, and the default user's
+        credentials.
+
+        >>> client = await nats.connect(**lab.login)
+        """
         return self.fleet.login()
 
     @property
@@ -423,33 +437,48 @@ class Lab:
 
     @property
     def websocket(self) -> WebSocket:
-        """The listener of a lab with websocket=True, or origins=[…]. Raises LabError."""
+        """The lab's WebSocket listener. Raises LabError without the option `websocket` or `origins`."""
         return WebSocket(self.fleet)
 
     @property
     def mqtt(self) -> Mqtt:
-        """The listener of a lab with mqtt=True. Raises LabError."""
+        """The lab's MQTT listener. Raises LabError unless it was started with `mqtt=True`."""
         return Mqtt(self.fleet)
 
     def login_of(self, user: str) -> dict[str, Any]:
-        """As `login`, for a user that was added. Raises LabError when there is none."""
+        """Return the `nats.connect` arguments of a user from `add_user`. Raises LabError if unknown."""
         return self.fleet.login(user)
 
     def token_server(self) -> TokenServer:
-        """A small server beside the lab that takes a token, which one with users cannot: `.url`, `.token`."""
+        """Return an extra server with token authentication, started on first use; it has `url` and `token`.
+
+        The lab's own servers have users, so they cannot also accept a token.
+        """
         return self.do(self.fleet.token_server())
 
     def add_account(self, name: str, **limits: Any) -> None:
-        """Add an account; `limits` are the flags of `%natslab account add`: js_streams=2. Raises LabError."""
+        """Add an account, or replace the limits of an existing one.
+
+        `limits` are named like the flags of `%natslab account add`. Raises LabError for a bad name or limit.
+
+        >>> lab.add_account("SHOP", js_streams=2)
+        """
         self.do(self.fleet.accounts.add(name, **limits))
 
     def add_user(self, name: str, account: str | None = None, **permissions: Any) -> None:
-        """Add a user; `permissions` are the flags of `%natslab user add`: pub_allow=[…]. Raises LabError."""
+        """Add a user to `account` (by default the learner's), or replace the permissions of an existing user.
+
+        `permissions` are `pub_allow`, `pub_deny`, `sub_allow` and `sub_deny` (lists of subjects), and
+        `allow_responses`. Raises LabError for a bad name, account or subject.
+
+        >>> lab.add_user("billing", pub_allow=["invoices.>"])
+        >>> client = await nats.connect(**lab.login_of("billing"))
+        """
         self.do(self.fleet.accounts.add_user(name, account, **permissions))
 
     @property
     def certificates(self) -> Certificates:
-        """Those of a lab with `tls=True`, `mutual=True` or `tls_first=True`. Raises LabError in others."""
+        """The lab's TLS certificates. Raises LabError without `tls`, `mutual` or `tls_first`."""
         if self.fleet.certificates is None:
             raise LabError(
                 "This lab has no TLS.", "Start one that has: %natslab down, then %natslab up --tls"
@@ -458,11 +487,14 @@ class Lab:
 
     @property
     def servers(self) -> dict[str, LabServer]:
-        """The servers by name."""
-        return {name: LabServer(self, s) for name, s in self.fleet.servers.items()}
+        """The lab's servers by name, including those that are down."""
+        return {name: LabServer(self, server) for name, server in self.fleet.servers.items()}
 
     def server(self, name: str) -> LabServer:
-        """The server called `name`. Raises CommandError with the names there are."""
+        """Return the server called `name`. Raises CommandError, listing the valid names, if there is none.
+
+        >>> lab.server("n1").restart()
+        """
         if name not in self.fleet.servers:
             raise CommandError(
                 f"There is no server called {name!r} in this lab.", available(self.fleet.servers)
@@ -470,17 +502,22 @@ class Lab:
         return LabServer(self, self.fleet.servers[name])
 
     def add(self, name: str | None = None, cluster: str | None = None) -> LabServer:
-        """Start one more server: of that cluster, or another leafnode; named like the others if not said.
+        """Start one more server in `cluster`, or another leafnode, and return it.
 
-        Raises LabError when there is no place for it, ServerError when it does not start.
+        Without `name` it is named like the others. Raises LabError if the topology has no place for it, and
+        ServerError if it does not start.
+
+        >>> Lab.up(3).add().name
+        'n4'
         """
         progress = frontend.Progress()
         return LabServer(self, progress.run(self.fleet.add(name, cluster, progress.update)))
 
     def remove(self, name: str, *, force: bool = False) -> list[str]:
-        """Take a server away for good; returns the streams that have fewer replicas than they should then.
+        """Remove a server permanently, and return the names of the streams that are left short of replicas.
 
-        Raises LabError when the lab cannot be without it, or (unless `force`) streams would be lost.
+        Raises CommandError for an unknown name, and LabError if the lab needs the server or, without `force`,
+        if streams would be lost.
         """
         self.server(name)
         return self.do(self.fleet.remove(name, force=force))
@@ -488,114 +525,152 @@ class Lab:
     def configure(
         self, text: str, server: str | None = None, *, reset: bool = False, force: bool = False
     ) -> configuring.Configured:
-        """Lay any nats-server configuration over that of one server, or of all; it stays on loopback.
+        """Merge nats-server configuration into that of the servers, and reload them or, if needed, restart
+        them.
 
-        They reload, or restart where they must. `reset` first forgets what earlier calls added; `force`
-        restarts also when a stream in memory is lost. The result's `kept` and `warnings` list what does not
-        take effect as written. Raises LabError; then nothing has changed.
+        The servers keep listening on loopback only.
+
+        Parameters
+        ----------
+        text: the configuration, in nats-server's syntax.
+        server: the server to configure; by default all.
+        reset: first discard what earlier calls added.
+        force: restart even if that loses a stream in memory.
+
+        The result names the `reloaded` and `restarted` servers; its `kept` and `warnings` list the settings
+        that do not take effect as written. Raises LabError, in which case nothing has changed.
+
+        Examples
+        --------
+        >>> lab.configure("max_connections: 50").reloaded
+        ['n1']
         """
         names = [server] if server else list(self.fleet.servers)
         clients = self.hub.on_this_loop
-        done = self.do(
+        result = self.do(
             configuring.configure(self.fleet, text, names, reset=reset, force=force, clients=clients)
         )
-        if done.restarted:
+        if result.restarted:
             self.do(self.reconnected())
         self.look()
-        return done
+        return result
 
     def leader(self, stream: str | None = None, consumer: str | None = None) -> str:
-        """The server that leads a stream, one of its consumers, or JetStream's meta group.
+        """Return the name of the server that leads a stream, its `consumer`, or by default the meta group.
 
-        Raises LabError when there is none.
+        Raises LabError if there is no leader.
+
+        >>> lab.server(lab.leader("ORDERS")).kill()
         """
         return self._group(stream, consumer).leader
 
     def followers(self, stream: str | None = None, consumer: str | None = None) -> list[str]:
-        """The other servers of that group."""
+        """Return the names of the followers of a stream, its `consumer`, or by default the meta group.
+
+        Raises LabError if there is no leader.
+        """
         return list(self._group(stream, consumer).followers)
 
     def _group(self, stream: str | None, consumer: str | None) -> leaders.Group:
+        """Query and return the RAFT group of a stream or consumer, or without `stream` the meta group."""
         if stream is None:
             return self.do(leaders.meta(self.fleet))
         return self.do(leaders.group(self.fleet, stream, consumer))
 
-    # --- wires ----------------------------------------------------------------------------------
+    # --- links ----------------------------------------------------------------------------------
 
     def cut(self, a: str, b: str) -> list[tuple[str, str]]:
-        """Cut the wires between two servers or clusters: connections are reset, new ones refused.
+        """Cut the links between two servers or clusters: connections are reset, and new ones refused.
 
-        Returns which. Raises LabError when there is none, or none that is not cut.
+        Returns the pairs of server names whose links were cut. Raises CommandError for an unknown name, and
+        LabError if there is no such link or all are cut already.
+
+        >>> lab.cut("n1", "n2")
+        [('n1', 'n2')]
         """
         return self.change(Link.cut, ("cut",), a, b)
 
     def hold(self, a: str, b: str) -> list[tuple[str, str]]:
-        """Let nothing through the wires between two servers or clusters; their connections stay open.
+        """Stop all traffic on the links between two servers or clusters, but keep their connections open.
 
-        Returns which. Raises LabError as `cut`.
+        Returns the pairs of server names whose links are now held. Raises errors like `cut`.
         """
         return self.change(Link.hold, ("cut", "held"), a, b)
 
     def delay(self, a: str, b: str, seconds: float) -> list[tuple[str, str]]:
-        """Let everything between two servers or clusters arrive so much later, each way.
+        """Delay all traffic between two servers or clusters by `seconds` in each direction.
 
-        Returns which wires. Raises LabError as `cut`.
+        Returns the pairs of server names whose links are now delayed. Raises errors like `cut`.
+
+        >>> lab.delay("n1", "n2", 0.2)
+        [('n1', 'n2')]
         """
         return self.change(lambda link: link.delay_by(seconds), ("cut",), a, b)
 
     def heal(self, *names: str) -> list[tuple[str, str]]:
-        """Make wires whole again: between two servers or clusters, all that lead away from one, or all.
+        """Undo `cut`, `hold` and `delay`, and return the pairs of server names whose links were healed.
 
-        Returns which were healed. Raises LabError when none was in need of it.
+        With two names of servers or clusters it heals the links between them, with one all links that leave
+        it, and with none all links. Raises LabError if no link needed healing.
+
+        >>> lab.isolate("n3")
+        [('n1', 'n3'), ('n2', 'n3')]
+        >>> healed = lab.heal()
         """
         return [link.names for link in self.do(self.fleet.wiring.heal(*map(self._end, names)))]
 
     def isolate(self, name: str) -> list[tuple[str, str]]:
-        """Cut every wire that leads away from a server or cluster and is not cut yet.
+        """Cut all remaining links that leave a server or cluster, and return their pairs of server names.
 
-        Returns which. Raises LabError.
+        Raises errors like `cut`.
         """
         return self.change(Link.cut, ("cut",), name)
 
     def change(
         self, act: Callable[[Link], Coroutine[Any, Any, None]], but: tuple[str, ...], *names: str
     ) -> list[tuple[str, str]]:
-        """Do this to the wires between two servers or clusters, or all of one, whose state is none of `but`.
+        """Await `act(link)` for the links between two servers or clusters, or for all links that leave one.
 
-        Returns which. Raises LabError when there is none.
+        Links whose state is in `but` are skipped. Returns the pairs of server names whose links were changed.
+        Raises LabError if there are none.
         """
         links = self.do(self.fleet.wiring.change(act, but, *map(self._end, names)))
         return [link.names for link in links]
 
     def _end(self, name: str) -> End:
+        """Return the server or cluster called `name` as one end of links. Raises CommandError if unknown."""
         if name not in self.fleet.topology.clusters:
             self.server(name)
         return self.fleet.end(name)
 
     async def connect(self, name: str, **options: Any) -> Client:
-        """A nats-py client called `name` on the caller's loop; the pictures show what it does.
+        """Connect and return a new nats-py client on the caller's loop; views show its activity as `name`.
 
-        `options` are those of `nats.connect`; a `user` of the lab needs no password.
+        `options` go to `nats.connect`. A `user` of the lab needs no password.
+
+        >>> client = await lab.connect("shop")
+        >>> await client.publish("orders.new", b"hello")
         """
         user = "app" if "password" in options else options.pop("user", "app")
         return await self.hub.connect(name, self.fleet.login(user), **options)
 
     async def client(self, name: str) -> Client:
-        """The lab's own client called `name`, on natslab's loop: made once and kept."""
-        async with self._connecting:  # two at once would make two
-            known = self._clients.get(name)
-            if known is None or known.is_closed:
-                known = self._clients[name] = await self.hub.connect(name, self.fleet.login())
-            return known
+        """Return the lab's cached client called `name`, connecting it if needed; on natslab's loop."""
+        async with self._connecting:  # concurrent calls must not create two clients
+            client = self._clients.get(name)
+            if client is None or client.is_closed:
+                client = self._clients[name] = await self.hub.connect(name, self.fleet.login())
+            return client
 
     def tap(self, *clients: str) -> None:
-        """Let new connections of these names pass a relay; the view "wire" shows what it sees."""
+        """Route new connections of these clients through a relay; the "wire" view shows their frames."""
         self.do(self._taps.add(*clients))
 
     def kill_client(self, label: str) -> None:
-        """Cut the connection of a client of this lab without a word, as if its program died.
+        """Drop the connection of one of the lab's clients abruptly, as if its program had crashed.
 
-        Returns when the server has noticed. Raises CommandError when there is no such client.
+        `label` is the client's name in views. Returns once the server has noticed. Raises CommandError if
+        there is no such client.
         """
         client = self.hub.clients.get(label)
         if client is None:
@@ -605,25 +680,26 @@ class Lab:
         run(self._sever(client))
 
     async def _sever(self, client: Client) -> None:
-        place, cid = client.server, client.client_id
+        """Drop a client's connection, and wait about a second at most until it leaves the server's connz."""
+        server_name, cid = client.server, client.client_id
         if client.loop is loop().asyncio:
-            # Otherwise chance decides whether a message that the previous command published still arrives.
+            # Flush first, or a message that the previous command published may or may not arrive.
             await self.hub.sync(1.0, without=self._frozen_servers())
             await client.sever()
         else:
             client.sever_from_outside()
         self._reports.flush()
-        server = self.fleet.servers.get(place)
+        server = self.fleet.servers.get(server_name)
         for _ in range(100):
             if server is None or server.state != "up":
                 return
-            report = await self.fleet.ask(place, "connz")
+            report = await self.fleet.ask(server_name, "connz")
             if cid not in {c["cid"] for c in report.get("connections", [])}:
                 return
             await asyncio.sleep(0.01)
 
     async def reconnected(self, timeout: float = 3.0) -> None:
-        """Wait until the lab's own clients are connected again, at most `timeout` seconds."""
+        """Wait at most `timeout` seconds until the lab's clients and its auth callout have reconnected."""
         if self.fleet.callout:
             await self.fleet.callout.serve()
         await self.hub.reconnected(timeout)
@@ -653,26 +729,49 @@ class Lab:
             return natslab._run_command(command, body)
 
     def do(self, coro: Coroutine[Any, Any, T]) -> T:
-        """Run `coro` on natslab's loop and wait for it; an interrupt cancels it."""
+        """Run `coro` on natslab's loop, wait for it and return its result; an interrupt cancels it."""
         return run(coro)
 
-    # --- what happened --------------------------------------------------------------------------
+    # --- tape and views -------------------------------------------------------------------------
 
     def metrics(self, *, speed: float | None = None, port: int | None = None) -> Metrics:
-        """Serve Prometheus metrics and evaluate the alerting rules, as `%natslab metrics`."""
+        """Start serving Prometheus metrics and evaluating alerting rules, and return the `Metrics`.
+
+        Later calls return the same object, and change its speed or port if one is given.
+
+        Parameters
+        ----------
+        speed: the factor, 1 to 240, by which the rules' durations are shortened; at first 60.
+        port: the port on 127.0.0.1; at first a free one.
+
+        Raises CommandError for a bad speed or a port in use, and LabError if the lab has stopped.
+
+        Examples
+        --------
+        >>> lab.metrics().firing
+        {}
+        """
         from natslab.metrics import Metrics
 
         self.served = self.served or Metrics(self.tape, self.fleet)
         return self.served.serve(speed, port)
 
     def mark(self, what: Literal["run", "fault", "check", "bet"], text: str = "", ok: bool = True) -> None:
-        """Put a sign on the tape: a line that ran, a fault, a check, a bet."""
+        """Append a `Mark` event to the tape, without waiting.
+
+        `what` is its kind: a command that ran, a fault, a check or a bet. `text` describes it, and `ok` is
+        whether it succeeded.
+        """
         event = Mark(what=what, text=text, ok=ok, t=self.tape.now(), source="lab")
         loop().post(self.tape.append, event)
 
     @contextlib.contextmanager
     def measured(self) -> Iterator[None]:
-        """Meanwhile what streams store is not read along, which costs time; it is read afterwards."""
+        """Pause the reading of stored messages in a `with` block, so that it does not slow a measurement
+        down.
+
+        The messages are read afterwards.
+        """
         self._streams.resting += 1
         try:
             yield
@@ -680,23 +779,26 @@ class Lab:
             self._streams.resting -= 1
 
     def settle(self, timeout: float = 1.0) -> None:
-        """Wait until everything that was published so far is on the tape, at most `timeout` seconds.
+        """Wait at most `timeout` seconds until the tape has everything that was published so far.
 
-        Of streams and consumers: until their counters are those of the tape.
+        It also waits until the tape agrees with the counters of streams and consumers. Reading a view does
+        this by itself. Does nothing if the lab has stopped, or when called on natslab's loop.
         """
         if loop().inside() or not self.running:
             return
-        self.hub.push()  # clients of the caller's loop cannot write while it waits here
+        self.hub.push()  # clients on the caller's loop cannot write while it blocks here
         run(self._settle(timeout))
 
     def _frozen_servers(self) -> list[str]:
+        """Return the names of the servers that are frozen."""
         return [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
 
     async def _settle(self, timeout: float) -> None:
-        end = time.monotonic() + timeout
+        """Flush the clients, and wait at most about `timeout` seconds until the sources have caught up."""
+        deadline = time.monotonic() + timeout
         await self.hub.sync(timeout, without=self._frozen_servers())
         self._reports.flush()
-        if await self._traces.settled(max(0.01, end - time.monotonic())):
+        if await self._traces.settled(max(0.01, deadline - time.monotonic())):
             self.hub.cool()
         self._reports.read()
         if self._watch:
@@ -706,25 +808,32 @@ class Lab:
                 self._streams,
                 self._acks,
                 self._advisories,
-                max(0.01, end - time.monotonic()),
+                max(0.01, deadline - time.monotonic()),
             )
             await self.fleet.caught_up()
             self._raft.flush()
 
     def look(self) -> None:
-        """Ask every server now what it would report by itself once a second."""
+        """Poll all servers' monitoring reports onto the tape now; this also happens once a second."""
         if self._watch and self.running:
             run(self._look())
 
     async def _look(self) -> None:
+        """Poll the link, monitoring, login and RAFT sources once."""
         await self._wires.poll()
         raft = [self._raft.poll()] if self._raft in self._started else []
         await asyncio.gather(self._monitor.poll(), self._logins.poll(), *raft)
 
     def view(self, name: str, *of: str) -> View:
-        """The view called `name`, e.g. "routing"; `of` narrows it, e.g. to a subject.
+        """Return the view called `name`, such as "routing", "stream" or "raft"; equal arguments give the same
+        one.
 
-        Raises CommandError for an unknown name.
+        `of` are filters that depend on the view, such as a subject or a stream name. Raises CommandError for
+        an unknown name.
+
+        >>> lab.run("pub orders.new hello")
+        >>> lab.view("routing", "orders.>").state.last.subject
+        'orders.new'
         """
         from natslab.playback.view import View
 
@@ -749,15 +858,16 @@ class Lab:
 
     @property
     def views(self) -> list[View]:
-        """The views that were asked for so far."""
+        """The views that `view` has created so far."""
         return list(self._views.values())
 
     @property
     def survey(self) -> Survey:
-        """The source of the overview; it asks nothing before somebody wants it. Raises ServerError."""
+        """The source that polls the servers for the overview; it starts on first use. Raises ServerError."""
         return run(self._surveying())
 
     async def _surveying(self) -> Survey:
+        """Return the source that polls the servers for the overview, starting it on first use."""
         from natslab.sources.survey.source import of_lab
 
         async with self._connecting:
@@ -767,52 +877,69 @@ class Lab:
             return self._survey
 
     def _surveyed(self) -> None:
+        """Settle the tape and poll the servers for the overview; not if stopped or on natslab's loop."""
         if self.running and not loop().inside():
             self.settle()
-            with contextlib.suppress(LabError):  # no server answers, as the picture says
+            with contextlib.suppress(LabError):  # no server replies, which the view shows
                 run(self.survey.poll())
 
     @functools.cached_property
     def permissions(self) -> Authorization:
-        """Violations with their rules, the permission matrix, and what a client needs."""
+        """The authorization tools: explained violations, the permission matrix, and the rights a client
+        needs.
+        """
         from natslab.sources.permissions.source import Authorization
 
         return Authorization(self.fleet, self.hub, self.tape, frontend.is_interactive)
 
     @property
     def monitor(self) -> Monitor:
-        """What the servers said last; whoever reads it asks nobody."""
+        """The source that holds the servers' latest monitoring reports; reading it sends no request."""
         return self._monitor
 
     @property
     def watched(self) -> bool:
-        """Whether sources record what happens."""
+        """Whether events are recorded on the tape: the `watch` option of `Lab.up`."""
         return self._watch
 
     def _settled_look(self) -> None:
+        """Poll the servers and settle the tape before a view is read; skip the poll if all are frozen."""
         if all(server.state == "frozen" for server in self.fleet.servers.values()):
-            self.settle(0.1)  # nobody answers; only what the lab's own clients did can still be told
+            # no server replies; only the activity of the lab's clients can be recorded
+            self.settle(0.1)
             return
         self.look()
         self.settle()
 
     def save(self, path: str | Path) -> Path:
-        """Write the tape to `path`; `natslab.open` shows it again without a server."""
+        """Write the tape to the file `path` and return the path; `natslab.open` shows it without a server.
+
+        Raises LabError if the file cannot be written, or the lab has stopped.
+
+        >>> recording = natslab.open(lab.save("orders.tape"))
+        """
         self.settle()
         return self.tape.save(path)
 
     def record(self, path: str | Path | None = None) -> Block:
-        """Records exactly one block: `with lab.record() as rec:`; afterwards `rec.view("queue")`.
+        """Return a `Block` that records the events of a `with` or `async with` block.
 
-        With `path` it is saved there when the block ends. `async with` works too.
+        With `path`, the recording is saved there when the block ends.
+
+        >>> with lab.record() as block:
+        ...     lab.run("pub orders.new hello")
+        >>> block.view("routing").state.last.subject
+        'orders.new'
         """
         return Block(self.tape, self.settle, path)
 
     def export(self, path: str | Path, views: list[str | tuple[str, ...]] | None = None) -> Path:
-        """Write one HTML page on which views can be scrubbed without kernel and network.
+        """Write an HTML page on which views can be replayed without a kernel or network, and return its path.
 
-        `views`: names, or tuples of a name and what narrows it; those that were opened when left out.
-        Raises LabError when it cannot be written or no view was opened.
+        Each of `views` is a name, or a tuple of a name and filters; by default the views opened so far.
+        Raises LabError if there are none, or if the file cannot be written.
+
+        >>> page = lab.export("orders.html", ["routing", ("stream", "ORDERS")])
         """
         from natslab.playback.html_page import export
 
@@ -822,5 +949,13 @@ class Lab:
 
 
 def open(path: str | Path) -> Recording:
-    """A tape that `lab.save` or `Recording.save` wrote. Raises LabError when it cannot be read."""
+    """Read a tape that `Lab.save` or `Recording.save` wrote, and return it as a `Recording`.
+
+    Its views need no server. A file that is cut off or has damaged lines is read as far as possible; see
+    `tape.torn` and `tape.damaged_lines`. Raises LabError if the file is missing, too large, not a tape, or
+    from a newer natslab.
+
+    >>> recording = natslab.open("orders.tape")
+    >>> print(recording.view("routing").text())
+    """
     return Recording(Tape.open(path))

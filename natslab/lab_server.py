@@ -1,4 +1,4 @@
-"""One server of a lab, as a person holds it."""
+"""`LabServer`: the public, synchronous interface to one server of a lab."""
 
 from __future__ import annotations
 
@@ -14,9 +14,15 @@ if TYPE_CHECKING:
 
 
 class LabServer:
-    """One server of a lab, to be used from a cell. Every method waits until it is done.
+    """One nats-server process of a lab, from `lab.server(name)`. Every method blocks until it is done.
 
-    Raises ServerError when the server is not in a state in which this makes sense.
+    A method raises ServerError if the server's state does not allow it, such as `kill` while it is down.
+
+    >>> server = lab.server("n1")
+    >>> server.kill()
+    >>> server.state
+    'down'
+    >>> server.start()
     """
 
     def __init__(self, lab: Lab, server: Server) -> None:
@@ -29,91 +35,118 @@ class LabServer:
 
     @property
     def state(self) -> str:
-        """starting, up, down, frozen, or lame duck."""
+        """The server's state: "starting", "up", "down", "frozen" or "lame duck"."""
         return self._server.state
 
     @property
     def pid(self) -> int:
-        """Its process; 0 when there is none."""
+        """The server's process id; 0 if it is not running."""
         return self._server.pid
 
     @property
     def version(self) -> str:
-        """What the server calls itself, e.g. "2.15.1"."""
+        """The version that the server reports, such as "2.15.1"."""
         return self._server.version
 
     @property
     def url(self) -> str:
-        """Its address with the learner's credentials; with nkeys or JWTs without them."""
+        """The server's URL with the default user's credentials; with nkeys or JWTs only the address."""
         return self._lab.fleet.url(self.name)
 
     def kill(self) -> None:
-        """End it like a crash (SIGKILL)."""
+        """Kill the server with SIGKILL, as in a crash. Raises ServerError if it is down."""
         self._lab.do(self._server.kill())
 
     def stop(self) -> None:
-        """Ask it to end (SIGTERM)."""
+        """Stop the server with SIGTERM, or kill it after two seconds. Raises ServerError if it is down."""
         self._lab.do(self._server.stop())
 
     def start(self) -> None:
-        """Start it again after `kill` or `stop`, on the same port and store."""
+        """Start the stopped server on the same port and store, and wait for the lab's clients to reconnect.
+
+        Raises ServerError if it is running already or does not start.
+        """
         self._lab.do(self._server.start())
         self._lab.do(self._lab.reconnected())
 
     def restart(self) -> None:
-        """Stop it, if it runs, and start it on the same port and store."""
+        """Stop the server if it is running, start it on the same port and store, and wait for clients to
+        reconnect.
+        """
         self._lab.do(self._server.restart())
         self._lab.do(self._lab.reconnected())
 
     def upgrade(self, to: str | None = None, *, force: bool = False) -> upgrading.Upgraded:
-        """Restart it by lame duck mode as the version `to`, also an older one, or as the installed one.
+        """Restart the server through lame duck mode as the version `to`, and return a report of the change.
 
-        Raises LabError, unless `force`, when streams would be lost or go offline, or another server is away.
+        `to` may be an older version; by default it is the installed one. Without `force`, raises LabError if
+        streams would be lost or go offline, or if another server is unavailable.
+
+        >>> lab.server("n2").upgrade("2.14")
         """
         progress = frontend.Progress()
-        done = progress.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, progress.update))
+        result = progress.run(upgrading.upgrade(self._lab.fleet, self.name, to, force, progress.update))
         self._lab.do(self._lab.reconnected())
-        return done
+        return result
 
     def freeze(self) -> None:
-        """Stop its clock (SIGSTOP): connections stay open, nothing answers."""
+        """Suspend the server with SIGSTOP: its connections stay open, but it is silent until `thaw`."""
         self._lab.do(self._server.freeze())
 
     def thaw(self) -> None:
-        """Let a frozen server go on (SIGCONT)."""
+        """Resume the server with SIGCONT. Raises ServerError if it is not frozen."""
         self._lab.do(self._server.thaw())
 
     def lame_duck(self) -> None:
-        """Ask it to send its clients away one by one and then end (SIGUSR2)."""
+        """Start lame duck mode (SIGUSR2) and return; the server closes its clients one by one, then exits."""
         self._lab.do(self._server.lame_duck())
 
     def reload(self, text: str | None = None) -> None:
-        """Make it read its configuration again, or the new one `text`.
+        """Make the server reload its configuration file, after replacing its content with `text` if given.
 
-        Raises ServerError with the server's own reason when it refuses; the old one stays.
+        Raises ServerError with the server's reason if it refuses; the old configuration then stays in effect.
         """
         self._lab.do(self._server.reload(text))
-        self._lab.look()  # a new mapping has to be known before the next message
+        self._lab.look()  # a new mapping must be on the tape before the next message
 
     def rotate(self, certificate: str, key: str | None = None) -> None:
-        """Show that one of `lab.certificates` to new connections; `key`: with the key of another."""
+        """Make the server present `certificate`, a name in `lab.certificates`, to new connections.
+
+        `key` names another certificate whose private key is installed instead. Raises ServerError if the
+        server refuses, and LabError if the lab has no TLS.
+        """
         self._lab.do(self._lab.certificates.rotate(self._server, certificate, key))
 
     def report(self, what: str, **body: Any) -> dict[str, Any]:
-        """What the server says of itself: varz, connz, subsz, jsz, accountz, ... in its own field names.
+        """Request a monitoring report (varz, connz, subsz, jsz, accountz, ...) and return its JSON data.
 
-        `body` holds the options of that report, e.g. `report("subsz", subscriptions=True)`.
-        Raises ServerError when it does not answer.
+        `what` names the report, and `body` holds its options. Raises ServerError if the server does not
+        reply.
+
+        >>> lab.server("n1").report("varz")["server_name"]
+        'n1'
+        >>> report = lab.server("n1").report("subsz", subscriptions=True)
         """
         return self._lab.do(self._lab.fleet.ask(self.name, what, **body))
 
     def log(
         self, since: float | None = None, level: str | None = None, grep: str | None = None
     ) -> list[LogLine]:
-        """Its log: the last `since` seconds, lines of `level` or worse, lines that hold `grep`."""
+        """Return the server's log lines, oldest first.
+
+        Parameters
+        ----------
+        since: only lines of the last `since` seconds.
+        level: only lines of this level or above: "trace", "debug", "info", "warn", "error" or "fatal".
+        grep: only lines that contain this text, ignoring case.
+
+        Examples
+        --------
+        >>> warnings = lab.server("n1").log(since=60, level="warn")
+        """
         start = None if since is None else time.time() - since
         return self._server.log(since=start, level=level, grep=grep)
 
     def conf(self) -> str:
-        """Its configuration as it runs, passwords masked."""
+        """Return the server's current configuration in nats-server's syntax, with passwords masked."""
         return self._server.conf()

@@ -1,6 +1,6 @@
-"""The one background thread with the one asyncio loop that owns servers, tape and sources.
+"""The asyncio loop, in a background thread, on which servers, tapes and sources run.
 
-Magics are plain synchronous functions that wait on it: `run(coro)`. It never prints.
+Magics are synchronous functions that wait for it with `run(coro)`. Code on the loop never prints.
 """
 
 from __future__ import annotations
@@ -37,13 +37,14 @@ class Loop:
         atexit.register(self.close)
 
     def inside(self) -> bool:
-        """Whether the caller is on the loop's own thread."""
+        """Return whether the caller runs on the loop's thread."""
         return threading.current_thread() is self._thread
 
     def submit(self, coro: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
-        """Start `coro` on the loop in a new context, so that nothing it prints lands in a cell.
+        """Schedule `coro` on the loop from any thread, and return a future of its result.
 
-        Raises LabError in a fork of this process, where no thread runs the loop.
+        It runs in a new context, so that nothing it prints lands in a cell. Raises LabError in a fork of this
+        process, where no thread runs the loop.
         """
         if os.getpid() != self._owner:
             coro.close()
@@ -62,17 +63,16 @@ class Loop:
         timeout: float | None = None,
         waiting: Callable[[float], None] | None = None,
     ) -> T:
-        """Run `coro` on the loop and wait for it; an interrupt cancels it.
+        """Run `coro` on the loop, wait for it and return its result; an interrupt cancels it.
 
-        `waiting` is called in the caller's thread about every 0.25 s, with the seconds so far.
-        Raises Cancelled when the person interrupts, TimeoutError after `timeout` seconds,
-        and whatever the coroutine raises.
+        `waiting` is called in the caller's thread about every 0.25 s, with the elapsed seconds.
+        Raises Cancelled on an interrupt, TimeoutError after `timeout` seconds, and whatever `coro` raises.
         """
         if self.inside():
             coro.close()
             raise RuntimeError("Loop.run() called on the loop's own thread")
-        main = threading.current_thread() is threading.main_thread()
-        interrupts = _Interrupts() if main else None
+        on_main_thread = threading.current_thread() is threading.main_thread()
+        interrupts = _Interrupts() if on_main_thread else None
         try:
             # Not interruptible: half submitted, the work could neither be awaited nor cancelled.
             future = self.submit(coro)
@@ -80,20 +80,20 @@ class Loop:
                 if interrupts is None:
                     return future.result(timeout)
                 interrupts.arm()
-                began = time.monotonic()
-                end = None if timeout is None else began + timeout
-                while not concurrent.futures.wait([future], _slice(end)).done:
-                    # An exception raised inside a destructor is lost, so it is asked for too.
+                started = time.monotonic()
+                deadline = None if timeout is None else started + timeout
+                while not concurrent.futures.wait([future], _slice(deadline)).done:
+                    # A KeyboardInterrupt raised inside a destructor is lost, so check again.
                     interrupts.arm()
                     if waiting is not None:
-                        waiting(time.monotonic() - began)
-                    if end is not None and time.monotonic() >= end:
+                        waiting(time.monotonic() - started)
+                    if deadline is not None and time.monotonic() >= deadline:
                         raise TimeoutError
                 return future.result()
             except KeyboardInterrupt:
                 future.cancel()
                 with contextlib.suppress(BaseException):
-                    # Let the coroutine's own clean-up finish before the prompt is back.
+                    # Let the coroutine clean up before the prompt returns.
                     concurrent.futures.wait([future], 1.0)
                 raise Cancelled() from None
             except BaseException:
@@ -104,22 +104,23 @@ class Loop:
                 interrupts.end()
 
     def spawn(self, coro: Coroutine[Any, Any, Any]) -> asyncio.Task[Any]:
-        """Start a long-lived task from the loop's own thread and keep a reference to it."""
+        """Start a long-lived task, keep a reference to it and return it. Call this on the loop's thread."""
         task = contextvars.Context().run(self.asyncio.create_task, coro)
         self._spawned.add(task)
         task.add_done_callback(self._spawned.discard)
         return task
 
     def post(self, fn: Callable[..., object], *args: Any) -> None:
-        """Call `fn(*args)` on the loop soon; from any thread, waits for nothing."""
-        with contextlib.suppress(RuntimeError):  # the loop is closed: the process ends
+        """Schedule the call `fn(*args)` on the loop from any thread, without waiting for it."""
+        with contextlib.suppress(RuntimeError):  # the loop is closed because the process is exiting
             self.asyncio.call_soon_threadsafe(fn, *args, context=contextvars.Context())
 
     def close(self, budget: float = 2.0) -> None:
         """Cancel all tasks and stop the loop within `budget` seconds (a kernel has 2.5 s)."""
-        end = time.monotonic() + budget
+        deadline = time.monotonic() + budget
 
-        async def stop() -> None:
+        async def cancel_tasks() -> None:
+            """Cancel all other tasks, and wait up to a second for them to end."""
             tasks = asyncio.all_tasks() - {asyncio.current_task()}
             for task in tasks:
                 task.cancel()
@@ -128,21 +129,22 @@ class Loop:
 
         if self._thread.is_alive() and not self.inside():
             with contextlib.suppress(BaseException):
-                self.submit(stop()).result(max(0.0, end - time.monotonic()))
+                self.submit(cancel_tasks()).result(max(0.0, deadline - time.monotonic()))
             with contextlib.suppress(RuntimeError):
                 self.asyncio.call_soon_threadsafe(self.asyncio.stop)
-            self._thread.join(max(0.0, end - time.monotonic()))
+            self._thread.join(max(0.0, deadline - time.monotonic()))
 
 
-def _slice(end: float | None) -> float:
-    return 0.25 if end is None else max(0.0, min(0.25, end - time.monotonic()))
+def _slice(deadline: float | None) -> float:
+    """Return the seconds to wait next: 0.25, or less if the monotonic `deadline` is closer."""
+    return 0.25 if deadline is None else max(0.0, min(0.25, deadline - time.monotonic()))
 
 
 class _Interrupts:
-    """The person's interrupts while we wait: those before `arm` are kept for it, later ones raise.
+    """A temporary SIGINT handler that defers interrupts until `arm`, and then raises KeyboardInterrupt.
 
-    A handler of our own, because a cell with a top-level await has one that only schedules a
-    callback on the very loop that we are blocking.
+    It is needed because a cell with a top-level await installs a handler that only schedules a callback, on
+    the very loop that the caller is blocking.
     """
 
     def __init__(self) -> None:
@@ -150,18 +152,19 @@ class _Interrupts:
         self._old = signal.signal(signal.SIGINT, self._interrupted)
 
     def _interrupted(self, *_: object) -> None:
+        """Record an interrupt, and raise KeyboardInterrupt if armed."""
         self._came = True
         if self._armed:
             raise KeyboardInterrupt
 
     def arm(self) -> None:
-        """From now on an interrupt raises KeyboardInterrupt; one that came before, now."""
+        """Make interrupts raise KeyboardInterrupt from now on; raise it now if one was deferred."""
         self._armed = True
         if self._came:
             raise KeyboardInterrupt
 
     def end(self) -> None:
-        """Give the signal back to whoever had it."""
+        """Restore the previous SIGINT handler."""
         self._armed = False
         if self._old is not None:
             signal.signal(signal.SIGINT, self._old)
@@ -172,7 +175,7 @@ _lock = threading.Lock()
 
 
 def loop() -> Loop:
-    """The loop of this process, started on first use."""
+    """Return this process's `Loop`, starting it on first use."""
     global _loop
     with _lock:
         if _loop is None:
@@ -185,5 +188,5 @@ def run(
     timeout: float | None = None,
     waiting: Callable[[float], None] | None = None,
 ) -> T:
-    """`loop().run(coro, timeout, waiting)`."""
+    """Run `coro` on natslab's loop, wait for it and return its result; see `Loop.run`."""
     return loop().run(coro, timeout, waiting)

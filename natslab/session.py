@@ -84,8 +84,10 @@ class Session:
                 "Start one beside it: %natslab up" if self.lab is None else "Go to the lab: %natslab use lab",
             )
         if self.lab is None:
-            other = command("; or go on with: %natslab use", self.attached.name) if self.attached else ""
-            raise LabError("There is no lab in this kernel.", f"Start one: %natslab up{other}")
+            alternative = (
+                command("; or go on with: %natslab use", self.attached.name) if self.attached else ""
+            )
+            raise LabError("There is no lab in this kernel.", f"Start one: %natslab up{alternative}")
         return self.lab
 
     def target(self) -> Lab | Attached:
