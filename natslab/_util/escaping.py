@@ -39,7 +39,7 @@ def json_text(value: Any, indent: int | None = 2) -> str:
 
 
 def shell_word(text: str) -> str:
-    """Quote `text` as one word that means the same in bash, zsh, fish and a `%nats` line."""
+    """Quote `text` as one word that means the same in bash, zsh, fish and a `%nats` command."""
     if text.startswith(("=", "%")) and shlex.quote(text) == text:  # zsh expands =ls, fish %self
         return f"'{text}'"
     # Inside single quotes fish still treats \\ and \' as escapes, so those backslashes go outside.

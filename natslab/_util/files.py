@@ -188,16 +188,18 @@ def append_line(path: Path, line: str, header: str = "") -> None:
 
 
 def is_temporary(path: Path) -> bool:
-    """Whether `path` is named like the temporary file of a write that is running, or was killed."""
+    """Return whether `path` is named like the temporary file of a running or killed write."""
     return path.name.startswith(".") and path.name.endswith(_TEMPORARY)
 
 
 def _temporary_name(target: Path) -> Path:
+    """Return a random hidden path beside `target`, for its temporary file."""
     # 50 characters of four bytes each still fit into a file name.
     return target.with_name(f".{target.name[:50]}.{secrets.token_hex(4)}{_TEMPORARY}")
 
 
 def _replace(temporary: Path | None, target: Path) -> None:
+    """Rename `temporary` to `target`; if `temporary` is None, delete `target`."""
     if temporary is None:
         target.unlink(missing_ok=True)
     else:
@@ -205,6 +207,7 @@ def _replace(temporary: Path | None, target: Path) -> None:
 
 
 def _remove(paths: Iterable[Path | None]) -> None:
+    """Delete the files, skipping None and ignoring errors."""
     for path in filter(None, paths):
         with contextlib.suppress(OSError):
             path.unlink()
@@ -216,7 +219,7 @@ def read_bytes(path: Path, max_size: int = MAX_FILE_SIZE) -> bytes:
         status = os.fstat(source.fileno())
         if status.st_size > max_size:
             raise _too_large(max_size)
-        if stat.S_ISCHR(status.st_mode):  # one such as /dev/zero never ends
+        if stat.S_ISCHR(status.st_mode):  # a device such as /dev/zero never ends
             max_size = min(max_size, MAX_DEVICE_SIZE)
         return read_stream(source, max_size)
 
@@ -245,7 +248,7 @@ def gunzip(content: bytes) -> bytes:
 
 
 def read_json(path: Path, max_size: int = MAX_FILE_SIZE) -> Any:
-    """Parse a JSON file in any encoding that `decoded` accepts. Raises OSError or ValueError."""
+    """Parse a JSON file in any encoding that `decode_text` accepts. Raises OSError or ValueError."""
     return load_json(decoded(read_bytes(path, max_size)))
 
 
@@ -356,15 +359,17 @@ def _check_yaml_events(events: Iterable[Any]) -> None:
 
 def describe_lines(numbers: Sequence[int]) -> str:
     """Name line numbers for a message: "line 3", "lines 3, 7", "lines 1, 2, 3, 4, 5 and 20 more"."""
-    more = f" and {len(numbers) - 5:,} more" if len(numbers) > 5 else ""
-    return f"line{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers[:5]))}{more}"
+    rest = f" and {len(numbers) - 5:,} more" if len(numbers) > 5 else ""
+    return f"line{'s' * (len(numbers) > 1)} {', '.join(map(str, numbers[:5]))}{rest}"
 
 
 def _too_deep() -> LimitError:
+    """Return the LimitError for input that is nested deeper than MAX_DEPTH."""
     return LimitError(f"it is nested more than {MAX_DEPTH} levels deep")
 
 
 def _too_large(max_size: int) -> LimitError:
+    """Return the LimitError for input that is larger than `max_size` bytes."""
     size = f"{max_size // MB} MB" if max_size >= MB else f"{max_size:,} bytes"
     return LimitError(f"it is larger than {size}")
 
@@ -378,7 +383,8 @@ def decoded(content: bytes, errors: str = "strict") -> str:
 
 
 def _encoding(content: bytes) -> str:
-    return next((encoding for mark, encoding in _MARKS if content.startswith(mark)), "utf-8")
+    """Return the encoding that the byte order mark of `content` indicates; "utf-8" without one."""
+    return next((encoding for bom, encoding in _MARKS if content.startswith(bom)), "utf-8")
 
 
 _MARKS = (

@@ -1,4 +1,4 @@
-"""Redaction: what must not stand in an output, a picture, a tape or a log line."""
+"""Redaction of credentials, which must not appear in an output, a view, a tape or a log line."""
 
 from __future__ import annotations
 
@@ -11,15 +11,19 @@ _LONG_WORD = re.compile(r"[\w-]{16,}")
 
 _BY_SHAPE = re.compile(
     r"S[OAUNCX][A-Z2-7]{56}\b"  # an nkey's seed
-    r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"  # a JWT: it may be a bearer's, or a callout's request with a password
+    # a JWT: it may be a bearer token, or a callout request with a password
+    r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"
     r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
 )
-_MOST = 1000  # of the newest: each costs a search in each long word
+_MOST = 1000  # only the newest are kept: each costs a search in every long word
 _kept: dict[str, None] = {}
 
 
 def keep(secret: str) -> str:
-    """Hide a random token from now on; returns it. A short one would vanish from sentences too, and stays."""
+    """Register a random token to be redacted from now on, and return it unchanged.
+
+    Only a single word of 16 or more characters is registered; a shorter one could match ordinary text.
+    """
     if _LONG_WORD.fullmatch(secret):
         _kept[secret] = None
         if len(_kept) > _MOST:
@@ -28,17 +32,18 @@ def keep(secret: str) -> str:
 
 
 def without_kept(text: str) -> str:
-    """`text` without the secrets that were kept."""
-    return _LONG_WORD.sub(lambda found: _masked(found[0]), text)
+    """Return `text` with every secret from `register_secret` replaced by MASK."""
+    return _LONG_WORD.sub(lambda match: _masked(match[0]), text)
 
 
 def _masked(word: str) -> str:
-    if not word.replace("_", "").isalpha() or word in _kept:  # names of fields are most long words
+    """Return `word` with the registered secrets in it replaced by MASK."""
+    if not word.replace("_", "").isalpha() or word in _kept:  # most long words are field names
         for secret in tuple(_kept):
             word = word.replace(secret, MASK)
     return word
 
 
 def hidden(text: str) -> str:
-    """Also without seeds, JWTs, private keys and logins in URLs."""
+    """Return `text` with registered secrets, nkey seeds, JWTs, private keys and URL credentials masked."""
     return _BY_SHAPE.sub(MASK, without_userinfo(without_kept(text)))

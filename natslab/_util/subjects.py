@@ -1,49 +1,58 @@
-"""Which subjects a subscription's pattern matches; the same answers as the server's own matcher.
+"""Subject matching with wildcards, with the same results as nats-server.
 
-A subject is tokens joined by dots. In a pattern `*` stands for exactly one token and `>`, as the
-last token, for one or more (NATS docs, "Subject-Based Messaging"). In a published subject both are
-ordinary text: the server delivers a message published to `a.*` to the subscribers of `a.*` and `a.>`.
+A subject is tokens joined by dots. In a pattern, `*` matches exactly one token and a final `>` one or more
+(NATS docs, "Subject-Based Messaging"). In a published subject both are ordinary text: the server delivers a
+message published to `a.*` to the subscribers of `a.*` and `a.>`.
 """
 
 from __future__ import annotations
 
 
 def tokens(subject: str) -> list[str]:
-    """The parts of a subject or pattern."""
+    """Split a subject or pattern at its dots and return the tokens."""
     return subject.split(".")
 
 
 def matches(pattern: str, subject: str) -> bool:
-    """Whether a subscription to `pattern` receives a message published to `subject`."""
+    """Return whether a subscription to `pattern` receives a message published to `subject`.
+
+    In `pattern`, `*` matches exactly one token and a final `>` one or more. In `subject` both are ordinary
+    text. Neither argument is validated.
+
+    >>> natslab.matches("orders.*", "orders.new")
+    True
+    >>> natslab.matches("orders.>", "orders")
+    False
+    """
     if pattern == subject:
         return True
-    wanted, given = pattern.split("."), subject.split(".")
-    for i, want in enumerate(wanted):
-        if want == ">" and i == len(wanted) - 1:
-            return len(given) > i
-        if i >= len(given) or want not in ("*", given[i]):
+    expected, actual = pattern.split("."), subject.split(".")
+    for i, token in enumerate(expected):
+        if token == ">" and i == len(expected) - 1:
+            return len(actual) > i
+        if i >= len(actual) or token not in ("*", actual[i]):
             return False
-    return len(wanted) == len(given)
+    return len(expected) == len(actual)
 
 
 def example(pattern: str) -> str:
-    """A subject that `pattern` matches."""
+    """Return a subject that `pattern` matches, with "new" in place of each wildcard."""
     return ".".join("new" if token in ("*", ">") else token for token in tokens(pattern))
 
 
 def covers(pattern: str, other: str) -> bool:
-    """Whether `pattern` matches every subject that `other` matches."""
+    """Return whether `pattern` matches every subject that the pattern `other` matches."""
     wide, narrow = pattern.split("."), other.split(".")
-    for one, token in zip(wide, narrow, strict=False):
-        if one == ">":
+    for wide_token, token in zip(wide, narrow, strict=False):
+        if wide_token == ">":
             return True
-        if token == ">" or one not in ("*", token):
+        if token == ">" or wide_token not in ("*", token):
             return False
     return len(wide) == len(narrow)
 
 
 def overlaps(a: str, b: str) -> bool:
-    """Whether some subject exists that both patterns match."""
+    """Return whether any subject matches both patterns."""
     left, right = a.split("."), b.split(".")
     for i in range(max(len(left), len(right))):
         if i >= len(left) or i >= len(right):

@@ -1,4 +1,4 @@
-"""Words for numbers and names: sizes, durations, plurals, lists, and lines to type."""
+"""Formatting of numbers, sizes, durations, plurals, lists of names and suggested commands."""
 
 from __future__ import annotations
 
@@ -7,34 +7,34 @@ from collections.abc import Iterable
 
 from natslab._util.escaping import shell_word
 
-#: `{=` of a name, as a line has it: in a cell the Python in it gives the brace.
+#: How a command writes a literal `{=` in a name: a notebook evaluates the expression to a brace.
 BRACE = "{=chr(123)}="
 _SMALL = "no one two three four five six seven eight nine ten eleven twelve".split()
 
 
 def amount(n: int) -> str:
-    """A whole number as people write it: 1000, 10 000."""
+    """Format an integer for prose, with spaces between thousands from 10 000 on: "1000", "10 000"."""
     return f"{n:,}".replace(",", " ") if abs(n) >= 10_000 else str(n)
 
 
-def count_of(n: int, one: str, many: str = "") -> str:
-    """`n` with its noun, e.g. "1 message", "2 messages"."""
-    return f"{amount(n)} {one if n == 1 else many or one + 's'}"
+def count_of(n: int, singular: str, plural: str = "") -> str:
+    """Return `n` with its noun: "1 message", "2 messages". `plural` defaults to `singular` plus "s"."""
+    return f"{amount(n)} {singular if n == 1 else plural or singular + 's'}"
 
 
 def in_words(n: int) -> str:
-    """A small whole number as a word, e.g. "two"; 0 is "no"."""
+    """Return a number up to twelve as a word ("no" for 0, "one", "two"), and a larger one as digits."""
     return _SMALL[n] if n < len(_SMALL) else str(n)
 
 
 def listed(names: Iterable[str]) -> str:
-    """Names in a sentence: "n1", "n1 and n2", "n1, n2 and n3"."""
-    *most, last = list(names) or [""]
-    return f"{', '.join(most)} and {last}" if most else last
+    """Join names for a sentence: "n1", "n1 and n2", "n1, n2 and n3"; "" if there are none."""
+    *others, last = list(names) or [""]
+    return f"{', '.join(others)} and {last}" if others else last
 
 
 def natural(name: str) -> tuple[tuple[int, int, str], ...]:
-    """A key to sort names by: n2 comes before n10."""
+    """Return a sort key that orders the numbers in names by value, so that n2 comes before n10."""
     return tuple(
         (0, int(part[:18]), part) if part.isdecimal() and part.isascii() else (1, 0, part)
         for part in re.split(r"(\d+)", name)
@@ -42,27 +42,30 @@ def natural(name: str) -> tuple[tuple[int, int, str], ...]:
 
 
 def available(names: Iterable[str], most: int = 8) -> str:
-    """For a hint: "There is n1." or "There are n1, n2 and n3."; of more than `most` names only these."""
-    said = list(names)
-    if not said:
+    """Return a sentence that lists the valid names: "There is n1.", "There are n1 and n2.", "There is none."
+
+    Names beyond the first `limit` are only counted.
+    """
+    choices = list(names)
+    if not choices:
         return "There is none."
-    if len(said) > most:
-        return f"There are {', '.join(said[:most])} and {len(said) - most} more."
-    if len(said) == 1:
-        return f"There is {said[0]}."
-    return f"There are {listed(said)}."
+    if len(choices) > most:
+        return f"There are {', '.join(choices[:most])} and {len(choices) - most} more."
+    if len(choices) == 1:
+        return f"There is {choices[0]}."
+    return f"There are {listed(choices)}."
 
 
-def closest(name: str, known: Iterable[str], cutoff: float = 0.6) -> str:
-    """Return the known name that is most like `name`, or "" if none has a similarity (0 to 1) of `cutoff`."""
+def closest(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
+    """Return the choice that is most like `name`, or "" if none has a similarity (0 to 1) of `cutoff`."""
     import difflib  # slow to import, and only errors need it
 
-    return next(iter(difflib.get_close_matches(name, list(known), 1, cutoff)), "")
+    return next(iter(difflib.get_close_matches(name, list(choices), 1, cutoff)), "")
 
 
-def did_you_mean(name: str, known: Iterable[str], cutoff: float = 0.6) -> str:
-    """Return the hint "Did you mean X?" for the `closest` known name, or "" if there is none."""
-    match = closest(name, known, cutoff)
+def did_you_mean(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
+    """Return the hint "Did you mean X?" for the choice most like `name`, or "" if none is similar."""
+    match = closest(name, choices, cutoff)
     return match and f"Did you mean {match}?"
 
 
@@ -71,26 +74,27 @@ def quoted(name: object) -> str:
     return shell_word(str(name)).replace("{=", BRACE)
 
 
-def command(verb: str, *names: object, flags: str = "") -> str:
-    """A line of ours with names from outside in it, e.g. `command("%js stream rm", name, flags="-f")`.
+def command(prefix: str, *names: object, flags: str = "") -> str:
+    """Return a suggested command: `prefix`, the untrusted `names` quoted, and `flags`.
 
-    They stay names: one that begins with a dash is no flag, and {= in one is no Python.
+    `command("%js stream rm", "A B", flags="-f")` gives `%js stream rm 'A B' -f`. A name that begins with a
+    dash is not read as a flag, and `{=` in a name is not evaluated.
     """
-    words = [quoted(name) for name in names]
+    args = [quoted(name) for name in names]
     if any(str(name).startswith("-") for name in names):
-        words = [*flags.split(" "), "--", *words] if flags else ["--", *words]
+        args = [*flags.split(" "), "--", *args] if flags else ["--", *args]
     elif flags:
-        words.append(flags)
-    return " ".join([verb, *words])
+        args.append(flags)
+    return " ".join([prefix, *args])
 
 
 def figure(number: int | None, plain: bool = False) -> str:
-    """A number in a table, with commas unless it is to be `plain`; "?" for one that nobody tells."""
+    """Format a number for a table, with thousands commas unless `plain`; "?" for None."""
     return "?" if number is None else str(number) if plain else f"{number:,}"
 
 
 def size(number: int | None) -> str:
-    """Bytes as the CLI writes them; "?" when nobody tells how many."""
+    """Format a number of bytes as the nats CLI does, such as "512 B" or "1.5 KiB"; "?" for None."""
     if number is None:
         return "?"
     value = float(number)
@@ -102,7 +106,10 @@ def size(number: int | None) -> str:
 
 
 def duration(ns: int) -> str:
-    """A duration as one writes it: 1h, 1m30s, 250ms."""
+    """Format nanoseconds exactly, in the syntax of duration flags: "1h", "1m30s", "250ms", "0s".
+
+    A negative value is returned as a bare number.
+    """
     if ns < 0:
         return str(ns)
     parts = []
@@ -118,12 +125,12 @@ def duration(ns: int) -> str:
 
 
 def interval(seconds: float) -> str:
-    """A time that somebody set: 200 ms, 1.5 s."""
+    """Format a configured time in seconds: "200 ms" below one second, otherwise like "1.5 s"."""
     return f"{1000 * seconds:.0f} ms" if seconds < 0.9995 else f"{seconds:g} s"
 
 
 def waited(nanoseconds: int) -> str:
-    """A waiting time with three digits: 204 µs, 12.5 ms, 1.2 s."""
+    """Format a latency in nanoseconds with three significant digits: "204 µs", "12.5 ms", "1.2 s"."""
     for unit, length in (("µs", 1e3), ("ms", 1e6), ("s", 1e9)):
         if nanoseconds < 999.5 * length or unit == "s":
             break
@@ -131,7 +138,7 @@ def waited(nanoseconds: int) -> str:
 
 
 def lasting(seconds: float, *, hours: bool = False) -> str:
-    """A time that passes, as exactly as it is worth: 4.2 s, 38 s, 3 min; with `hours` also 5 h."""
+    """Format elapsed seconds roughly: "4.2 s", "38 s", "3 min"; with `hours` also "5 h"."""
     if hours and seconds >= 7200:
         return f"{seconds / 3600:.0f} h"
     if seconds >= 120:
@@ -140,12 +147,12 @@ def lasting(seconds: float, *, hours: bool = False) -> str:
 
 
 def release(version: str) -> tuple[int, ...]:
-    """Major and minor of a server's version, to compare: (2, 11) of "2.11.3-RC.1"."""
+    """Return the major and minor number of a version, for comparisons: (2, 11) for "2.11.3-RC.1"."""
     return tuple(map(int, re.findall(r"\d+", version)[:2]))
 
 
 def without_userinfo(text: str) -> str:
-    """The text without the logins of the URLs in it, also of one that is cut short or has no scheme."""
+    """Return `text` with the credentials in its URLs masked, even if a URL is truncated or has no scheme."""
     return re.sub(
         r"""(?<=://)[^/\s,'"]*@|(?<![^\s,='"])[\w-]+:[^/\s,'"]+@(?=[\w.-]+:\d)""",
         "****@",

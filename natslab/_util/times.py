@@ -7,7 +7,7 @@ import re
 
 #: Seconds per unit. Both µ (micro sign) and μ (Greek mu) occur.
 GO_UNITS = {"ns": 1e-9, "us": 1e-6, "µs": 1e-6, "μs": 1e-6, "ms": 1e-3, "s": 1.0, "m": 60.0, "h": 3600.0}
-#: The nats CLI knows longer units, and natslab also takes a bare number as seconds.
+#: The nats CLI has longer units, and natslab also takes a bare number as seconds.
 CLI_UNITS = GO_UNITS | {
     "": 1.0,
     "d": 86400.0,
