@@ -1,1 +1,1 @@
-"""What happened in a lab, in order."""
+"""The event log of a lab or attached NATS: event types, the journal on disk, and the playback cursor."""

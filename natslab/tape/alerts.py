@@ -1,4 +1,4 @@
-"""The Snap "alerts": one evaluation of all alerting rules."""
+"""The data of the "alerts" `Snap`: one evaluation of all alerting rules."""
 
 from __future__ import annotations
 
@@ -8,18 +8,18 @@ ALERTS = "alerts"
 
 
 class Reading(msgspec.Struct, array_like=True):
-    """One rule at one moment. It carries its threshold, so that any part of a tape can be drawn."""
+    """An alerting rule's value at one moment; with the threshold, so that any part of a tape can be drawn."""
 
     name: str
     threshold: float
     unit: str
-    hold: float  # seconds of the tape for which the condition has to last
-    value: float  # the highest of its series
-    firing: list[str]  # for whom
+    hold: float  # tape seconds for which the condition must last
+    value: float  # the highest value of the rule's series
+    firing: list[str]  # the servers, streams or consumers for which it fires
 
 
 class Evaluation(msgspec.Struct):
-    """All rules, in their order."""
+    """The readings of all alerting rules, in rule order; their durations are divided by `speed`."""
 
     speed: float
     readings: list[Reading]

@@ -1,37 +1,37 @@
-"""The Snaps that tell of an attached NATS's JetStream: its counters, without any message.
+"""The data of the `Snap` events with an attached NATS's JetStream counters; they contain no messages.
 
-Of each round of reports the streams and consumers that changed are told, or `name` and gone=True; a Scrape
-ends the round. Times are unix seconds by the servers' clocks; a limit of 0 is none.
+Each poll emits the streams and consumers that changed, or `name` and gone=True for a deleted one, and ends
+with a `Scrape`. Times are Unix seconds by the servers' clocks. A limit of 0 means unlimited.
 """
 
 from __future__ import annotations
 
 import msgspec
 
-STREAM, CONSUMER, SCRAPE = "stream counters", "consumer counters", "scrape"  # the `what` of each
+STREAM, CONSUMER, SCRAPE = "stream counters", "consumer counters", "scrape"  # values of `Snap.what`
 
 
 class Group(msgspec.Struct, kw_only=True, omit_defaults=True, gc=False):
-    """What has a leader and may have replicas, in the leader's words."""
+    """A RAFT group (stream, consumer or meta group) with its replicas, as its leader reports it."""
 
     name: str
-    leader: str = ""  # "": nobody answers for it
+    leader: str = ""  # "" if no server reports it as its leader
     followers: list[str] = []
     lagging: dict[str, int] = {}  # followers that are not current -> operations behind
-    unheard: list[str] = []  # followers whose server is silent
-    stale: int = 0  # when it was reported, if not in this round
+    unheard: list[str] = []  # followers whose server does not reply
+    stale: int = 0  # the time of its last report, if that was not in this poll
 
     @property
     def members(self) -> list[str]:
-        """The servers that have it."""
+        """The sorted names of the leader and the followers."""
         return sorted(filter(None, (self.leader, *self.followers)))
 
 
 class Origin(msgspec.Struct, kw_only=True, omit_defaults=True, gc=False):
-    """What a mirror or a source copies."""
+    """A stream that another stream mirrors or sources."""
 
     stream: str
-    name: str = ""  # as of a Stream; "" behind an import from another account
+    name: str = ""  # the origin's `Stream.name`; "" if it is imported from another account
     mirror: bool = False
     filters: list[str] = []
     lag: int = 0
@@ -39,9 +39,9 @@ class Origin(msgspec.Struct, kw_only=True, omit_defaults=True, gc=False):
 
 
 class Stream(Group, kw_only=True, omit_defaults=True, gc=False):
-    """A stream; its `name` is ACCOUNT.STREAM or ACCOUNT.DOMAIN.STREAM."""
+    """A stream's counters and limits; its `name` is ACCOUNT.STREAM or ACCOUNT.DOMAIN.STREAM."""
 
-    counted: bool = True  # False: only its name is known
+    counted: bool = True  # False if only its name is known
     messages: int = 0
     bytes: int = 0
     first_seq: int = 0
@@ -50,9 +50,9 @@ class Stream(Group, kw_only=True, omit_defaults=True, gc=False):
     last_ts: int = 0
     num_subjects: int = 0
     consumer_count: int = 0
-    rate: float = 0.0  # messages stored a second
+    rate: float = 0.0  # messages stored per second
     origins: list[Origin] = []
-    retention: str = ""  # "": its configuration is not known yet
+    retention: str = ""  # "" while its configuration is not known
     subjects: list[str] = []
     discard: str = "old"
     sealed: bool = False
@@ -63,36 +63,36 @@ class Stream(Group, kw_only=True, omit_defaults=True, gc=False):
 
 
 class Consumer(Group, kw_only=True, omit_defaults=True, gc=False):
-    """A consumer; its `name` is that of its stream, a dot, and its own."""
+    """A consumer's counters and limits; its `name` is its stream's full name, a dot, and its own name."""
 
-    #: Ack floor and last delivered, as sequences of the stream. None: both are its last one, so that a
-    #: consumer that keeps up is no change.
+    #: The ack floor and the last delivered message, as stream sequences. None if both equal the stream's last
+    #: sequence, so that a consumer that keeps up does not count as changed.
     position: tuple[int, int] | None = None
     num_pending: int = 0
     num_ack_pending: int = 0
     num_redelivered: int = 0
-    last_ack: int = 0  # told only while acks are pending
+    last_ack: int = 0  # reported only while acks are pending
     paused: bool = False
-    configured: bool = True  # False: its limits are not known yet
+    configured: bool = True  # False while its limits are not known
     max_ack_pending: int = 1000
     max_deliver: int = 0
 
 
 class Scrape(msgspec.Struct, kw_only=True, omit_defaults=True):
-    """The end of one round."""
+    """The marker that ends one poll, at the time `at`."""
 
     at: int = 0
-    home: str = ""  # how names begin in the account and domain in which lines run
-    meta: list[Group] = []  # of each domain, and named after it
-    complete: bool = False  # all streams that the logins may see are known
-    gaps: list[str] = []  # what is not seen, and why
+    home: str = ""  # the name prefix of the account and domain in which commands run
+    meta: list[Group] = []  # the meta group of each domain, named after the domain
+    complete: bool = False  # all streams that the credentials may see are known
+    gaps: list[str] = []  # what cannot be seen, and why
 
 
 def parent(name: str) -> str:
-    """The stream of a consumer; the account and domain of a stream. Their own names have no dot."""
+    """Return a dotted name without its last part: a consumer's stream, or a stream's account and domain."""
     return name.rpartition(".")[0]
 
 
 def own(name: str) -> str:
-    """What the server calls it."""
+    """Return the last part of a dotted name: the name that the server uses for the stream or consumer."""
     return name.rpartition(".")[2]

@@ -1,4 +1,4 @@
-"""Where on a tape people look: all views of a lab share one cursor, so they move together."""
+"""The playback position on a tape. All views of a tape share one cursor, so they move together."""
 
 from __future__ import annotations
 
@@ -13,16 +13,32 @@ if TYPE_CHECKING:
 
 Mode: TypeAlias = Literal["live", "paused", "replay"]
 
-SLOW = 5.0  # seconds that slow motion takes, about
+SLOW = 5.0  # seconds that slow motion should take
 PACES = (1.0, 0.5, 0.2, 0.1, 0.05, 0.02, 0.01, 0.005, 0.002, 0.001)  # speeds of slow motion
-REST = 1.2  # seconds for which its end is shown before the view is live again
-BURST = 0.25  # events closer together than this belong to one burst, in seconds
-IDLE = 1.0  # a replay waits no longer than this between two events, in seconds
+REST = 1.2  # seconds for which slow motion rests on its last event before going live
+BURST = 0.25  # seconds; events closer together than this belong to one burst
+IDLE = 1.0  # seconds that a replay waits between two events at most
 
 
 class Cursor:
-    """A place on a tape: the newest event (live), one that stands still (paused), or one that
-    walks on by itself (replay).
+    """The position that all live views of a tape show; get it as `tape.cursor`.
+
+    Moving it does not affect the servers, or `View.state`. Its methods notify the listeners of each change.
+
+    Attributes
+    ----------
+    mode: "live" (at the newest event), "paused" (at a fixed event) or "replay" (advancing by itself).
+    speed: tape seconds per second during a replay.
+    selection: the key of the highlighted entity, or "".
+    shows: the caption of the current slow motion, or "".
+
+    Examples
+    --------
+    >>> cursor = lab.tape.cursor
+    >>> cursor.seek(3)
+    >>> cursor.mode, cursor.n
+    ('paused', 3)
+    >>> cursor.live()
     """
 
     def __init__(self, tape: Tape) -> None:
@@ -32,44 +48,44 @@ class Cursor:
         self.speed = 1.0
         self.selection = ""
         self._listeners: Listeners[[]] = Listeners()
-        self._walked = 0.0  # wall clock of the last step of a replay
+        self._walked = 0.0  # monotonic time of the replay's last step
         self._t = 0.0  # tape seconds that the replay has reached
-        self._end: tuple[int, float] | None = None  # event at which slow motion ends, and the speed before it
-        self._slowed: set[str] = set()  # what was shown in slow motion by itself
-        self.shows = ""  # what slow motion shows now, in words
+        self._end: tuple[int, float] | None = None  # slow motion's last event, and the previous speed
+        self._slowed: set[str] = set()  # the `once` keys already shown in slow motion
+        self.shows = ""  # the caption of the current slow motion
 
     @property
     def n(self) -> int:
-        """The newest event that is shown."""
+        """The number of the newest event that is shown."""
         return self._tape.head if self.mode == "live" else self._within(self._n)
 
     @property
     def t(self) -> float:
-        """Tape seconds of the shown moment."""
+        """The time that is shown, in seconds since the tape began."""
         if self.mode == "live":
             return self._tape.now()
-        here = self._time(self.n)
+        event_time = self._time(self.n)
         if self.mode != "replay" or self._n >= self._tape.head:
-            return here
-        return max(here, min(self._t, self._time(self._n + 1)))
+            return event_time
+        return max(event_time, min(self._t, self._time(self._n + 1)))
 
     def live(self) -> None:
-        """Follow the newest event."""
+        """Follow the newest event from now on, ending any slow motion."""
         self._stop()
         self.mode = "live"
         self._changed()
 
     def pause(self) -> None:
-        """Stand still here; the servers go on."""
+        """Pause the views at the current event; the servers keep running."""
         self._n = self.n
         self.mode = "paused"
         self._changed()
 
     def slow(self, first: int, last: int, words: str = "", once: str = "") -> None:
-        """Show the events after `first` up to `last` in slow motion, then be live again.
+        """Replay the events after `first` up to `last` in slow motion, then go live again.
 
-        `words` say what that is, e.g. "the election of term 4", to all who look.
-        With `once`, a name, only if nothing of that name was shown so, and only to who is live.
+        `words` is the caption, such as "the election of term 4". If `once` is a key, do nothing if that key
+        was used before, the cursor is not live, or the tape has ended.
         """
         if once:
             if once in self._slowed or self.mode != "live" or self._tape.over:
@@ -77,46 +93,51 @@ class Cursor:
             self._slowed.add(once)
         self._stop()
         first, last = self._within(first), self._within(last)
-        lasts = max(0.0, self._time(last) - self._time(first + 1))
+        span = max(0.0, self._time(last) - self._time(first + 1))
         self._end, self.shows = (last, self.speed), words
-        self.speed = min(PACES, key=lambda pace: abs(pace - lasts / SLOW))
+        self.speed = min(PACES, key=lambda speed: abs(speed - span / SLOW))
         self._n, self.mode = first, "paused"
         self.replay()
-        self._t = min(self._t, self._time(first + 1))  # another source may have told of a later moment before
+        self._t = min(self._t, self._time(first + 1))  # an earlier event may have a later timestamp
 
     def _stop(self) -> None:
-        """Slow motion is over."""
+        """End slow motion, if any: restore the previous speed and clear the caption."""
         if self._end is not None:
             self.speed, self._end, self.shows = self._end[1], None, ""
 
     def seek(self, n: int) -> None:
-        """Show the moment right after event `n`."""
+        """Pause right after event `n`, which is clamped to the tape."""
         self._stop()
         self._n = self._within(n)
         self.mode = "paused"
         self._changed()
 
     def step(self, by: int, burst: bool = False) -> None:
-        """Go `by` events on, or as many bursts of events."""
+        """Move forward by `by` events (back if negative) and pause; with `burst`, by that many bursts of
+        events.
+        """
         n = self.n
         for _ in range(abs(by)):
             n = self._burst(n, 1 if by > 0 else -1) if burst else n + (1 if by > 0 else -1)
         self.seek(n)
 
     def replay(self) -> None:
-        """Walk on from here in the tape's own time, times `speed`."""
+        """Start replaying from the current event, at `speed` times the recorded pace."""
         self._n = self.n
         self._t, self._walked = self._time(self._n), time.monotonic()
         self.mode = "replay"
         self._changed()
 
     def select(self, key: str) -> None:
-        """Light up the entity `key` in every view."""
+        """Highlight the entity `key` in every view; "" clears the selection."""
         self.selection = key
         self._changed()
 
     def walk(self) -> bool:
-        """Move a replay on to the present moment; True when it moved. Ends live."""
+        """Advance a replay by the time since the last call, and return whether the views need redrawing.
+
+        Goes live when the replay reaches its end. Returns False if no replay is running.
+        """
         if self.mode != "replay":
             return False
         now = time.monotonic()
@@ -128,10 +149,10 @@ class Cursor:
                 self.live()
             return True
         while self._n < (self._tape.head if self._end is None else self._end[0]):
-            following = self._time(self._n + 1)
-            if following - self._t > IDLE * self.speed:
-                self._t = following - IDLE * self.speed
-            if following > self._t:
+            next_time = self._time(self._n + 1)
+            if next_time - self._t > IDLE * self.speed:
+                self._t = next_time - IDLE * self.speed
+            if next_time > self._t:
                 break
             self._n += 1
         if self._n >= self._tape.head and self._end is None:
@@ -140,24 +161,28 @@ class Cursor:
         return self._n != before
 
     def listen(self, heard: Callable[[], None]) -> Callable[[], None]:
-        """Call `heard()` when mode, place or selection change; returns how to stop."""
+        """Call `heard()` when the mode, position or selection changes; return an unsubscribe function."""
         return self._listeners.add(heard)
 
     def _within(self, n: int) -> int:
+        """Return the event number `n`, limited to the range of the tape."""
         return max(self._tape.first, min(n, self._tape.head))
 
     def _time(self, n: int) -> float:
-        here = self._tape.between(n - 1, n)
-        return here[0].t if here else 0.0
+        """Return the time of event `n` in tape seconds; 0 if it is not on the tape."""
+        events = self._tape.between(n - 1, n)
+        return events[0].t if events else 0.0
 
-    def _burst(self, n: int, way: int) -> int:
-        at = n + way
+    def _burst(self, n: int, direction: int) -> int:
+        """Return the next event number from `n` in `direction` (1 or -1) at which a burst of events ends."""
+        at = n + direction
         while self._tape.first < at < self._tape.head:
-            following = at + 1 if way > 0 else at
+            following = at + 1 if direction > 0 else at
             if self._time(following) - self._time(following - 1) > BURST:
-                return at if way > 0 else at - 1
-            at += way
+                return at if direction > 0 else at - 1
+            at += direction
         return at
 
     def _changed(self) -> None:
+        """Call the listeners."""
         self._listeners.notify()

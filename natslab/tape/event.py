@@ -1,14 +1,14 @@
-"""What can happen in a lab: every kind of event, with all its fields.
+"""The events on a tape, available as `natslab.events`. `Base` describes the fields that all of them have.
 
-`n` is the append order on the tape and the only order. `t` is in seconds since the tape began;
-where the server stamped the event, it is the server's stamp (same machine, same clock).
-`source` names the source that appended it, `place` the server or client it happened at, and `how`
-says whether it was observed or inferred.
+A client is identified by its label: its connection name, with `#2`, `#3`, ... appended if several connections
+of one lab use that name at once. A message that one of the lab's clients published has the id `c/<client
+number>/<n>`. Payloads, subjects and headers are untrusted input.
 
-A client is named by its label: its connection name, with `#2`, `#3` ... appended when a name is
-used by several connections of one lab at once. A message published by a client of this lab has the
-id `c/<client no>/<n>`.
-Payloads, subjects and headers are foreign text.
+>>> lab.run("pub orders.new hello")
+>>> lab.settle()
+>>> events = lab.tape.between(0, lab.tape.head)
+>>> [event.subject for event in events if isinstance(event, natslab.events.Pub)]
+['orders.new']
 """
 
 from __future__ import annotations
@@ -17,19 +17,28 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-#: What the server gives as the reason when it ends the wait for a message that is gone.
+#: The server's reasons for terminating a delivery whose message has left the stream.
 _REMOVED = ("Unacknowledged message was deleted", "Message deleted by stream limits")
 
-#: In place of a sid in the Snap "traffic": what a connection sent, and what came to all its inboxes.
+#: Pseudo-sids in the "traffic" Snap: the messages that a connection sent, and those to all its inboxes.
 SENT, INBOXES = 0, -1
-#: `Conn.why` of a connection that is older than the first report that has it.
+#: `Conn.why` of a connection that already existed when natslab first polled it.
 FOUND = "was there"
 
 How: TypeAlias = Literal["observed", "inferred"]
 
 
 class Base(msgspec.Struct, kw_only=True, omit_defaults=True, tag_field="kind", gc=False):
-    """What every event has."""
+    """The fields of every event.
+
+    Attributes
+    ----------
+    n: its number on the tape, from 1. This is the only order: `t` may go backwards.
+    t: seconds since the tape began; the server's timestamp if it gave one (same machine, same clock).
+    source: the name of the event source that appended it.
+    place: the server or client at which it happened.
+    how: "observed", or "inferred" from other evidence.
+    """
 
     n: int = 0
     t: float = 0.0
@@ -39,136 +48,254 @@ class Base(msgspec.Struct, kw_only=True, omit_defaults=True, tag_field="kind", g
 
 
 class Server(Base, tag="server", kw_only=True, omit_defaults=True):
-    """A server of the lab changed state."""
+    """A server changed state.
+
+    Attributes
+    ----------
+    name: the server's name.
+    state: its new state.
+    version: its nats-server version, if known.
+    why: the reason for the change, such as "killed".
+    cluster: the name of its cluster; "" for a standalone server.
+    domain: its JetStream domain; "" if it has none.
+    """
 
     name: str
     state: Literal["starting", "up", "down", "frozen", "lame duck", "removed"]
     version: str = ""
     why: str = ""
-    cluster: str = ""  # the cluster that it belongs to; "" for a server alone
-    domain: str = ""  # its JetStream domain; "" where there is none
+    cluster: str = ""
+    domain: str = ""
 
 
 class Link(Base, tag="link", kw_only=True, omit_defaults=True):
-    """A wire between two servers of the lab: it was laid, was changed, or is taken away.
+    """A link between two servers was created, changed or removed. Each pair has one link.
 
-    One wire per pair: a route and a gateway are named in the order of the lab's servers; a leafnode's
-    wire has the leaf as `a` and the hub as `b`.
+    Attributes
+    ----------
+    a: one server: the earlier in the lab's order for a route or gateway, the leaf for a leafnode link.
+    b: the other server; the hub of a leafnode link.
+    type: the kind of connection that it carries.
+    state: "open", the fault applied to it, or "removed".
+    delay: the added seconds in each direction, while it is delayed.
+    connected: whether the two servers are connected through it now.
+    why: why they are not, such as "n2 is down".
     """
 
     a: str
     b: str
     type: Literal["route", "gateway", "leafnode"] = "route"
     state: Literal["open", "cut", "held", "delayed", "removed"] = "open"
-    delay: float = 0.0  # seconds, each way, while delayed
-    connected: bool = False  # whether a connection between the two goes through it now
-    why: str = ""  # how it came about that it has no connection, e.g. "n2 is down"
+    delay: float = 0.0
+    connected: bool = False
+    why: str = ""
 
 
 class Conn(Base, tag="conn", kw_only=True, omit_defaults=True):
-    """A client connected, lost its connection, or closed. `place` is the server's name."""
+    """A client connected to the server `place`, lost its connection, or closed it.
+
+    Attributes
+    ----------
+    client: the client's label.
+    no: its number in the lab; 0 for an external client.
+    cid: the server's connection id; 0 if unknown.
+    account: the name of its account.
+    state: the connection's new state.
+    why: the reason for the change, if known.
+    """
 
     client: str
-    no: int = 0  # the lab's client number; 0 for a client that is not the lab's own
-    cid: int = 0  # the server's connection id, where it is known
+    no: int = 0
+    cid: int = 0
     account: str = ""
     state: Literal["open", "lost", "closed"] = "open"
     why: str = ""
 
 
 class Sub(Base, tag="sub", kw_only=True, omit_defaults=True):
-    """A subscription began or ended. `client` and `sid` identify it."""
+    """A subscription began or ended. `client` and `sid` identify it.
+
+    Attributes
+    ----------
+    client: the subscriber's label.
+    sid: the subscription id on that connection.
+    subject: the subject or wildcard pattern.
+    queue: the queue group, or "".
+    state: whether it began ("open") or ended ("closed").
+    limit: the number of messages after which it ends by itself; 0 for no limit.
+    """
 
     client: str
     sid: int
     subject: str
     queue: str = ""
     state: Literal["open", "closed"] = "open"
-    limit: int = 0  # ends by itself after so many messages; 0 = never
+    limit: int = 0
 
 
 class Pub(Base, tag="pub", kw_only=True, omit_defaults=True):
-    """A client of the lab published one message."""
+    """One of the lab's clients published a message.
+
+    Attributes
+    ----------
+    id: the message's id, which later events about it repeat.
+    client: the publisher's label.
+    subject: the subject as published.
+    reply: the reply subject, or "".
+    size: the payload's size in bytes.
+    payload: its first 256 bytes at most.
+    headers: the headers as (name, value) pairs.
+    traced: whether the server reports its route, as `Hop` events.
+    timeout: the seconds that the requester waits for a reply; 0 if this is not a request.
+    dry: whether it is only traced, and neither delivered nor stored.
+    """
 
     id: str
     client: str
     subject: str
     reply: str = ""
-    size: int = 0  # bytes of payload
-    payload: bytes = b""  # at most the first 256 bytes
+    size: int = 0
+    payload: bytes = b""
     headers: list[tuple[str, str]] = []
-    traced: bool = False  # the server reports how it routed this one
-    timeout: float = 0.0  # seconds a requester waits for an answer; 0 = this is not a request
-    dry: bool = False  # only traced, neither delivered nor stored
+    traced: bool = False
+    timeout: float = 0.0
+    dry: bool = False
 
 
 class Recv(Base, tag="recv", kw_only=True, omit_defaults=True):
-    """A client of the lab received one message on the subscription (client, sid)."""
+    """One of the lab's clients received a message.
 
-    id: str  # of the message; empty when it carried no identity
+    Attributes
+    ----------
+    id: the message's id; "" if it carried none.
+    client: the subscriber's label.
+    sid: the id of the subscription that received it.
+    subject: the message's subject.
+    pattern: the subscription's subject or wildcard pattern.
+    queue: the subscription's queue group, or "".
+    reply: the reply subject, or "".
+    size: the payload's size in bytes.
+    status: the code of a status message, such as "503", or "".
+    """
+
+    id: str
     client: str
     sid: int
     subject: str
-    pattern: str = ""  # what the subscription asked for
+    pattern: str = ""
     queue: str = ""
     reply: str = ""
     size: int = 0
-    status: str = ""  # of a status message, e.g. "503"
+    status: str = ""
 
 
 class Many(Base, tag="many", kw_only=True, omit_defaults=True):
-    """So many messages passed a client in the window that ended at `t`; exact counts."""
+    """Exact totals of a client's messages in a time window, in place of `Pub` or `Recv` events at high rates.
+
+    Attributes
+    ----------
+    client: the client's label.
+    way: whether it published ("pub") or received ("recv") them.
+    subject: the subject as published; for "recv" the subscription's pattern.
+    sid: the subscription's id, for "recv".
+    queue: the subscription's queue group, for "recv".
+    count: the number of messages.
+    bytes: their total size.
+    since: the start of the window in tape seconds; it ends at `t`.
+    first: the subjects of the first few messages.
+    """
 
     client: str
     way: Literal["pub", "recv"]
-    subject: str  # as published; for `recv` the subscription's pattern
+    subject: str
     sid: int = 0
     queue: str = ""
     count: int = 0
     bytes: int = 0
-    since: float = 0.0  # start of the window
-    first: list[str] = []  # subjects of the first few
+    since: float = 0.0
+    first: list[str] = []
 
 
 class Hop(Base, tag="hop", kw_only=True, omit_defaults=True):
-    """One step of a traced message inside the server `place` (ADR-41, message tracing)."""
+    """One step of a traced message inside the server `place` (ADR-41, message tracing).
+
+    Attributes
+    ----------
+    id: the message's id.
+    step: ingress ("in"), subject mapping, account export or import, storing, or egress.
+    via: the kind of connection: client, route, gateway, leafnode, system, jetstream or account.
+    cid: the server's id of that connection.
+    client: the sender or receiver; a server's name if `via` is a link between servers.
+    account: the account that the server names for this step.
+    subject: the subject as it arrived, or as it left this step.
+    sub: for egress, the pattern of the subscription that matched.
+    queue: for egress, that subscription's queue group.
+    to: for map, export and import, the new subject; "" if a mapping dropped the message.
+    stream: for store, the stream's name.
+    error: the server's error text, or "".
+    hop: the id that links one server's part of the trace to the next.
+    """
 
     id: str
     step: Literal["in", "map", "export", "import", "store", "egress"]
-    via: str = "client"  # client route gateway leafnode system jetstream account
+    via: str = "client"
     cid: int = 0
-    client: str = ""  # who sent or who was reached; a server's name when `via` is a link
+    client: str = ""
     account: str = ""
-    subject: str = ""  # as it came in, or as it left this step
-    sub: str = ""  # egress: the subscription that matched
-    queue: str = ""  # egress: its queue group
-    to: str = ""  # map, export, import: the new subject ("" on a map: lost there)
+    subject: str = ""
+    sub: str = ""
+    queue: str = ""
+    to: str = ""
     stream: str = ""
-    error: str = ""  # the server's own words
-    hop: str = ""  # links a server's part of the trace to the next
+    error: str = ""
+    hop: str = ""
 
 
 class End(Base, tag="end", kw_only=True, omit_defaults=True):
-    """An operation is over: a trace is complete, or a request has its outcome.
+    """A message's trace is complete, or a request has its outcome.
 
-    Of a JetStream publish, whose Pub is no request, only that no stream answered is told so.
+    The `Pub` of a JetStream publish is not a request; it has a request's `End` only if no stream replied.
+
+    Attributes
+    ----------
+    of: whether a trace or a request ended.
+    id: the message's id.
+    client: the label of the publisher or requester.
+    outcome: the result; "nobody" means that no subscriber received the message.
+    count: the receivers that a trace reached, or the replies that a request got.
+    took: the duration in seconds.
+    error: the responder's error text, if the reply reports a service error (ADR-32).
     """
 
     of: Literal["trace", "request"]
     id: str
     client: str = ""
     outcome: Literal["delivered", "nobody", "refused", "answered", "error", "no responders", "timeout"]
-    count: int = 0  # trace: receivers reached; request: answers received
-    took: float = 0.0  # seconds
-    error: str = ""  # the responder's words, of an answer that says it failed (ADR-32)
+    count: int = 0
+    took: float = 0.0
+    error: str = ""
 
 
 class Store(Base, tag="store", kw_only=True, omit_defaults=True):
-    """A message came into a stream, or a stream refused it.
+    """A stream stored a message, or refused it.
 
-    With `client` set it is the server's answer to a JetStream publish of that client (PubAck); without,
-    it was read from the stream itself. Both may tell of one message: (`stream`, `seq`) identifies it.
-    Of more messages than a source tells singly, `count` messages `seq - count + 1` ... `seq` came.
+    With `client` set, this is the PubAck that the client got; otherwise it was read from the stream. Both may
+    report the same message, which (`stream`, `seq`) identifies.
+
+    Attributes
+    ----------
+    stream: the stream's name.
+    id: the message's id, if known.
+    client: the publisher's label, or "".
+    subject: the message's subject.
+    seq: its stream sequence.
+    count: the number of messages; above 1 in a batch, which covers `seq - count + 1` to `seq`.
+    size: the payload bytes of all `count` messages.
+    payload: the first 256 bytes at most; 4096 of an object's metadata record that was read from a file.
+    headers: the headers as (name, value) pairs.
+    duplicate: whether the stream discarded it as a duplicate.
+    code: JetStream's error code if the stream refused it, else 0.
+    error: the text of that error.
     """
 
     stream: str
@@ -177,58 +304,94 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     subject: str = ""
     seq: int = 0
     count: int = 1
-    size: int = 0  # bytes of payload, of all `count` together
-    payload: bytes = b""  # at most the first 256 bytes; of an object's meta record in a file, 4096
+    size: int = 0
+    payload: bytes = b""
     headers: list[tuple[str, str]] = []
     duplicate: bool = False
-    code: int = 0  # the server's error code when it refused
+    code: int = 0
     error: str = ""
 
 
 class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
-    """Messages were lost or removed, and why.
+    """Messages were lost, or removed from a stream.
 
-    For a message that left a stream `why` is one of: max_age, max_msgs, max_bytes, max_msgs_per_subject,
-    ttl, rollup, acked, terminated, no interest, consumer deleted (of those that it was kept for one is not
-    there any more, the others are done with it), deleted, purged, marker, new max_msgs, new max_bytes, new
-    max_msgs_per_subject (over a limit that was lowered); or "" where it is not known.
+    Attributes
+    ----------
+    why: the reason; "" if unknown. For a stream one of: max_age, max_msgs, max_bytes, max_msgs_per_subject,
+        ttl, rollup, acked, terminated, no interest, consumer deleted (the last consumer that still needed
+        it), deleted, purged, marker, new max_msgs, new max_bytes, new max_msgs_per_subject (a limit that was
+        lowered).
+    id: the message's id, if known.
+    client: the label of the client concerned, or "".
+    stream: the stream that they left, or "".
+    seq: the first stream sequence; 0 if unknown.
+    count: the number of messages.
+    last: the last stream sequence if there are several; none from `seq` to `last` remains.
     """
 
     why: str
     id: str = ""
     client: str = ""
     stream: str = ""
-    seq: int = 0  # the first; 0: it is not known which
-    count: int = 1  # how many went
-    last: int = 0  # the last, where it is more than one; of `seq` ... `last` nothing is left
+    seq: int = 0
+    count: int = 1
+    last: int = 0
 
 
 class Deliver(Base, tag="deliver", kw_only=True, omit_defaults=True):
-    """A consumer handed out a message: one attempt.
+    """A consumer delivered a message: one attempt.
 
-    `how` is "inferred" where only the consumer's counters told of it; then `client` is unknown.
+    `how` is "inferred" if only the consumer's counters showed it; then `client` is unknown.
+
+    Attributes
+    ----------
+    stream: the stream's name.
+    consumer: the consumer's name.
+    seq: the stream sequence.
+    cseq: the consumer sequence, which counts the attempts of all messages.
+    attempt: this message's delivery count, from 1.
+    client: the receiver's label.
+    sid: the id of the subscription that received it.
+    subject: the message's subject.
+    reply: the ack subject: $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<cseq>.<ns>.<pending>.
+    pending: the messages that the consumer had not delivered yet.
+    size: the payload's size in bytes.
+    held: whether the lab holds it until `%natslab ack`, `nak`, `wpi` or `term`.
     """
 
     stream: str
     consumer: str
-    seq: int  # in the stream
-    cseq: int = 0  # in the consumer: counts attempts of all messages
+    seq: int
+    cseq: int = 0
     attempt: int = 1
     client: str = ""
     sid: int = 0
     subject: str = ""
-    reply: str = ""  # where an ack goes: $JS.ACK.<stream>.<consumer>.<attempt>.<seq>.<cseq>.<ns>.<pending>
-    pending: int = 0  # messages that the consumer had not handed out yet
+    reply: str = ""
+    pending: int = 0
     size: int = 0
-    held: bool = False  # the lab keeps it: it waits for %natslab ack, nak, wpi or term
+    held: bool = False
 
 
 class Ack(Base, tag="ack", kw_only=True, omit_defaults=True):
-    """What became of one attempt.
+    """The outcome of one delivery attempt.
 
-    ack nak term wpi: a client said so (+NXT is an ack). expired: ack_wait passed, which the server tells
-    nobody (always inferred). exhausted: the server's advisory that max_deliver is reached.
-    A term may also be the server's own: the message left its stream while it was waited for.
+    Attributes
+    ----------
+    stream: the stream's name.
+    consumer: the consumer's name.
+    seq: the stream sequence.
+    verb: "ack" (also for +NXT), "nak", "term" or "wpi" from a client; "expired" if ack_wait passed, which the
+        server does not report, so it is always inferred; "exhausted" for the advisory that max_deliver is
+        reached. The server itself sends "term" if the pending message leaves its stream.
+    cseq: the consumer sequence of the attempt.
+    attempt: the message's delivery count, from 1.
+    client: the sender's label, if it is one of the lab's clients.
+    delay: for "nak", the seconds until the next attempt is allowed.
+    reason: for "term", the reason given.
+    took: the seconds since the delivery, if the server measured them.
+    wire: the body as sent, such as -NAK {"delay":1000000000}; 256 characters at most.
+    ignored: whether the server discards it: with ack policy "all", a later delivery is acked already.
     """
 
     stream: str
@@ -237,104 +400,131 @@ class Ack(Base, tag="ack", kw_only=True, omit_defaults=True):
     verb: Literal["ack", "nak", "term", "wpi", "expired", "exhausted"]
     cseq: int = 0
     attempt: int = 1
-    client: str = ""  # who said it, where it is a client of this lab
-    delay: float = 0.0  # nak: seconds until the next attempt may come
-    reason: str = ""  # term: the client's words
-    took: float = 0.0  # seconds since the delivery, where the server measured it
-    wire: str = ""  # the body as it was sent, e.g. -NAK {"delay":1000000000}; at most 256 characters
-    #: The server discards it: with ack policy "all", its delivery is older than the one acked last.
+    client: str = ""
+    delay: float = 0.0
+    reason: str = ""
+    took: float = 0.0
+    wire: str = ""
     ignored: bool = False
 
     @property
     def removed(self) -> bool:
-        """Whether it is a term that nobody said, for a message that left its stream (2.15.1's words)."""
+        """Whether this is the server's own "term" for a message that left its stream (2.15.1's text)."""
         return self.verb == "term" and not self.client and not self.wire and self.reason in _REMOVED
 
 
 class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
-    """A source's raw report of the server `place`: what it said, in its own field names.
+    """A snapshot: a source's raw report about the server `place`, with the server's own field names.
 
-    stream: name, config, state (messages bytes first_seq last_seq num_subjects num_deleted
-    consumer_count), mirror, sources, and `kept`: "file" when its messages are read from its store, else
-    "events" (reconstructed); or name and gone=True.
-    consumer: stream, name, config, delivered, ack_floor (each with consumer_seq and stream_seq),
-    num_ack_pending, num_redelivered, num_waiting, num_pending, paused, push_bound; or gone=True.
-    pending: the consumer's own state file: stream, consumer, floor and delivered (each [consumer seq,
-    stream seq]), pending ([[seq, cseq of the first delivery, unix seconds when it was stored], ...]),
-    redelivered ([[seq, deliveries - 1], ...]), both in order of seq; where they were cut, how many more there
-    are: `left_out` of pending, `left_out_again` of redelivered; and singly=False while the consumer is too
-    fast to be told attempt by attempt. Of a consumer in memory only stream, consumer, singly.
-    group: a RAFT group: group, type (meta, stream or consumer), stream, consumer ("" as long as it is not
-    known), peers (server names), and `by`, how its messages become known: "wire" (read on the wires
-    between the servers), "system account" (heard at the servers), or "monitoring" (not at all: only
-    reports tell of it); or group and gone=True.
-    raft: the server's own report of one group (raftz): group, state (LEADER FOLLOWER CANDIDATE), term,
-    voted_for, leader (names, "" for none), committed, applied, pindex, pterm, first, last (of its log),
-    quorum_needed, size, and peers: {name: {"index": last_replicated_index, "seen": seconds since, None
-    where it was never, "known": bool}}; or group and gone=True: that server is in it no more. Not told
-    again for `seen` alone, but when that passes 2.5, 5 and 10 s.
-    routez gatewayz leafz: what the server says of its links: `links`, each with `to` (a server's name),
-    `type`, in_msgs, out_msgs, in_bytes, out_bytes, rtt (seconds); leafz also `account` and `subjects`.
-    wire: `a`, `b`: what crossed a wire of ours so far: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
-    frame: what a tap saw on `connection` (a number) of `client`, `sent` by it or to it: op, size, text, tls
-    and secret as in sources/tap/dissector.py; `last`: no more is told of that direction.
-    traffic: of an attached NATS, whose connz lists only connections that fell behind. `grown`: cid, sid,
-    messages, cid, ... within `seconds` (0: since each began); `left_out`: subscriptions not followed.
-    login: an attempt that ended otherwise than that user's last: id, user, account, method, the server's
-    `answer` ("" when it was accepted), and the `fault` that natslab found: label, why, fix.
-    trust: whom `server` would let in: `users`; in operator mode `operator` and `accounts`, with faults.
-    accounts: where a lab has several, by name: `exports` ([type, subject], ...) and `imports` ([type,
-    exporter, its subject, local subject], ...).
-    permissions, violation: a trial of users on subjects; what a client was refused. See permissions.py.
+    `what` is the kind of report, and `data` its content. Beside the monitoring reports varz, connz, slow,
+    subsz, accountz and jsz there are these kinds; gone=True reports that something no longer exists.
+
+    stream: name, config, state (messages, bytes, first_seq, last_seq, num_subjects, num_deleted,
+        consumer_count), mirror, sources, and `kept`: "file" if its messages are read from its store, or
+        "events" if they are reconstructed. Or name and gone=True.
+    consumer: stream, name, config, delivered and ack_floor (each with consumer_seq and stream_seq),
+        num_ack_pending, num_redelivered, num_waiting, num_pending, paused, push_bound. Or gone=True.
+    pending: the consumer's state file: stream, consumer, floor and delivered (each [consumer seq, stream
+        seq]), pending ([[seq, cseq of the first delivery, Unix time of storing], ...]) and redelivered
+        ([[seq, deliveries - 1], ...]). Both lists are ordered by seq; if truncated, `left_out` and
+        `left_out_again` count the rest. singly=False while the consumer is too fast for an event per attempt.
+        A consumer in memory has only stream, consumer and singly.
+    group: a RAFT group: group, type (meta, stream or consumer), stream, consumer ("" until known), peers
+        (server names), and `by`, how its messages are observed: "wire" (on the links between the servers),
+        "system account" (received at the servers) or "monitoring" (not at all, only reports). Or group and
+        gone=True.
+    raft: the server's raftz report of one group: group, state (LEADER, FOLLOWER or CANDIDATE), term,
+        voted_for and leader (names, "" for none), committed, applied, pindex, pterm, first and last (of its
+        log), quorum_needed, size, and peers: {name: {"index": last_replicated_index, "seen": seconds ago or
+        None if never, "known": bool}}. Or group and gone=True if the server left it. A change of `seen` alone
+        is reported only when it passes 2.5, 5 and 10 s.
+    routez: the server's `links`, each with `to` (a server's name), `type`, in_msgs, out_msgs, in_bytes,
+        out_bytes and rtt (seconds). Likewise gatewayz, and leafz, which adds `account` and `subjects`.
+    wire: the totals of the lab's link between `a` and `b`: ab_msgs, ba_msgs, ab_bytes, ba_bytes.
+    frame: a protocol frame that a tap saw on `connection` (a number) of `client`, `sent` by it or to it: op,
+        size, text, tls and secret as in sources/tap/dissector.py. `last` marks the last frame reported in
+        that direction.
+    traffic: the counters of an attached NATS, whose connz lists only connections that fell behind. `grown` is
+        a flat list of cid, sid, messages, cid, ... within `seconds` (0: since each began); `left_out` counts
+        the subscriptions that are not tracked.
+    login: a login attempt whose outcome differs from that user's last: id, user, account, method, the
+        server's `answer` ("" if accepted), and the `fault` that natslab diagnosed: label, why, fix.
+    trust: the `users` that `server` would accept; in operator mode `operator` and `accounts`, with faults.
+    accounts: if a lab has several, each by name: `exports` ([type, subject], ...) and `imports` ([type,
+        exporter, its subject, local subject], ...).
+    permissions: the results of trying users on subjects; see `permissions.Matrix`.
+    violation: an operation that a client was refused; see `permissions.Violation`.
     alerts: one evaluation of the alerting rules; see alerts.py.
-    overview: the verdict on a whole NATS; see overview.py.
-    stream counters, consumer counters, scrape: JetStream of an attached NATS; see counters.py.
-    load, bench: `readings` of what a server uses; one run of a benchmark. See measurements.py.
-    backlog: what waits in the library of `client` for the handler of `subject`: pending_msgs, pending_bytes,
-    each with its _limit; received and dropped so far; `name` identifies it, gone=True is its last reading.
-    services: `instances`, the answers of all to $SRV.STATS; with `name` only of the instance of that id. Of a
-    client of the lab also each endpoint's `sid`, and gone=True at its last reading.
-    advisory: what a server published on $JS.EVENT.>, with `type`. Of the audit of API requests those that
-    changed something: subject, request, client, and `purged`, how many messages a purge took.
+    overview: the diagnosis of a whole NATS; see overview.py.
+    scrape: with "stream counters" and "consumer counters", JetStream of an attached NATS; see counters.py.
+    load: `readings` of a server's resource use; see measurements.py.
+    bench: one run of a benchmark; see measurements.py.
+    backlog: the messages that wait in the library of `client` for the handler of `subject`: pending_msgs and
+        pending_bytes, each with its _limit, and the totals received and dropped. `name` identifies the
+        subscription, and its last reading has gone=True.
+    services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
+        one of the lab's clients also each endpoint's `sid`, and gone=True in its last reading.
+    advisory: a message that a server published on $JS.EVENT.>, with `type`. API audits are kept only for
+        requests that changed something: subject, request, client, and `purged`, the messages a purge removed.
     """
 
-    what: str  # one of the words above, or varz connz slow subsz accountz jsz
+    what: str
     data: dict[str, Any] = {}
 
 
 class Raft(Base, tag="raft", kw_only=True, omit_defaults=True):
-    """One message of the RAFT protocol from server `a` to server `b` (the servers' own, not a model).
+    """A real RAFT protocol message between two servers: its header fields, without the entries' content.
 
-    vote: `a` asks for a vote. voted: the answer. append: the leader `a` sends entries, or none: a heartbeat.
-    appended: the answer. catchup: entries for a server that lags. propose: a proposal on its way to the
-    leader. Header fields only; what is in the entries stays out.
+    `how` is "inferred" if the two ends were not observed but follow from another message.
 
-    `how` is "inferred" where the two ends were not seen but follow from another message. Of more than are
-    told singly `count` of the same kind went from `a` to `b`, of which this is the last; appends with entries
-    and those without are two kinds.
+    Attributes
+    ----------
+    group: the RAFT group: _meta_, S-R3F-... or C-R3F-...; the "group" `Snap` names its stream or consumer.
+    what: "vote" (a vote request) or "voted" (its reply); "append" (the leader's entries or heartbeat) or
+        "appended" (its reply); "catchup" (entries for a lagging server); "propose" (to the leader).
+    a: the sending server.
+    b: the receiving server.
+    term: the sender's term.
+    rpc: an id shared by a request and its replies; "" if there is none.
+    index: vote: the last log index. append: the index before these entries (pindex). appended: the last index
+        stored.
+    last_term: vote: the term of the last entry. append: that of the entry before these (pterm).
+    commit: append: the highest committed index.
+    entries: append: the number of entries; 0 is a heartbeat.
+    ops: append: the kinds of up to 8 entries, such as message, delivered, ack, snapshot or peers.
+    ok: voted: whether the vote was granted. appended: whether the entries were stored.
+    count: at high rates, how many messages of this kind from `a` to `b` the event stands for; its fields are
+        those of the last. Heartbeats and appends with entries are counted separately.
+    lost: why it did not arrive, if that is known, such as "held".
     """
 
-    group: str  # _meta_, S-R3F-..., C-R3F-...; the Snap "group" says of what
+    group: str
     what: Literal["vote", "voted", "append", "appended", "catchup", "propose"]
     a: str
     b: str
     term: int = 0
-    rpc: str = ""  # the same in a request and its answers; "" where it has none
-    index: int = 0  # vote: last of the log. append: of the entry before these (pindex). appended: last stored
-    last_term: int = 0  # vote: of the last entry; append: of the entry before these (pterm)
-    commit: int = 0  # append: everything up to here is committed
-    entries: int = 0  # append: how many; 0 is a heartbeat
-    ops: list[str] = []  # append: what they are, e.g. message, delivered, ack, snapshot, peers; at most 8
-    ok: bool = False  # voted: granted; appended: stored
+    rpc: str = ""
+    index: int = 0
+    last_term: int = 0
+    commit: int = 0
+    entries: int = 0
+    ops: list[str] = []
+    ok: bool = False
     count: int = 1
-    lost: str = ""  # why it did not arrive, where that is known: held, e.g.
+    lost: str = ""
 
 
 class Leader(Base, tag="leader", kw_only=True, omit_defaults=True):
-    """Who leads a RAFT group from now on; `leader` is "" when nobody does.
+    """A RAFT group has a new leader, or none.
 
-    observed: an append of a new term was seen, or (for "") a vote was asked for in a later term. inferred: it
-    follows from the servers' reports, or was heard where not both ends are seen.
+    `how` is "observed" after an append of a new term or, for no leader, a vote request in a later term. It is
+    "inferred" from the servers' reports, or from a message of which not both ends were observed.
+
+    Attributes
+    ----------
+    group: the RAFT group's name.
+    leader: the leading server; "" if there is none.
+    term: the RAFT term; 0 if unknown.
     """
 
     group: str
@@ -343,10 +533,15 @@ class Leader(Base, tag="leader", kw_only=True, omit_defaults=True):
 
 
 class Quorum(Base, tag="quorum", kw_only=True, omit_defaults=True):
-    """A group lost its quorum or has it again.
+    """A RAFT group lost or regained its quorum.
 
-    observed: a server said so (QUORUM_LOST), or something was committed. inferred: it follows from how long
-    the servers have not heard of each other.
+    `how` is "observed" after a QUORUM_LOST advisory or a commit, and "inferred" from how long the servers
+    have had no contact.
+
+    Attributes
+    ----------
+    group: the RAFT group's name.
+    lost: True if the quorum was lost, False if it is back.
     """
 
     group: str
@@ -354,7 +549,14 @@ class Quorum(Base, tag="quorum", kw_only=True, omit_defaults=True):
 
 
 class Mark(Base, tag="mark", kw_only=True, omit_defaults=True):
-    """Something a person did: ran a line, caused a fault, made a bet, passed a check."""
+    """An action of the user.
+
+    Attributes
+    ----------
+    what: its kind: a command that ran, a fault, a check or a bet.
+    text: the command, or a description.
+    ok: whether it succeeded.
+    """
 
     what: Literal["run", "fault", "check", "bet"]
     text: str = ""

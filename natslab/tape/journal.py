@@ -1,8 +1,8 @@
-"""The journal: every event of a tape on disk, one JSON object a line, within a limit.
+"""The journal: a tape's events on disk, one JSON object per line, within a size limit.
 
-It is kept in two parts without a name, so that they are gone when the process is gone, however it
-ended. When the newer part has grown to half of the limit the older one is let go; of what was in it
-only what still held then stays: servers, wires, leaders, connections, subscriptions and the newest reports.
+It consists of two segments, unnamed temporary files that vanish however the process ends. When the newer one
+reaches half of the limit, the older one is dropped. Only its baseline is kept: the events that still
+described the state of servers, links, leaders, connections and subscriptions, and the latest reports.
 """
 
 from __future__ import annotations
@@ -18,71 +18,71 @@ import msgspec
 from natslab.tape.event import Conn, Event, Leader, Link, Quorum, Server, Snap, Sub
 
 LIMIT = 256_000_000  # bytes on disk
-STRIDE = 250  # events between two remembered places
-BUFFER = 1 << 18  # bytes that are written at once; the file lives no longer than the process
-PATIENCE = 32_000_000  # bytes that wait for a place on a full disk
+STRIDE = 250  # events between two entries of a segment's index
+BUFFER = 1 << 18  # bytes per write; buffering is safe because the file dies with the process
+PATIENCE = 32_000_000  # bytes buffered while the disk is full
 
 _encoder = msgspec.json.Encoder()
 _decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(Event)
 
 
 class Journal:
-    """Events on disk, in order of their numbers. A disk that is full shortens it, and stops nobody."""
+    """Events on disk, in order. A full disk shortens the journal, but neither blocks nor raises."""
 
     def __init__(self) -> None:
-        self.cut = 0  # events up to this one were let go, but for what still held
-        self._stood: list[Event] = []  # that is these
+        self.cut = 0  # events up to this number were dropped, except for the baseline
+        self._stood: list[Event] = []  # the baseline at `cut`
         self._standing = _Standing()
         self._old: _Part | None = None
         self._new: _Part | None = _Part([])
 
     @property
     def open(self) -> bool:
-        """Whether it still takes events."""
+        """Whether the journal has not been closed yet."""
         return self._new is not None
 
     def append(self, event: Event) -> None:
-        """Write one event; its number must be larger than all before."""
+        """Write an event, whose number must exceed all earlier ones; drop the older segment when full."""
         if self._new is None:
             return
         self._new.append(event)
         self._standing.note(event)
         if self._new.size > LIMIT // 2 or self._new.stuck:
             if self._old is not None:
-                self._old.close()  # which makes room on a full disk, too
+                self._old.close()  # this also frees space on a full disk
                 self.cut, self._stood = self._new.begin, self._new.stood
             self._old, self._new = self._new, _Part(self._standing.events())
             self._new.begin = event.n
 
     def between(self, a: int, b: int) -> Iterator[Event]:
-        """The events with a < n <= b that are still here."""
+        """Yield the retained events with a < n <= b, in order."""
         if a < self.cut:
             yield from (e for e in self._stood if a < e.n <= b)
-        for part in (self._old, self._new):
-            if part is not None and b > part.begin:
-                yield from part.between(max(a, self.cut), b)
+        for segment in (self._old, self._new):
+            if segment is not None and b > segment.begin:
+                yield from segment.between(max(a, self.cut), b)
 
     def copy(self, out: IO[bytes]) -> int:
-        """Write every event that is here to `out`; how many."""
+        """Write all retained events to `out` as JSON lines, and return their number."""
         for event in self._stood:
             out.write(line_of(event))
         count = len(self._stood)
-        for part in (self._old, self._new):
-            if part is not None:
-                out.writelines(part.lines())
-                count += part.count
+        for segment in (self._old, self._new):
+            if segment is not None:
+                out.writelines(segment.lines())
+                count += segment.count
         return count
 
     def close(self) -> None:
-        """Let go of the disk."""
-        for part in (self._old, self._new):
-            if part is not None:
-                part.close()
+        """Delete the journal's files; later events are ignored."""
+        for segment in (self._old, self._new):
+            if segment is not None:
+                segment.close()
         self._old = self._new = None
 
 
 def line_of(event: Event) -> bytes:
-    """An event as a line. Half a character, as broken text from outside may have, becomes a mark for it."""
+    """Return an event as a JSON line; lone surrogates from untrusted text become "?"."""
     try:
         return _encoder.encode(event) + b"\n"
     except UnicodeEncodeError:
@@ -90,7 +90,7 @@ def line_of(event: Event) -> bytes:
 
 
 def mended(value: Any) -> Any:
-    """The same with a mark for each half of a character."""
+    """Return a copy of a string or nested JSON value in which lone surrogates are replaced by "?"."""
     if isinstance(value, str):
         return value.encode(errors="replace").decode()
     if isinstance(value, dict):
@@ -99,24 +99,25 @@ def mended(value: Any) -> Any:
 
 
 class _Part:
-    """One file of the journal, and what waits to be written to it."""
+    """One file of the journal, with its write buffer."""
 
-    def __init__(self, stood: list[Event]) -> None:
-        self.begin = 0  # the newest event before it
-        self.stood = stood  # what held then
-        self.size = 0  # bytes, on disk or not
+    def __init__(self, baseline: list[Event]) -> None:
+        self.begin = 0  # the number of the last event before this segment
+        self.stood = baseline  # the baseline at that point
+        self.size = 0  # bytes, including the buffer
         self.count = 0
-        self._waiting = bytearray()  # whole lines that are not on disk
-        self._next = BUFFER  # so many bytes wait before they are written
+        self._waiting = bytearray()  # whole lines that are not written yet
+        self._next = BUFFER  # the buffer size that triggers the next write
         self._file: IO[bytes] | None = None
-        self._places: list[tuple[int, int]] = []  # every STRIDE-th event, and where it begins
+        self._places: list[tuple[int, int]] = []  # (number, offset) of every INDEX_STRIDE-th event
 
     @property
     def stuck(self) -> bool:
-        """Whether the disk has been full for long."""
+        """Whether more than MAX_UNWRITTEN bytes are buffered because the disk is full."""
         return len(self._waiting) > PATIENCE
 
     def append(self, event: Event) -> None:
+        """Add an event to the buffer, and flush the buffer if it is full."""
         if self.count % STRIDE == 0:
             self._places.append((event.n, self.size))
         line = line_of(event)
@@ -127,14 +128,14 @@ class _Part:
             self._write()
 
     def _write(self) -> None:
-        """Write what waits; where there is no room it waits on."""
-        at, rest = self.size - len(self._waiting), memoryview(bytes(self._waiting))
+        """Write the buffer to the file; on an OSError keep it, and retry once it has doubled."""
+        offset, rest = self.size - len(self._waiting), memoryview(bytes(self._waiting))
         try:
             if self._file is None:
                 self._file = tempfile.TemporaryFile(prefix="natslab-")  # noqa: SIM115
             while rest:
-                done = os.pwrite(self._file.fileno(), rest, at)
-                at, rest = at + done, rest[done:]
+                written = os.pwrite(self._file.fileno(), rest, offset)
+                offset, rest = offset + written, rest[written:]
         except OSError:
             self._next = 2 * len(self._waiting)
         else:
@@ -142,7 +143,7 @@ class _Part:
             self._next = BUFFER
 
     def lines(self, start: int = 0) -> Iterator[bytes]:
-        """Every line from that place on."""
+        """Yield the JSON lines from the byte offset `start` on, including buffered ones."""
         written = self.size - len(self._waiting)
         if start < written and self._file is not None:
             self._file.seek(start)
@@ -153,7 +154,8 @@ class _Part:
         yield from bytes(self._waiting[start - written :]).splitlines(keepends=True)
 
     def between(self, a: int, b: int) -> Iterator[Event]:
-        start = next((place for n, place in reversed(self._places) if n <= a + 1), 0)
+        """Yield this segment's events with a < n <= b, in order."""
+        start = next((offset for n, offset in reversed(self._places) if n <= a + 1), 0)
         for line in self.lines(start):
             event = _decoder.decode(line)
             if event.n > b:
@@ -162,19 +164,21 @@ class _Part:
                 yield event
 
     def close(self) -> None:
+        """Close, and so delete, the segment's file."""
         if self._file is not None:
             with contextlib.suppress(OSError):
                 self._file.close()
 
 
 class _Standing:
-    """What still holds: what a view that begins now has to know of the time before."""
+    """Keeps the events that still describe the current state, which a view that starts now needs."""
 
     def __init__(self) -> None:
         self._facts: dict[tuple[Any, ...], Event] = {}
         self._subs: dict[str, dict[int, Event]] = {}
 
     def note(self, event: Event) -> None:
+        """Store `event` as the latest state of its entity, or forget the entity if it has ended."""
         if isinstance(event, Snap):
             self._report(event)
         elif isinstance(event, Sub):
@@ -197,26 +201,32 @@ class _Standing:
             self._set(("quorum", event.group), event, event.lost)
 
     def _report(self, event: Snap) -> None:
-        data, what = event.data, event.what
+        """Store a report in place of the previous one about the same thing; forget what is gone.
+
+        Advisories are not kept. A deleted RAFT group takes its leader, quorum and raft reports with it.
+        """
+        data, kind = event.data, event.what
         key: tuple[Any, ...]
-        if what == "group":
+        if kind == "group":
             group = data.get("group")
-            self._set(("snap", what, group), event, not data.get("gone"))
+            self._set(("snap", kind, group), event, not data.get("gone"))
             if data.get("gone"):
                 reports = [k for k in self._facts if k[:2] == ("snap", "raft") and k[-1] == group]
                 for key in (("leader", group), ("quorum", group), *reports):
                     self._facts.pop(key, None)
             return
-        named = data.get("name") or data.get("consumer") or data.get("group") or data.get("b") or ""
-        key = ("snap", what, event.place, data.get("stream") or "", named)
-        self._set(key, event, not data.get("gone") and what != "advisory")
+        name = data.get("name") or data.get("consumer") or data.get("group") or data.get("b") or ""
+        key = ("snap", kind, event.place, data.get("stream") or "", name)
+        self._set(key, event, not data.get("gone") and kind != "advisory")
 
-    def _set(self, key: tuple[Any, ...], event: Event, holds: bool) -> None:
-        if holds:
+    def _set(self, key: tuple[Any, ...], event: Event, is_current: bool) -> None:
+        """Store `event` under `key` if `is_current`; otherwise remove the key."""
+        if is_current:
             self._facts[key] = event
         else:
             self._facts.pop(key, None)
 
     def events(self) -> list[Event]:
-        subs = (e for of in self._subs.values() for e in of.values())
+        """Return the events that describe the current state, in tape order."""
+        subs = (e for by_sid in self._subs.values() for e in by_sid.values())
         return sorted([*self._facts.values(), *subs], key=lambda e: e.n)

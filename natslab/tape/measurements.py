@@ -1,19 +1,19 @@
-"""The data of the Snaps "load" and "bench": what a server uses, and what a benchmark measured."""
+"""The data of the "load" and "bench" `Snap` events: a server's resource use, and a benchmark's results."""
 
 from __future__ import annotations
 
 import msgspec
 
-STEP = 0.9  # seconds between two readings of a time series, at least
-KEPT = 120  # readings of one server
-BINS = 10  # of a histogram, for each power of ten
+STEP = 0.9  # seconds between two readings of a time series
+KEPT = 120  # per server
+BINS = 10  # histogram bins per power of ten
 
 
 class Reading(msgspec.Struct):
-    """Gauges and counters of one VARZ, under its names."""
+    """The gauges and counters of one VARZ report, under VARZ's field names."""
 
     t: float = 0.0  # tape seconds
-    server_id: str = ""  # new with each start, when the counters begin at 0
+    server_id: str = ""  # changes with each restart, which resets the counters
     cpu: float = 0.0  # percent of one core
     mem: int = 0
     connections: int = 0
@@ -22,20 +22,23 @@ class Reading(msgspec.Struct):
     slow_consumers: int = 0
 
 
-def keep(series: list[Reading], new: Reading) -> None:
-    """Downsampling: the newest reading is always there, and those before it are a STEP apart."""
+def keep(series: list[Reading], reading: Reading) -> None:
+    """Append a reading to `series`, keeping the last MAX_READINGS.
+
+    It replaces the previous reading if that came less than MIN_INTERVAL after its predecessor.
+    """
     if len(series) > 1 and series[-1].t - series[-2].t < STEP:
         series.pop()
-    series.append(new)
+    series.append(reading)
     del series[:-KEPT]
 
 
 class Benchmark(msgspec.Struct):
-    """One run. Times are nanoseconds; a run that waits for no answers has none."""
+    """The results of one benchmark run. Latencies are nanoseconds; a run that awaits no replies has none."""
 
-    words: list[str]  # the verb, its subject, and each flag that shapes the load
+    words: list[str]  # the command, its subject, and each flag that shapes the load
     count: int
-    rate: float  # messages a second; 0 where that was not measured
+    rate: float  # messages per second; 0 if not measured
     loop: str  # "open loop", "closed loop" or "one way"
     percentiles: dict[str, int] = {}  # p50, p90, p99, max
-    histogram: list[tuple[int, int]] = []  # bin, count; a bin begins at 10 ** (bin / BINS)
+    histogram: list[tuple[int, int]] = []  # (bin, count); a bin starts at 10 ** (bin / BINS_PER_DECADE)

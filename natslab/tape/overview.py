@@ -1,6 +1,6 @@
-"""The data of a Snap "overview": what one round of reports showed of a whole NATS, and what needs attention.
+"""The data of the "overview" `Snap`: one poll's summary of a whole NATS, and what needs attention.
 
-Reports of thousands of consumers do not belong on a tape, so the verdict on them stands there instead.
+Reports of thousands of consumers would fill a tape, so it gets only their diagnosis.
 """
 
 from __future__ import annotations
@@ -13,45 +13,45 @@ import msgspec
 class Bar(msgspec.Struct, omit_defaults=True):
     """A stacked bar; all bars of one piece of evidence share a scale."""
 
-    #: Each an amount and what it is: stored flight done retry dead, or used free missing.
+    #: (amount, kind), where kind is stored, flight, done, retry or dead; or used, free or missing.
     parts: list[tuple[float, str]]
     label: str = ""
 
 
 class Evidence(msgspec.Struct, omit_defaults=True):
-    """The figures behind a finding: `figure` and `words` make one phrase, `more` a second."""
+    """The numbers behind a finding: `figure` and `words` form one phrase, and `more` a second one."""
 
     figure: str
     words: str
     more: str = ""
     bars: list[Bar] = []
-    moments: list[float] = []  # seconds ago, within `span`
+    moments: list[float] = []  # times of occurrences, in seconds ago, within `span`
     span: float = 0.0
     names: list[str] = []  # subjects; two are compared letter by letter
 
     def text(self) -> str:
-        """The same in one line."""
+        """Return the evidence as one line: "<figure> <words>; <more>"."""
         return "; ".join(filter(None, (f"{self.figure} {self.words}", self.more)))
 
 
 class Finding(msgspec.Struct, omit_defaults=True):
-    """One cause of trouble. Only its evidence has figures that change from round to round."""
+    """One diagnosed problem or note. Only its `evidence` has numbers that change from poll to poll."""
 
     rule: str  # e.g. "never acks"
     name: str  # of the server, stream, consumer, client, service or subject
-    kind: str  # what that is, e.g. "consumer on ORDERS"
+    kind: str  # what `name` is, e.g. "consumer on ORDERS"
     sentence: str
-    line: str  # looks closer, and only reads
+    line: str  # a read-only command that shows more
     evidence: Evidence
     server: str = ""
     account: str = ""
-    level: Literal["trouble", "note"] = "trouble"  # a note may well be meant so
-    path: str = ""  # of a stream or consumer: its name as in `natslab.tape.counters`
+    level: Literal["trouble", "note"] = "trouble"  # a note may be intentional
+    path: str = ""  # a stream's or consumer's full name, as in `natslab.tape.counters`
     advice: str = ""  # what usually fixes it
 
 
 class Node(msgspec.Struct, omit_defaults=True):
-    """A server on the map."""
+    """A server in the overview, with its number of clients and of streams that it leads."""
 
     name: str
     cluster: str = ""
@@ -62,7 +62,7 @@ class Node(msgspec.Struct, omit_defaults=True):
 
 
 class Cost(msgspec.Struct, omit_defaults=True):
-    """What watching took in the last minute, as counted on the wire."""
+    """The load that natslab's polling caused in the last minute, counted on its connections."""
 
     connections: int = 0
     requests: int = 0
@@ -70,20 +70,20 @@ class Cost(msgspec.Struct, omit_defaults=True):
 
 
 class Overview(msgspec.Struct, omit_defaults=True):
-    """A NATS at one moment."""
+    """The servers, totals and diagnosis of a NATS deployment at one moment."""
 
     servers: list[Node] = []
     findings: list[Finding] = []  # the most urgent first
-    counts: dict[str, int] = {}  # streams, consumers, connections: those that can be seen
+    counts: dict[str, int] = {}  # the visible streams, consumers and connections
     logins: list[tuple[str, str]] = []  # account, and what it may see
     gaps: list[str] = []  # what cannot be seen, and why
     cost: Cost = msgspec.field(default_factory=Cost)
-    all_servers: bool = False  # the system account tells of them
-    complete: bool = True  # all that may be asked has answered
+    all_servers: bool = False  # the system account lists all servers
+    complete: bool = True  # every permitted request got its reply
     checked: list[str] = []  # the invariants that the findings cover
-    unchecked: list[str] = []  # what could not be checked with these logins or in this time, and why
+    unchecked: list[str] = []  # what could not be checked with these credentials or in time, and why
 
     @property
     def troubles(self) -> list[Finding]:
-        """The findings that are more than a note."""
-        return [one for one in self.findings if one.level == "trouble"]
+        """The findings that are problems rather than notes."""
+        return [finding for finding in self.findings if finding.level == "trouble"]

@@ -1,4 +1,4 @@
-"""Authorization: a user's permissions, the server's way to evaluate them, and what a tape has of both."""
+"""Authorization: a user's permissions, evaluated as nats-server does, and the `Snap` data about them."""
 
 from __future__ import annotations
 
@@ -13,13 +13,16 @@ from natslab._util.subjects import matches
 from natslab._util.text import quoted
 
 Operation = Literal["publish", "subscribe"]
-Outcome = Literal["allowed", "answer", "refused"]  # answer: only by allow_responses
+# "answer": allowed only as a reply, by allow_responses
+Outcome = Literal["allowed", "answer", "refused"]
 OPERATIONS: tuple[Operation, ...] = ("publish", "subscribe")
-INBOX = "_INBOX"  # where answers come, unless a client chooses another prefix
+INBOX = "_INBOX"  # the prefix of reply subjects, unless a client chooses another
 
 
 class Right(Struct, frozen=True, order=True):
-    """One thing that a client may or may not do."""
+    """One operation that a client may attempt: publishing to a subject, or subscribing to it, maybe in a
+    queue.
+    """
 
     operation: Operation
     subject: str
@@ -27,12 +30,12 @@ class Right(Struct, frozen=True, order=True):
 
     @classmethod
     def of(cls, operation: Operation, entry: str) -> Right:
-        """From an entry of an allow or deny list."""
+        """Return the right for an entry of an allow or deny list: "subject" or "subject queue"."""
         return cls(operation, *entry.split()[:2])
 
     @property
     def entry(self) -> str:
-        """As an allow or deny list has it."""
+        """The right as an entry of an allow or deny list: "subject" or "subject queue"."""
         return f"{self.subject} {self.queue}".strip()
 
     def __str__(self) -> str:
@@ -40,53 +43,58 @@ class Right(Struct, frozen=True, order=True):
 
 
 class Rules(Struct, frozen=True):
-    """The allow list and the deny list of one operation. An empty list says nothing."""
+    """The allow list and the deny list of one operation. An empty list has no effect."""
 
     allow: tuple[str, ...] = ()
     deny: tuple[str, ...] = ()
 
     def lists(self) -> dict[str, list[str]]:
-        """Those that say something."""
-        return {name: list(said) for name, said in (("allow", self.allow), ("deny", self.deny)) if said}
+        """Return the non-empty lists, under the keys "allow" and "deny"."""
+        return {
+            name: list(entries) for name, entries in (("allow", self.allow), ("deny", self.deny)) if entries
+        }
 
     def __str__(self) -> str:
-        return "{" + ", ".join(f"{name}: {_quoted(said)}" for name, said in self.lists().items()) + "}"
+        return "{" + ", ".join(f"{name}: {_quoted(entries)}" for name, entries in self.lists().items()) + "}"
 
 
 class Permissions(Struct, frozen=True):
-    """What a user may do. `responses`: answers to each request that it gets; -1 for any number."""
+    """A user's permissions. `responses` is the number of replies allowed per request received; -1 for any."""
 
     publish: Rules = Rules()
     subscribe: Rules = Rules()
     responses: int = 0
 
     @classmethod
-    def read(cls, said: Mapping[str, Any] | None) -> Permissions:
-        """From a configuration, the claims of a JWT, or the answer to $SYS.REQ.USER.INFO."""
-        responses = first(said, "allow_responses", "publish_allow_responses", "responses", "resp")
+    def read(cls, settings: Mapping[str, Any] | None) -> Permissions:
+        """Return the permissions in a parsed configuration, JWT claims, or a reply to $SYS.REQ.USER.INFO."""
+        responses = first(settings, "allow_responses", "publish_allow_responses", "responses", "resp")
         if isinstance(responses, Mapping):
             responses = first(responses, "max", "max_msgs", "max_messages", "max_responses") or 1
         return cls(
-            _rules(first(said, "publish", "pub", "import")),
-            _rules(first(said, "subscribe", "sub", "export")),
+            _rules(first(settings, "publish", "pub", "import")),
+            _rules(first(settings, "subscribe", "sub", "export")),
             int(responses or 0),
         )
 
     def rules(self, operation: Operation) -> Rules:
-        """Those of that operation."""
+        """Return the allow and deny lists of `operation`."""
         return self.publish if operation == "publish" else self.subscribe
 
     def with_rules(self, operation: Operation, allow: Iterable[str], deny: Iterable[str]) -> Permissions:
-        """The same with other lists for that operation."""
+        """Return a copy in which `operation` has these allow and deny lists."""
         return replace(self, **{operation: Rules(tuple(allow), tuple(deny))})
 
     def denials(self, right: Right) -> list[str]:
-        """The entries of the deny list that refuse it."""
-        found = _about(self.rules(right.operation).deny, right)
-        return [entry for entry, queue in found.items() if not queue or _joins(queue, right)]
+        """Return the entries of the deny list that refuse `right`."""
+        queues = _about(self.rules(right.operation).deny, right)
+        return [entry for entry, queue in queues.items() if not queue or _joins(queue, right)]
 
     def listed(self, right: Right) -> bool:
-        """Whether the allow list lets it through."""
+        """Return whether the allow list permits `right`, ignoring the deny list.
+
+        An empty list permits everything, except publishing when `responses` is set.
+        """
         allow = self.rules(right.operation).allow
         if not allow:
             return not (self.responses and right.operation == "publish")
@@ -96,11 +104,11 @@ class Permissions(Struct, frozen=True):
         return "" in queues
 
     def allows(self, right: Right) -> bool:
-        """Whether the server accepts it, answers to requests apart."""
+        """Return whether the server would accept `right`, other than as a reply under allow_responses."""
         return self.listed(right) and not self.denials(right)
 
     def rule(self, right: Right) -> str:
-        """Why it is refused; "" when it is not."""
+        """Return a clause that explains why `right` is refused; "" if it is allowed."""
         operation, allow = right.operation, self.rules(right.operation).allow
         if denials := self.denials(right):
             return f"{operation} denies {_quoted(denials)}" + (", and deny wins over allow" if allow else "")
@@ -108,28 +116,30 @@ class Permissions(Struct, frozen=True):
             return ""
         if not allow:
             return "with allow_responses and no allow list it may only answer"
-        words = right.subject.count(".")
-        short = any(
-            e.endswith("*") and e.count(".") < words and matches(f"{e[:-1]}>", right.subject) for e in allow
+        dots = right.subject.count(".")
+        too_short = any(
+            e.endswith("*") and e.count(".") < dots and matches(f"{e[:-1]}>", right.subject) for e in allow
         )
-        only = _quoted(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
-        return f"{operation} allows only {only}" + (", and * is one token" if short else "")
+        allowed = _quoted(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
+        return f"{operation} allows only {allowed}" + (", and * is one token" if too_short else "")
 
     def allowing(self, right: Right) -> Permissions:
-        """After the smallest change that allows it."""
+        """Return a copy with the smallest change that allows `right`."""
         rules, denials = self.rules(right.operation), self.denials(right)
         allow = rules.allow if self.listed(right) else (*rules.allow, right.entry)
-        if ">" in denials:  # nothing was allowed, and nothing else shall be
+        if ">" in denials:  # everything was denied, so allow only this
             allow = (right.entry,)
-        return self.with_rules(right.operation, allow, (one for one in rules.deny if one not in denials))
+        return self.with_rules(
+            right.operation, allow, (entry for entry in rules.deny if entry not in denials)
+        )
 
     def settings(self) -> dict[str, Any]:
-        """As a parsed configuration has them."""
-        said: dict[str, Any] = {op: lists for op in OPERATIONS if (lists := self.rules(op).lists())}
-        return said | ({"allow_responses": {"max": self.responses}} if self.responses else {})
+        """Return the permissions as the dict that a parsed server configuration would have."""
+        settings: dict[str, Any] = {op: lists for op in OPERATIONS if (lists := self.rules(op).lists())}
+        return settings | ({"allow_responses": {"max": self.responses}} if self.responses else {})
 
     def config(self) -> str:
-        """As a user has them in the configuration of a server."""
+        """Return the permissions as a `permissions: {...}` block of a server configuration."""
         lines = [f"  {op}: {self.rules(op)}" for op in OPERATIONS if self.rules(op).lists()]
         if self.responses:
             lines.append(
@@ -138,7 +148,7 @@ class Permissions(Struct, frozen=True):
         return "\n".join(["permissions: {", *lines, "}"])
 
     def flags(self) -> str:
-        """As flags of `%natslab user add`, which knows only one answer to a request."""
+        """Return the permissions as flags of `%natslab user add`, which allows one reply per request."""
         flags = [
             f"--{operation[:3]}-{name} {quoted(entry)}"
             for operation in OPERATIONS
@@ -149,23 +159,23 @@ class Permissions(Struct, frozen=True):
 
 
 class Violation(Struct, frozen=True, kw_only=True):
-    """A permissions violation, explained: the Snap "violation"."""
+    """A permissions violation with its explanation and remedy: the data of the "violation" `Snap`."""
 
     user: str
     client: str = ""
-    right: Right  # with a wildcard for what is different each time, as in an inbox
+    right: Right  # with a wildcard for tokens that vary, as in an inbox
     kind: Literal["subject", "inbox", "answer"] = "subject"
-    said: str = ""  # the server's words
-    request: str = ""  # the subject whose answer was to come to that inbox
-    rule: str = ""  # "" where the user's permissions cannot be read
-    change: str = ""  # the smallest that allows it
-    avoid: str = ""  # the obvious one, and why not
-    wanted: Right  # what that change allows
-    line: str = ""  # makes the change, where a line can
+    said: str = ""  # the server's error text
+    request: str = ""  # the subject of the request whose reply that inbox was for
+    rule: str = ""  # why it was refused; "" if the user's permissions cannot be read
+    change: str = ""  # the smallest change that allows it
+    avoid: str = ""  # the obvious but worse change, and why
+    wanted: Right  # the right that `change` grants
+    line: str = ""  # the command that makes the change, if there is one
 
     @property
     def headline(self) -> str:
-        """Who may not do what."""
+        """A clause that states which user may not do what."""
         if self.kind == "inbox":
             return f"{self.user} may not subscribe to its inbox {self.right.subject}"
         if self.kind == "answer":
@@ -174,18 +184,20 @@ class Violation(Struct, frozen=True, kw_only=True):
 
     @property
     def what(self) -> str:
-        """The same with the rule, as a sentence."""
+        """A sentence that states which user may not do what, and the rule that refuses it."""
         return f"{self.headline}: {self.rule or 'natslab cannot read the rule that refuses it'}."
 
     @property
     def hint(self) -> str:
-        """What to do."""
+        """A sentence with the smallest change that allows it, and the command for that if there is one."""
         return f"Smallest change: {self.change}" + (f". In this lab: %{self.line}" if self.line else ".")
 
-    def mended(self, by: Permissions) -> bool:
-        """Whether a user with these has what was lacking."""
+    def mended(self, permissions: Permissions) -> bool:
+        """Return whether a user with `permissions` would no longer cause this violation."""
         return (
-            by.allows(self.right) or by.allows(self.wanted) or (self.kind == "answer" and by.responses != 0)
+            permissions.allows(self.right)
+            or permissions.allows(self.wanted)
+            or (self.kind == "answer" and permissions.responses != 0)
         )
 
     def __repr__(self) -> str:
@@ -193,36 +205,43 @@ class Violation(Struct, frozen=True, kw_only=True):
 
 
 class Matrix(Struct, frozen=True):
-    """What a server said when users tried subjects: the Snap "permissions"."""
+    """The server's decisions when users tried subjects: the data of the "permissions" `Snap`."""
 
     users: dict[str, Permissions] = {}
-    subjects: list[str] = []  # as entries: a queue group may follow
+    subjects: list[str] = []  # as in an allow list: a queue group may follow
     outcomes: dict[str, dict[str, tuple[Outcome, Outcome]]] = {}  # user -> subject -> publish, subscribe
 
     def outcome(self, user: str, operation: Operation, subject: str) -> Outcome:
-        """Of one cell: allowed, answer or refused."""
+        """Return "allowed", "answer" (only as a reply) or "refused" for one user, operation and subject."""
         return self.outcomes[user][subject][OPERATIONS.index(operation)]
 
 
-def first(said: Mapping[str, Any] | None, *names: str) -> Any:
-    """The value of a setting that has several names, in any case; None when it is not there."""
-    return next((value for name, value in (said or {}).items() if name.lower() in names), None)
+def first(settings: Mapping[str, Any] | None, *names: str) -> Any:
+    """Return the first value in `settings` whose key, in lower case, is one of `names`; None if there is
+    none.
+    """
+    return next((value for name, value in (settings or {}).items() if name.lower() in names), None)
 
 
-def _rules(said: Any) -> Rules:
-    lists = (first(said, "allow"), first(said, "deny")) if isinstance(said, Mapping) else (said, None)
-    return Rules(*((one,) if isinstance(one, str) else tuple(one or ()) for one in lists))
+def _rules(setting: Any) -> Rules:
+    """Return the `Rules` for a setting: a mapping with allow and deny, or allowed subjects, or None."""
+    lists = (
+        (first(setting, "allow"), first(setting, "deny")) if isinstance(setting, Mapping) else (setting, None)
+    )
+    return Rules(*((entries,) if isinstance(entries, str) else tuple(entries or ()) for entries in lists))
 
 
 def _about(entries: Iterable[str], right: Right) -> dict[str, str]:
-    """The entries whose subject matches, each with its queue group."""
+    """Return the entries whose subject matches that of `right`, each mapped to its queue group or ""."""
     rules = {entry: Right.of(right.operation, entry) for entry in entries if entry.strip()}
     return {entry: rule.queue for entry, rule in rules.items() if matches(rule.subject, right.subject)}
 
 
 def _joins(queue: str, right: Right) -> bool:
+    """Return whether `right` has a queue group that the non-empty pattern `queue` matches."""
     return bool(queue and right.queue) and matches(queue, right.queue)
 
 
 def _quoted(entries: Iterable[str]) -> str:
+    """Return the entries as a list in the server's configuration syntax: ["a", "b"]."""
     return f"[{', '.join(map(config_string, entries))}]"

@@ -1,4 +1,4 @@
-"""Subject matching, for who reads a tape."""
+"""Subject matching, re-exported for code that reads a tape."""
 
 from natslab._util.subjects import example, matches, overlaps, tokens
 

@@ -1,6 +1,6 @@
-"""The tape: what happened in a lab, in order.
+"""The tape: the event log of a lab or attached NATS, and its file format.
 
-Memory holds the newest events; a journal on disk holds all of them, within a limit.
+Memory holds the newest events; a journal on disk holds all of them, within a size limit.
 """
 
 from __future__ import annotations
@@ -34,26 +34,31 @@ from natslab.tape.journal import Journal, mended
 
 RING = 50_000  # events kept in memory
 FORMAT = 1
-VIEWS = 6  # that a tape remembers
+VIEWS = 6  # recently shown views that a tape remembers
 MAX_SIZE = 512 * MB  # twice the journal's limit
 
 _BAD_LINE = (msgspec.DecodeError, ValueError, RecursionError)
-_UNKNOWN = re.compile(r"Invalid (?:enum )?value ")  # msgspec's words for an unknown kind or choice
+_UNKNOWN = re.compile(r"Invalid (?:enum )?value ")  # msgspec's message for an unknown kind or choice
 
 
 class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
+    """The header: the first line of a tape file."""
+
     format: int
     started: float
     lab: str
     first: int = 0
     cut: int = 0
     foreign: bool = False
-    natslab: str = ""  # the version that wrote it; with it a last line tells how many events there are
+    natslab: str = ""  # the version that wrote it; if set, the file ends with a trailer
     views: tuple[tuple[str, ...], ...] = ()
 
 
 class _Last(msgspec.Struct, tag="whole", tag_field="kind"):
-    """The last line, without a line end: a natslab that does not know it takes it for a torn one."""
+    """The trailer: the last line of a tape file, with the number of events.
+
+    It has no newline, so an older natslab that does not know it ignores it as a truncated line.
+    """
 
     events: int
 
@@ -64,55 +69,69 @@ _decoder: msgspec.json.Decoder[Event] = msgspec.json.Decoder(Event)
 
 
 class Tape:
-    """Events in append order.
+    """The event log of a lab or attached NATS; get it as `lab.tape`. Events are numbered from 1.
 
-    Parameters
+    Attributes
     ----------
-    lab: the name of the lab it tells about.
-    started: time.time() when it began; now when left out.
-    foreign: it tells about an attached NATS, of which only reports are known.
+    lab: the name of the lab or attached NATS.
+    started: the Unix time at which it began; by default now.
+    foreign: whether it is of an attached NATS, of which only monitoring reports are known.
+    head: the number of the newest event; 0 if there is none.
+    cursor: the playback position that its views share.
+    recorded: whether it was read from a file or is a part of another tape, and so gets no more events.
+    torn: whether the file that it was read from lacks its end.
+    damaged_lines: the numbers of that file's lines that could not be read.
+    retained: whether `close` keeps the journal.
+    views: the views shown last, each as its name followed by its filters.
+
+    Examples
+    --------
+    >>> before = lab.tape.head
+    >>> lab.run("pub orders.new hello")
+    >>> lab.settle()
+    >>> events = lab.tape.between(before, lab.tape.head)
     """
 
     def __init__(self, lab: str = "lab", started: float | None = None, foreign: bool = False) -> None:
         self.foreign = foreign
         self.lab = lab
         self.started = time.time() if started is None else started
-        self.recorded = False  # it was opened, or is a part of another: nothing will happen
-        self.torn = False  # it was opened from a file that lacks its end
-        self.damaged_lines: list[int] = []  # numbers of the lines of its file that could not be read
-        self.retained = False  # its journal outlives its lab
-        self.views: tuple[tuple[str, ...], ...] = ()  # shown last: each a name, and what narrows it
+        self.recorded = False
+        self.torn = False
+        self.damaged_lines: list[int] = []
+        self.retained = False
+        self.views: tuple[tuple[str, ...], ...] = ()
         self.head = 0
         self.cursor = Cursor(self)
         self._first = 0
         self._cut = 0
-        self._over: float | None = None  # tape seconds of its end
+        self._over: float | None = None  # its end in tape seconds
         self._ring: deque[Event] = deque(maxlen=RING)
         self._lock = threading.RLock()
         self._listeners: Listeners[[]] = Listeners()
         self._journal = Journal()
 
     def now(self) -> float:
-        """Seconds since the tape began; of a tape that is over, until its end."""
+        """Return the seconds since the tape began; once it is over, its duration."""
         return time.time() - self.started if self._over is None else self._over
 
     @property
     def over(self) -> bool:
-        """Whether its lab is gone, so that nothing more will happen."""
+        """Whether the tape has ended, so that no more events will be appended."""
         return self._over is not None
 
     @property
     def first(self) -> int:
-        """What is shown begins right after this event: 0, or where a recorded block began, or `cut`."""
+        """The number of the event after which playback begins: 0, the start of a recorded block, or `cut`."""
         return max(self._first, self.cut)
 
     @property
     def cut(self) -> int:
-        """Events up to this one are no longer kept, but for what still held: they were too many."""
+        """The number up to which events were dropped for size, except those that still apply; or 0."""
         return max(self._cut, self._journal.cut)
 
     def append(self, event: Event) -> Event:
-        """Put `event` at the end, number it, and tell who listens. Returns the same event."""
+        """Set `event.n` to the next number, append the event, notify the listeners, and return the event."""
         with self._lock:
             event.n = self.head + 1
             self._take(event)
@@ -120,19 +139,25 @@ class Tape:
         return event
 
     def _take(self, event: Event) -> None:
+        """Add a numbered event to memory and the journal as the new head, without notifying listeners."""
         self.head = event.n
         self._ring.append(event)
         self._journal.append(event)
 
     def between(self, a: int, b: int) -> list[Event]:
-        """The events with a < n <= b, from memory or, for older ones, from the journal."""
+        """Return the events with a < n <= b in order, from memory or, for older ones, from the journal.
+
+        Events that were dropped are missing from the result.
+
+        >>> last_ten = tape.between(tape.head - 10, tape.head)
+        """
         with self._lock:
             a, b = max(a, 0), min(b, self.head)
             if a >= b:
                 return []
             ring = self._ring
-            whole = len(ring) == self.head - ring[0].n + 1  # none was let go between them
-            if whole and a + 1 >= ring[0].n:
+            contiguous = len(ring) == self.head - ring[0].n + 1  # the ring has no gaps
+            if contiguous and a + 1 >= ring[0].n:
                 start = a + 1 - ring[0].n
                 return [ring[i] for i in range(start, start + b - a)]
             if self._journal.open:
@@ -140,16 +165,19 @@ class Tape:
             return [e for e in ring if a < e.n <= b]
 
     def listen(self, heard: Callable[[], None]) -> Callable[[], None]:
-        """Call `heard()` after each append, on the appending thread; returns how to stop."""
+        """Call `heard()` after each append, on the appending thread; return a function that unsubscribes."""
         return self._listeners.add(heard)
 
     def show(self, view: tuple[str, ...]) -> None:
-        """Remember that this view of it was shown, so that a recording opens with it."""
+        """Add a view (its name and filters) to `views`, so that a recording of this tape opens with it."""
         view = tuple(map(mended, view))
-        self.views = (*(other for other in self.views if other != view), view)[-VIEWS:]
+        self.views = (*(shown for shown in self.views if shown != view), view)[-VIEWS:]
 
     def part(self, first: int, last: int) -> Tape:
-        """A tape of its own that shows the events with first < n <= last; it knows what was before."""
+        """Return a new, finished tape whose playback covers the events with first < n <= last.
+
+        It also contains the earlier events, so that its views start from the right state.
+        """
         part = Tape(self.lab, self.started, self.foreign)
         part.recorded, part.views = True, self.views
         part._first, part._cut = max(first, self.first), self.cut
@@ -160,7 +188,10 @@ class Tape:
         return part
 
     def save(self, path: str | os.PathLike[str]) -> Path:
-        """Copy all that is kept to `path`. Raises LabError when it cannot be written."""
+        """Write all retained events to the file `path`, atomically, and return the path.
+
+        Raises LabError if the file cannot be written, or if `close` has deleted the journal.
+        """
         target = Path(path)
         from natslab import __version__
 
@@ -183,9 +214,9 @@ class Tape:
 
     @classmethod
     def open(cls, path: str | os.PathLike[str]) -> Tape:
-        """A saved tape, to be looked at; of one that lacks its end (`torn`) all that is there.
+        """Read a saved tape and return it; if the file lacks its end, read what is there and set `torn`.
 
-        Damaged lines are skipped and listed in `damaged_lines`. Raises LabError when the file is missing, too
+        Damaged lines are skipped and listed in `damaged_lines`. Raises LabError if the file is missing, too
         large, not a tape, or has events of a newer natslab.
         """
         source = Path(path)
@@ -195,12 +226,12 @@ class Tape:
             raise LabError(f"The tape {source} cannot be read: {e.strerror}.", "Check the path.") from None
         except LimitError as e:
             raise LabError(f"The tape {source} cannot be read: {e}.", "Check the path.") from None
-        if not content.startswith(b"{"):  # a program has saved it again, with a mark
+        if not content.startswith(b"{"):  # another program saved it with a byte order mark
             content = decoded(content, "replace").encode()
         body = content.rstrip()  # an editor may have added a line end
-        last = _decode(body[body.rfind(b"\n") + 1 :], _Last)
+        trailer = _decode(body[body.rfind(b"\n") + 1 :], _Last)
         head, damaged = _decode(body.partition(b"\n")[0], _Head), []
-        if head is None and last is not None:  # the last line still identifies it as a tape
+        if head is None and trailer is not None:  # the last line still identifies it as a tape
             head, damaged = _Head(FORMAT, 0.0, "lab", natslab="unknown"), [1]
         if head is None:
             raise LabError(f"{source} is not a natslab tape.", "Save one with: %natslab save FILE")
@@ -215,8 +246,8 @@ class Tape:
         tape._first, tape._cut = head.first, head.cut
         tape._over = 0.0
         tape.damaged_lines = damaged
-        events = 0
-        for number, line in enumerate(lines[1:-1] if last else lines[1:], 2):
+        count = 0
+        for number, line in enumerate(lines[1:-1] if trailer else lines[1:], 2):
             if not line.strip():
                 continue
             try:
@@ -236,19 +267,19 @@ class Tape:
                         "Copy or save it again.",
                     ) from None
                 continue
-            events += 1
+            count += 1
             event.n = max(event.n, tape.head + 1)
             tape._take(event)
             tape._over = max(tape._over, event.t)
         if head.natslab:
-            tape.torn = last is None or (events != last.events and not damaged)
-        else:  # it states no number of events; a whole one ends with a line end
+            tape.torn = trailer is None or (count != trailer.events and not damaged)
+        else:  # the old format has no trailer; a complete file ends with a newline
             tape.torn = lines[-1] != b""
         tape._first = min(tape._first, tape.head)
         return tape
 
     def close(self) -> None:
-        """The lab is gone: let go of the journal. What is in memory stays readable."""
+        """End the tape, and delete its journal unless `retained`. The events in memory stay readable."""
         with self._lock:
             if self._over is None:
                 self._over = self.now()
@@ -269,7 +300,7 @@ def _decode(line: bytes, kind: type[_Line]) -> _Line | None:
 
 
 def _event(line: bytes) -> Event:
-    """Decode one event. Raises one of _BAD_LINE."""
+    """Decode and return the event on one JSON line. Raises one of _BAD_LINE."""
     event = _decoder.decode(line)
     if len(line) > 2 * MAX_DEPTH and line.count(b"[") + line.count(b"{") > MAX_DEPTH:
         check_depth(msgspec.json.decode(line))
