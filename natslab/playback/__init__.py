@@ -1,1 +1,1 @@
-"""What shows a view: along a tape, live, as a still, on an exported page."""
+"""Showing a view: at any point of a tape, live, as a static image, or on an exported page."""

@@ -1,4 +1,4 @@
-"""The widget of a card: HTML that the kernel writes, whose buttons speak to it."""
+"""The widget for a card: HTML written by the kernel, with buttons that call back into it."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from natslab.drawing.svg import STATIC
 
 @cache
 def stylesheets() -> str:
-    """The CSS of a card."""
+    """Return the CSS of a card."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "card.css"))
 
 
-#: Holds a card as HTML for the next day; see labextension/src/still.ts.
+#: The MIME type under which a saved notebook keeps a card's HTML; see labextension/src/still.ts.
 MIME = "application/vnd.natslab.card+json"
 
 
 class CardWidget(anywidget.AnyWidget):
-    """A card that is live.
+    """An interactive card, such as a bet, whose HTML is replaced after each click.
 
     Parameters
     ----------
-    html: made by us; foreign text in it is escaped.
-    say: told the `data-say` of what was pressed; gives the new HTML.
-    do: runs the `data-line` of what was pressed, a line as a person would type it; gives the new HTML.
+    html: trusted HTML, in which untrusted text is escaped.
+    on_say: called with the `data-say` value of the clicked element; returns the new HTML.
+    on_command: runs the `data-line` command of the clicked element; returns the new HTML.
     """
 
     _esm = STATIC / "card.js"
@@ -42,6 +42,7 @@ class CardWidget(anywidget.AnyWidget):
         self.on_msg(self._pressed)
 
     def _pressed(self, widget: object, content: dict[str, Any], buffers: object) -> None:
-        for what, heard in self._heard.items():
-            if isinstance(content.get(what), str):
-                self.html = heard(content[what])
+        """Pass a click from the browser to its handler, and show the HTML that the handler returns."""
+        for key, handler in self._heard.items():
+            if isinstance(content.get(key), str):
+                self.html = handler(content[key])

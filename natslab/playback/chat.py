@@ -1,4 +1,4 @@
-"""The widget in which a page is a NATS client, and the kernel's half of its connections."""
+"""The widget that makes a browser page a NATS client, and the kernel side of its connections."""
 
 from __future__ import annotations
 
@@ -20,13 +20,14 @@ _PAUSE = 0.02  # seconds between relayed frames: Jupyter drops a kernel's messag
 
 
 class ChatWidget(anywidget.AnyWidget):
-    """Publishes what is typed, and shows what it receives. Its state holds the two subjects, no more.
+    """Publishes what the user types and shows what it receives. Its saved state is only the two subjects.
 
     Parameters
     ----------
-    address: gives the URL of the WebSocket.
-    login: gives the CONNECT that answers a server's INFO.
-    dial: opens the WebSocket, with a page's origin, for a page that cannot.
+    publishes, subscribes: the subjects.
+    address: returns the WebSocket URL.
+    login: returns the CONNECT line for a server's INFO.
+    dial: opens the WebSocket with a page's origin, for a page that cannot reach the server itself.
     """
 
     _esm = STATIC / "chat.js"
@@ -48,9 +49,14 @@ class ChatWidget(anywidget.AnyWidget):
         self.on_msg(self._heard)
 
     def _heard(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+        """Schedule the handling of a message from the browser on natslab's loop."""
         loop().submit(self._do(*(str(content.get(name, "")) for name in ("id", "op", "text"))))
 
     async def _do(self, id: str, op: str, text: str) -> None:
+        """Carry out one operation for connection `id`: address, login, relay, data or close.
+
+        Replies go to the browser; a NatslabError is sent as a "close" with its text.
+        """
         try:
             if op == "address":
                 self._tell(id, op, self._address())
@@ -59,7 +65,7 @@ class ChatWidget(anywidget.AnyWidget):
             elif op == "relay":
                 await self._relay(id, text)
             elif op == "data" and id in self._relayed:
-                with contextlib.suppress(WebSocketError):  # `_relay` tells of the end
+                with contextlib.suppress(WebSocketError):  # `_relay` reports the end
                     await self._relayed[id].write_message(text.encode(errors="replace"), binary=True)
             elif op == "close" and id in self._relayed:
                 self._relayed[id].close()
@@ -67,6 +73,7 @@ class ChatWidget(anywidget.AnyWidget):
             self._tell(id, "close", str(e))
 
     async def _relay(self, id: str, origin: str) -> None:
+        """Open a WebSocket for connection `id`, forward its frames to the browser, and report its end."""
         socket = self._relayed[id] = await self._dial(origin)
         while isinstance(frame := await socket.read_message(), bytes):
             self._tell(id, "data", "", frame)
@@ -75,4 +82,5 @@ class ChatWidget(anywidget.AnyWidget):
         self._tell(id, "close", "")
 
     def _tell(self, id: str, op: str, text: str, *buffers: bytes) -> None:
+        """Send a message about connection `id` to the browser."""
         self.send({"id": id, "op": op, "text": text}, list(buffers))

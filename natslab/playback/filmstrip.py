@@ -1,6 +1,6 @@
-"""A filmstrip: what happened last, in a few small pictures of moments that really were.
+"""Filmstrips: a view's latest episode, as a few small pictures of real moments on the tape.
 
-`views/_film.py` says what a view that has one offers.
+`views/_filmstrip.py` defines what a view must provide to have one.
 """
 
 from __future__ import annotations
@@ -20,62 +20,72 @@ from natslab.views import _contract as views
 from natslab.views._contract import Table, blank
 from natslab.views._film import WIDE, Film, Frame
 
-GAP, LEFT, TOP = 20.0, 24.0, 120.0  # between two frames, of the first
-LEAST, MOST = 3, 4  # frames
-LINES, LINE = 3, 17.0  # of words under a frame
-PAD = 14.0  # px between a frame's side and its words
+GAP, LEFT, TOP = 20.0, 24.0, 120.0  # pixels between frames, and the first frame's position
+LEAST, MOST = 3, 4
+LINES, LINE = 3, 17.0  # of the caption under a frame
+PAD = 14.0  # pixels between a frame's side and its caption
 
 
 class Strip(msgspec.Struct):
-    """A film that was made."""
+    """A finished filmstrip: its scene, its summary and its table."""
 
-    at: list[int]  # the events after which its frames are
+    at: list[int]  # the event number that each frame shows
     scene: Scene
     sentence: str
     table: Table
 
 
 def strip(player: Player, n: int | None = None) -> Strip:
-    """The filmstrip of a view after event `n` (default: the newest). Raises CommandError if it has none."""
+    """Return a view's filmstrip as of event `n` (by default the newest).
+
+    Raises CommandError if the view has none, or if the tape has too little to show.
+    """
     view = player.view
     if not hasattr(view, "moments"):
         if player.tape.foreign:
             raise CommandError("The reports of an attached NATS make no filmstrip.", "Take a still instead.")
-        films = [name for name in views.names() if hasattr(views.load(name), "moments")]
-        raise CommandError(f"The {player.name} view has no filmstrip.", f"There is one of {listed(films)}.")
+        supported = [name for name in views.names() if hasattr(views.load(name), "moments")]
+        raise CommandError(
+            f"The {player.name} view has no filmstrip.", f"There is one of {listed(supported)}."
+        )
     tape, last = player.tape, player.at(n)
     film: Film = view.moments(last)
-    at = [(m, m.n or _until(tape, m.t)) for m in film.moments]
-    if not at:
+    moments = [(m, m.n or _until(tape, m.t)) for m in film.moments]
+    if not moments:
         raise CommandError(film.sentence, film.note)
-    # A recorded block knows what came before it, but its film must end within it.
-    at = [(m, n) for m, n in at if n >= tape.cut][-MOST:] if at[-1][1] > tape.first else []
-    states = [player.at(n) for _, n in at]
+    # A recorded block contains earlier events too, but its filmstrip must end within the block.
+    moments = [(m, n) for m, n in moments if n >= tape.cut][-MOST:] if moments[-1][1] > tape.first else []
+    states = [player.at(n) for _, n in moments]
     for state in states:
         state.mode, state.selection = "paused", film.selection
-    made: list[Frame] = [view.frame(state) for state in states]
-    known = [i for i, frame in enumerate(made) if frame.row]  # what was new had no name yet at first
-    if len(known) < LEAST:
+    drawn: list[Frame] = [view.frame(state) for state in states]
+    # a new entity has no row in its first frames
+    usable = [i for i, frame in enumerate(drawn) if frame.row]
+    if len(usable) < LEAST:
         raise CommandError("The tape has too little of what happened last to show in frames.", "Do it again.")
-    at, states, frames = [at[i] for i in known], [states[i] for i in known], [made[i] for i in known]
+    moments, states, frames = (
+        [moments[i] for i in usable],
+        [states[i] for i in usable],
+        [drawn[i] for i in usable],
+    )
     scene = blank(
         last, player.name, view.TITLE, film.sources or view.SOURCES, film.timed or film.sentence, film.note
     )
-    high = max(frame.height for frame in frames)
-    words = [wrapped([(frame.words, "t12 ink2")], WIDE - 2 * PAD, LINES) for frame in frames]
-    low = high + 58 + LINE * max(map(len, words))
+    height = max(frame.height for frame in frames)
+    captions = [wrapped([(frame.words, "t12 ink2")], WIDE - 2 * PAD, LINES) for frame in frames]
+    bottom = height + 58 + LINE * max(map(len, captions))
     for i, (frame, state) in enumerate(zip(frames, states, strict=True)):
-        marks, flights = _box(i, at[i][0].word, frame, words[i], state.now, high, low)
+        marks, flights = _box(i, moments[i][0].word, frame, captions[i], state.now, height, bottom)
         scene.marks += marks
         scene.flights += flights
-    scene.height = TOP + low + 8
+    scene.height = TOP + bottom + 8
     columns = ["Frame", "Is", *frames[0].row, "What"]
     rows = [
-        [str(i + 1), at[i][0].word, *frame.row.values(), view.describe(state)[0]]
+        [str(i + 1), moments[i][0].word, *frame.row.values(), view.describe(state)[0]]
         for i, (frame, state) in enumerate(zip(frames, states, strict=True))
     ]
     return Strip(
-        [n for _, n in at],
+        [n for _, n in moments],
         scene,
         film.sentence,
         Table(columns, rows, [f"frame/{i + 1}" for i in range(len(rows))]),
@@ -83,7 +93,7 @@ def strip(player: Player, n: int | None = None) -> Strip:
 
 
 def _until(tape: Tape, t: float) -> int:
-    """The last event that is not later than `t`."""
+    """Return the number of the last event that is not later than `t` tape seconds."""
     low, high = tape.cut, tape.head
     while low < high:
         middle = (low + high + 1) // 2
@@ -95,30 +105,39 @@ def _until(tape: Tape, t: float) -> int:
 
 
 def _box(
-    i: int, word: str, frame: Frame, words: list[list[tuple[str, str]]], now: float, high: float, low: float
+    i: int,
+    heading: str,
+    frame: Frame,
+    caption: list[list[tuple[str, str]]],
+    now: float,
+    height: float,
+    bottom: float,
 ) -> tuple[list[Mark], list[Flight]]:
-    """A frame with its number, word and time above it, and its words below; all ends at `low`."""
+    """Return the marks and flights of frame `i`: a box with a heading, the picture, and the caption lines.
+
+    `height` is that of the pictures, and `bottom` that of the whole box.
+    """
     key, x, y = f"frame/{i + 1}", LEFT + (WIDE + GAP) * i, TOP
     marks: list[Mark] = [
-        rect(f"{key}/box", 0, 0, WIDE, low, "edge line none", 10),
+        rect(f"{key}/box", 0, 0, WIDE, bottom, "edge line none", 10),
         Circle(key=f"{key}/badge", x=PAD + 10, y=25, r=9, classes="fill ink"),
         label(f"{key}/number", PAD + 10, 29, str(i + 1), "t11 w6 ground middle"),
-        label(f"{key}/word", PAD + 26, 30, word, "t14 w6"),
+        label(f"{key}/word", PAD + 26, 30, heading, "t14 w6"),
         label(f"{key}/time", WIDE - PAD, 29, f"{now:.3f} s", "mono t11 ink2 end"),
         Group(key=f"{key}/picture", y=44, marks=[_keyed(key, mark) for mark in frame.marks]),
     ]
-    for j, runs in enumerate(words):
-        marks.append(Text(key=f"{key}/words/{j}", x=PAD, y=high + 62 + LINE * j, runs=runs))
+    for j, runs in enumerate(caption):
+        marks.append(Text(key=f"{key}/words/{j}", x=PAD, y=height + 62 + LINE * j, runs=runs))
     flights = [
         msgspec.structs.replace(f, key=f"{key}/{f.key}", x=round(f.x + x, 2), y=round(f.y + y + 44, 2))
         for f in frame.flights
     ]
-    return [Group(key=key, x=x, y=y, marks=marks, title=f"{word}: {frame.words}")], flights
+    return [Group(key=key, x=x, y=y, marks=marks, title=f"{heading}: {frame.words}")], flights
 
 
 def _keyed(key: str, mark: Mark) -> Mark:
-    """The same mark under a key of this frame."""
-    changed: dict[str, Any] = {"key": f"{key}/{mark.key}"}
+    """Return a copy of `mark` with `key` prefixed to its key and to those of its children."""
+    changes: dict[str, Any] = {"key": f"{key}/{mark.key}"}
     if isinstance(mark, Group):
-        changed["marks"] = [_keyed(key, one) for one in mark.marks]
-    return msgspec.structs.replace(mark, **changed)
+        changes["marks"] = [_keyed(key, child) for child in mark.marks]
+    return msgspec.structs.replace(mark, **changes)

@@ -1,8 +1,8 @@
-"""Pages without a kernel: views as drawn scenes, with the stage that shows them, in one HTML file.
+"""Export of views to one HTML file, with the renderer, that works without a kernel.
 
-Folding and drawing are Python, so a page carries pictures: the first whole, then what changed, at
-those events where most changes. What is written is data in `<script type="application/json">` with
-no `<` in it, and the one script that may run is named by its hash: foreign text stays text.
+Only Python can fold and draw, so a page contains finished scenes: the first in full, then deltas at the
+events where most changes. They are stored in `<script type="application/json">` without any `<`, and the only
+script that may run is named by its hash, so untrusted text stays text.
 """
 
 from __future__ import annotations
@@ -30,11 +30,11 @@ from natslab.playback.timeline import Track
 from natslab.tape.event import Mark, Server
 from natslab.tape.tape import Tape
 
-MOST = 300  # pictures of one view
-LOOKED_AT = 400  # events at which it is found out how much changes
-BUDGET = 3_000_000  # bytes of one view's pictures
+MOST = 300  # per view
+LOOKED_AT = 400  # events at which a view is drawn to measure how much changes
+BUDGET = 3_000_000  # bytes of one view's frames
 
-NOTE = "NATSLAB_SCENES"  # the file to which a kernel writes what it showed
+NOTE = "NATSLAB_SCENES"  # environment variable: the file to which a kernel writes its scenes
 PLACE = "application/vnd.natslab.place+json"
 
 _PAGE = """\
@@ -49,49 +49,52 @@ figure { margin: 0 0 28px; }
 
 
 def reel(player: Player, moments: Iterable[int] = (), most: int = MOST) -> dict[str, Any]:
-    """What a page carries of one view: at most `most` pictures, those at `moments` among them; its table;
-    and where a step ends. It ends with the last of `moments`, without any with the tape."""
+    """Return a view's data for a page: its frames, its table rows, and the events at which steps stop.
+
+    There are at most `max_frames` frames, including those at the event numbers `moments`. They end at the
+    last of `moments`, or without any at the end of the tape.
+    """
     ends = sorted(set(moments)) or [player.tape.head]
     stops = [(n, turn) for n, turn in player.stops() if n <= ends[-1]]
-    wanted = set(ends[-most // 2 :])
-    wanted.update([n for n, _ in stops][-max(1, most // 2 - len(wanted)) :])
-    drawn = _drawn(player, wanted, ends)
-    frames = _chosen(drawn, wanted, most)
+    required = set(ends[-most // 2 :])
+    required.update([n for n, _ in stops][-max(1, most // 2 - len(required)) :])
+    drawn = _drawn(player, required, ends)
+    frames = _chosen(drawn, required, most)
     while (size := sum(f.size for f in frames)) > BUDGET and most > 20:
         most = max(20, int(most * 0.9 * BUDGET / size))
-        frames = _chosen(drawn, wanted, most)
-    pool: dict[tuple[str, tuple[str, ...]], int] = {}
+        frames = _chosen(drawn, required, most)
+    row_ids: dict[tuple[str, tuple[str, ...]], int] = {}
     columns: list[str] = []
     apart: set[str] = set()
-    out: list[dict[str, Any]] = []
+    encoded: list[dict[str, Any]] = []
     before: list[int] = []
     for frame in frames:
         table = player.table(frame.n)
         columns = table.columns
         apart.update(table.apart)
         keyed = zip(table.keys, table.rows, strict=True)
-        rows = [pool.setdefault((key, tuple(row)), len(pool)) for key, row in keyed]
-        out.append(frame.told() if rows == before and out else {**frame.told(), "rows": rows})
+        rows = [row_ids.setdefault((key, tuple(row)), len(row_ids)) for key, row in keyed]
+        encoded.append(frame.told() if rows == before and encoded else {**frame.told(), "rows": rows})
         before = rows
-    carried = {"frames": out, "columns": columns, "apart": sorted(apart), "rows": list(pool)}
-    return {**carried, "stops": stops} if stops else carried
+    reel = {"frames": encoded, "columns": columns, "apart": sorted(apart), "rows": list(row_ids)}
+    return {**reel, "stops": stops} if stops else reel
 
 
 class _Frame:
-    """What changed up to one event, since the frame before."""
+    """The changes to a scene from the previous frame up to event `n`, at tape time `t`."""
 
-    def __init__(self, n: int, t: float, told: dict[str, Any]) -> None:
+    def __init__(self, n: int, t: float, delta: dict[str, Any]) -> None:
         self.n = n
         self.t = t
-        self._set = {_key(mark): mark for mark in told.pop("set", ())}
-        self._del = dict.fromkeys(told.pop("del", ()))
-        self._flights = {_key(flight): flight for flight in told.pop("flights", ())}
-        self._gone = dict.fromkeys(told.pop("gone", ()))
-        self._rest = {k: v for k, v in told.items() if k not in ("op", "full")}
+        self._set = {_key(mark): mark for mark in delta.pop("set", ())}
+        self._del = dict.fromkeys(delta.pop("del", ()))
+        self._flights = {_key(flight): flight for flight in delta.pop("flights", ())}
+        self._gone = dict.fromkeys(delta.pop("gone", ()))
+        self._rest = {k: v for k, v in delta.items() if k not in ("op", "full")}
 
     @property
     def size(self) -> int:
-        """Bytes, about."""
+        """The approximate size of the frame's JSON in bytes."""
         marks = sum(map(_length, self._set.values())) + sum(map(_length, self._flights.values()))
         scene = self._rest.get("scene")
         if scene is not None:
@@ -104,18 +107,18 @@ class _Frame:
         return not (self._set or self._del or self._flights or self._gone or self._rest)
 
     def and_then(self, later: _Frame) -> _Frame:
-        """Both in one."""
-        both = _Frame(later.n, later.t, {})
-        both._set = {k: v for k, v in self._set.items() if k not in later._del} | later._set
-        both._del = {k: None for k in (self._del | later._del) if k not in later._set}
-        both._flights = {k: v for k, v in self._flights.items() if k not in later._gone} | later._flights
-        both._gone = {k: None for k in (self._gone | later._gone) if k not in later._flights}
+        """Return a new frame with the changes of this frame followed by those of `later`."""
+        merged = _Frame(later.n, later.t, {})
+        merged._set = {k: v for k, v in self._set.items() if k not in later._del} | later._set
+        merged._del = {k: None for k in (self._del | later._del) if k not in later._set}
+        merged._flights = {k: v for k, v in self._flights.items() if k not in later._gone} | later._flights
+        merged._gone = {k: None for k in (self._gone | later._gone) if k not in later._flights}
         head = {**self._rest.get("head", {}), **later._rest.get("head", {})}
-        both._rest = {**self._rest, **later._rest, **({"head": head} if head else {})}
-        return both
+        merged._rest = {**self._rest, **later._rest, **({"head": head} if head else {})}
+        return merged
 
     def told(self) -> dict[str, Any]:
-        """As the page has it."""
+        """Return the frame as the page stores it, without empty lists."""
         lists = {
             "set": list(self._set.values()), "del": list(self._del),
             "flights": list(self._flights.values()), "gone": list(self._gone),
@@ -124,74 +127,83 @@ class _Frame:
 
 
 class _Keyed(msgspec.Struct):
+    """Decodes only the key of an encoded mark or flight."""
+
     key: str
 
 
 def _key(raw: msgspec.Raw) -> str:
+    """Return the key of a JSON-encoded mark or flight."""
     return msgspec.json.decode(raw, type=_Keyed).key
 
 
 def _length(raw: msgspec.Raw) -> int:
+    """Return the size of encoded JSON in bytes."""
     return len(memoryview(raw))
 
 
-def _drawn(player: Player, wanted: set[int], ends: list[int]) -> list[_Frame]:
-    """The first picture, and what changed from there on at enough events of the tape.
+def _drawn(player: Player, required: set[int], ends: list[int]) -> list[_Frame]:
+    """Draw the view at the `required` events and at samples of the others; return a full frame and deltas.
 
-    The way to each of `ends` gets an equal share, or a later flood would leave a dozen messages no steps.
+    The stretch before each of `ends` gets an equal share of the samples, so that a later flood of messages
+    does not leave an earlier handful without any.
     """
     tape = player.tape
     first, last = tape.first, ends[-1]
-    told = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: LOOKED_AT // 4]
-    share = max(1, (LOOKED_AT - len(told) - len(wanted)) // len(ends))
-    ways = [range(a, b, max(1, (b - a) // share)) for a, b in itertools.pairwise([first, *ends])]
-    places = sorted({*itertools.chain(*ways), *told, *wanted})
+    landmarks = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: LOOKED_AT // 4]
+    share = max(1, (LOOKED_AT - len(landmarks) - len(required)) // len(ends))
+    stretches = [range(a, b, max(1, (b - a) // share)) for a, b in itertools.pairwise([first, *ends])]
+    samples = sorted({*itertools.chain(*stretches), *landmarks, *required})
     deltas = Deltas(controls=False, bounded=False)
     frames = []
-    for n in places:
+    for n in samples:
         scene = player.scene(n, mode="paused")
         frames.append(_Frame(n, scene.now, deltas.frame(scene)))
     return frames
 
 
-def _chosen(drawn: list[_Frame], wanted: set[int], most: int) -> list[_Frame]:
-    """At most `most` of them, between which about the same changes; what the others tell is in the next."""
+def _chosen(drawn: list[_Frame], required: set[int], max_frames: int) -> list[_Frame]:
+    """Return about `max_frames` frames at most, with a similar amount of change between them.
+
+    The frames at the `required` events are kept. A dropped frame is merged into the next one.
+    """
     changed = list(itertools.accumulate(0 if f.empty else f.size for f in drawn[1:]))
     total = changed[-1] if changed else 0
-    slots = max(1, most - 1 - len(wanted))
+    slots = max(1, max_frames - 1 - len(required))
     ends = (
         {1 + bisect.bisect_left(changed, total * (i + 1) / slots) for i in range(slots)} if total else set()
     )
-    if sum(not f.empty for f in drawn) <= most:
+    if sum(not f.empty for f in drawn) <= max_frames:
         ends = set(range(len(drawn)))
-    frames, under_way = drawn[:1], None
+    frames, pending = drawn[:1], None
     for i, frame in enumerate(drawn[1:], 1):
-        under_way = frame if under_way is None else under_way.and_then(frame)
-        if i in ends or frame.n in wanted or i == len(drawn) - 1:
-            if not under_way.empty:
-                frames.append(under_way)
-            under_way = None
+        pending = frame if pending is None else pending.and_then(frame)
+        if i in ends or frame.n in required or i == len(drawn) - 1:
+            if not pending.empty:
+                frames.append(pending)
+            pending = None
     return frames
 
 
 class Sheet:
-    """Collects what one page carries: tapes and views, each once, and places that show them."""
+    """Collects the data of one page: each tape and view once, and the moments at which they are shown."""
 
     def __init__(self) -> None:
         self._tapes: dict[int, str] = {}
         self._reels: dict[tuple[int, str, tuple[str, ...]], tuple[str, Player]] = {}
         self._moments: dict[str, set[int | None]] = {}  # None is the tape's end
         self._live: list[tuple[str, Tape, Callable[[], None]]] = []
-        #: Up to where each live view goes, in the order in which they were shown; None while it goes on.
+        #: The last event of each live view, in the order shown; None while it is still running.
         self.ends: list[int | None] = []
 
     def add(self, player: Player, to: int | None = None) -> dict[str, Any]:
-        """What `place` wants to know of a view that is shown up to event `to`."""
-        shown = self._named(player)
-        self._moments[shown["reel"]].add(to)
-        return {**shown, "to": to}
+        """Register a view shown up to event `to` (None: the end); return `placeholder`'s arguments."""
+        ids = self._named(player)
+        self._moments[ids["reel"]].add(to)
+        return {**ids, "to": to}
 
     def _named(self, player: Player) -> dict[str, str]:
+        """Register a player's view and tape, and return their element ids under "reel" and "tape"."""
         tape = player.tape
         if id(tape) not in self._tapes:
             self._tapes[id(tape)] = f"natslab-tape-{len(self._tapes)}"
@@ -203,37 +215,37 @@ class Sheet:
         return {"reel": name, "tape": self._tapes[id(tape)]}
 
     def live(self, player: Player, settle: Callable[[], None]) -> dict[str, Any]:
-        """The same of a view that goes on; `live` is its place in `ends`."""
-        shown = self._named(player)
+        """Register a live view; return its "reel" and "tape" ids, and under "live" its index in `ends`."""
+        ids = self._named(player)
         self.ends.append(None)
-        self._live.append((shown["reel"], player.tape, settle))
-        return {**shown, "live": len(self._live) - 1}
+        self._live.append((ids["reel"], player.tape, settle))
+        return {**ids, "live": len(self._live) - 1}
 
-    def turn(self, of: Tape | None = None) -> None:
-        """A section of the page is over, or the lab `of` that tape: its live views end here."""
+    def turn(self, only_tape: Tape | None = None) -> None:
+        """End the running live views, or only those of `only_tape`, at their tape's head after settling."""
         for i, (name, tape, settle) in enumerate(self._live):
-            if self.ends[i] is None and of in (None, tape):
+            if self.ends[i] is None and only_tape in (None, tape):
                 settle()
                 self.ends[i] = tape.head
                 self._moments[name].add(self.ends[i])
 
     def carried(self) -> dict[str, Any]:
-        """Everything that the places need, by the id under which they look for it."""
-        out: dict[str, Any] = {}
+        """Draw all registered views, and return their reels and timelines by element id."""
+        elements: dict[str, Any] = {}
         for name, player in frontend.with_progress(
-            self._reels.values(), lambda one: " ".join(["for the pictures of", one[1].name, *one[1].of])
+            self._reels.values(), lambda entry: " ".join(["for the pictures of", entry[1].name, *entry[1].of])
         ):
             tape, moments = player.tape, self._moments[name]
-            for to in moments:  # each has the time line as it was then
+            for to in moments:  # each gets the timeline as it was then
                 track = self._tapes[id(tape)] + ("" if to is None else f"-{to}")
-                if (group := player.scene(to).leads) or track not in out:
-                    out[track] = Track(tape).painted(group, to)
-            out[name] = reel(player, [tape.head if to is None else to for to in moments])
-        return out
+                if (group := player.scene(to).leads) or track not in elements:
+                    elements[track] = Track(tape).painted(group, to)
+            elements[name] = reel(player, [tape.head if to is None else to for to in moments])
+        return elements
 
 
 def place(reel: str, tape: str, to: int | None = None) -> str:
-    """The element in which a page shows a view."""
+    """Return the empty HTML element in which a page shows the view `reel` up to event `to`."""
     until = "" if to is None else f' data-to="{to}"'
     return f'<div class="natslab-place" data-reel="{reel}" data-tape="{tape}"{until}></div>'
 
@@ -242,48 +254,50 @@ _noted: Sheet | None = None
 
 
 def note(player: Player, to: int | None = None, settle: Callable[[], None] | None = None) -> dict[str, Any]:
-    """For the bundle of a picture: where its scenes will be, when this kernel runs for an export.
+    """Register a view's output for export, and return a MIME bundle entry that refers to its scenes.
 
-    `settle` is given of a live view, which goes on to the end of its section or of its lab.
+    Returns {} unless this kernel runs for `natslab export`. `settle` is given for a live view, which runs
+    until its section or its lab ends; a static image ends at event `to`.
     """
     global _noted
     if not os.environ.get(NOTE):
         return {}
     _noted = _noted or Sheet()
-    player.tape.retained = True  # it is drawn when the notebook has ended
+    player.tape.retained = True  # it is drawn after the notebook has finished
     return {PLACE: _noted.add(player, to) if settle is None else _noted.live(player, settle)}
 
 
-def turn(of: Tape | None = None) -> None:
-    """The notebook goes on to its next section, or the lab `of` that tape is about to go down."""
+def turn(tape: Tape | None = None) -> None:
+    """End the live views registered for export, at a new section; with `tape`, only those of that tape."""
     if _noted is not None:
-        _noted.turn(of)
+        _noted.turn(tape)
 
 
 def write() -> None:
-    """Write the scenes of everything that this kernel showed, and `ends`, to the file that asks for them."""
+    """Write the scenes of all outputs registered for export to the file named by SCENES_VARIABLE."""
     if _noted is not None:
         _noted.turn()
-        told = {"carried": _noted.carried(), "ends": _noted.ends}
-        write_atomic(Path(os.environ[NOTE]), msgspec.json.encode(told))
+        content = {"carried": _noted.carried(), "ends": _noted.ends}
+        write_atomic(Path(os.environ[NOTE]), msgspec.json.encode(content))
 
 
-def data(carried: dict[str, Any]) -> str:
-    """What a page carries, as elements that no browser takes for a script."""
+def data(elements: dict[str, Any]) -> str:
+    """Return a `<script type="application/json">` element for each id and value; browsers do not run them."""
     return "\n".join(
         f'<script type="application/json" id="{name}">{_json(content)}</script>'
-        for name, content in carried.items()
+        for name, content in elements.items()
     )
 
 
 def _json(content: Any) -> str:
+    """Return `content` as JSON that is safe inside a script element: `<` and line separators are escaped."""
     text = msgspec.json.encode(content).decode()
     return text.replace("<", "\\u003c").replace("\u2028", "\\u2028").replace("\u2029", "\\u2029")
 
 
 @cache
 def script() -> str:
-    """The stage for pages. Raises LabError when it was not built."""
+    """Return the renderer's JavaScript for exported pages. Raises LabError if it was not built."""
     try:
         return (STATIC / "page.js").read_text(encoding="utf-8").strip().replace("</", "<\\/")
     except OSError:
@@ -291,7 +305,7 @@ def script() -> str:
 
 
 def policy() -> str:
-    """What a page may do: run the stage and nothing else, and load nothing from anywhere."""
+    """Return the Content-Security-Policy meta tag: run only the renderer, and load nothing."""
     digest = base64.b64encode(hashlib.sha256(script().encode()).digest()).decode()
     rules = f"default-src 'none'; script-src 'sha256-{digest}'; style-src 'unsafe-inline'"
     rules += "; img-src data:; font-src data:"
@@ -299,19 +313,19 @@ def policy() -> str:
 
 
 def stylesheet() -> str:
-    """The style of the stage."""
+    """Return the renderer's CSS."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
 
 
-def page(title: str, lead: str, figures: list[str], carried: dict[str, Any]) -> str:
-    """A whole page."""
+def page(title: str, lead: str, figures: list[str], elements: dict[str, Any]) -> str:
+    """Return a whole HTML page with a title, a lead paragraph, HTML `figures` and the data `elements`."""
     name = html.escape(title)
-    shown = "\n".join(f"<figure>{figure}</figure>" for figure in figures)
+    body = "\n".join(f"<figure>{figure}</figure>" for figure in figures)
     return (
         f'<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n{policy()}\n'
         f'<meta name="viewport" content="width=device-width, initial-scale=1">\n<title>{name}</title>\n'
         f"<style>\n{_PAGE}{stylesheet()}</style>\n</head>\n<body>\n<main>\n<h1>{name}</h1>\n"
-        f"<p>{html.escape(lead)}</p>\n{shown}\n</main>\n{data(carried)}\n<script>{script()}</script>\n"
+        f"<p>{html.escape(lead)}</p>\n{body}\n</main>\n{data(elements)}\n<script>{script()}</script>\n"
         "</body>\n</html>\n"
     )
 
@@ -323,25 +337,26 @@ def export(
     player_of: Callable[..., Player],
     chosen: list[str | tuple[str, ...]] | None,
 ) -> Path:
-    """Write a page of these views of one tape; those that were `opened` where none are `chosen`.
+    """Write an HTML page of the `chosen` views of `tape`, or if None the `opened` ones; return its path.
 
-    Raises LabError when there is nothing to show or the page cannot be written.
+    `player_of(name, *filters)` returns a chosen view's player. Raises LabError if there is nothing to show or
+    the page cannot be written.
     """
     players = opened
     if chosen is not None:
-        players = [player_of(*([one] if isinstance(one, str) else one)) for one in chosen]
+        players = [player_of(*([key] if isinstance(key, str) else key)) for key in chosen]
     if not players:
         raise LabError("No view was opened.", "Name some, for example: %natslab export page.html routing")
     target = Path(path)
     try:
         with rewriting(target) as out:
-            sheet, figures = Sheet(), []
+            page_data, figures = Sheet(), []
             for player in players:
-                still = to_svg(player.scene(mode="paused"), patterns=True)
-                words = html.escape(" ".join(s for s in player.describe() if s))
-                figures.append(f"<noscript>{still}<p>{words}</p></noscript>{place(**sheet.add(player))}")
+                svg = to_svg(player.scene(mode="paused"), patterns=True)
+                summary = html.escape(" ".join(s for s in player.describe() if s))
+                figures.append(f"<noscript>{svg}<p>{summary}</p></noscript>{place(**page_data.add(player))}")
             lead = "A recording: nothing here is live. Space goes on, ← and → go from event to event."
-            out.write(page(f"NATS: {tape.lab}", lead, figures, sheet.carried()).encode(errors="replace"))
+            out.write(page(f"NATS: {tape.lab}", lead, figures, page_data.carried()).encode(errors="replace"))
     except OSError as e:
         raise LabError(f"{path} cannot be written: {e.strerror}.", "Choose another place.") from None
     return target

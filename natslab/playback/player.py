@@ -1,4 +1,4 @@
-"""One view on one tape: folds events into a state, and can be at any moment of the tape."""
+"""The player: folds a tape's events into one view's state, and can seek to any event."""
 
 from __future__ import annotations
 
@@ -22,25 +22,25 @@ from natslab.views import _contract as views
 from natslab.views._contract import ViewState
 from natslab.views._counters import SHEETS, CounterView
 
-BATCH = 50  # events between two looks at the clock
-READ = 2_000  # events that are taken from the tape at once
-WORTH = 0.008  # seconds of folding between two keyframes, at first
-RATIO = 6  # so much longer than the making of a keyframe the folding must be that it spares,
-MOST = 2 * WORTH  # up to here
-KEPT = 24_000_000  # bytes of keyframes; above that every other one goes, and later ones lie further apart
-AHEAD = 100  # events between two looks for where a step ends
-PATIENCE = 0.1  # seconds for which a step looks for another picture, on the one loop
-SQUEEZED = KEPT // 2  # bytes above which old ones are compressed
+BATCH = 50  # events folded between two readings of the clock
+READ = 2_000  # events read from the tape at once
+WORTH = 0.008  # initial seconds of folding between two keyframes
+RATIO = 6  # a keyframe should save this many times the time that it takes to make
+MOST = 2 * WORTH  # seconds; the cap on the interval that KEYFRAME_RATIO asks for
+KEPT = 24_000_000  # above this, every other keyframe is dropped and the interval doubles
+AHEAD = 100  # events between two searches for the end of a step
+PATIENCE = 0.1  # seconds that a step may block the loop in search of a visible change
+SQUEEZED = KEPT // 2  # bytes above which old keyframes are compressed
 
 
 class Player:
-    """A view that plays a tape.
+    """Computes one view's state, scene, summary and table at any event of a tape; keyframes speed up seeks.
 
     Parameters
     ----------
-    tape: what happened.
-    name: the view's module name, e.g. "routing"; CommandError when there is none.
-    of: what narrows the view, e.g. a subject.
+    tape: the event log.
+    name: the view's name, such as "routing". Raises CommandError if it is unknown.
+    filters: what limits the view, such as a subject.
     """
 
     def __init__(self, tape: Tape, name: str, of: tuple[str, ...] = ()) -> None:
@@ -55,7 +55,7 @@ class Player:
         self._state.lab, self._state.foreign = tape.lab, tape.foreign
         self._n = 0
         self._cut = 0
-        # Places of the tape in order, and the state there.
+        # The event numbers of the keyframes in order, and the encoded state at each.
         self._places: list[int] = [0]
         self._keyframes: dict[int, bytes] = {0: self._encoder.encode(self._state)}
         self._size = len(self._keyframes[0])  # bytes of all keyframes
@@ -64,7 +64,7 @@ class Player:
         self._spent = 0.0  # seconds of folding since the last keyframe
 
     def at(self, n: int | None = None) -> Any:
-        """A copy of the state right after event `n` (default: the newest)."""
+        """Return a copy of the view's state right after event `n` (by default the newest)."""
         with self._lock:
             return self._decoder.decode(self._encoder.encode(self._seek(n)))
 
@@ -77,92 +77,97 @@ class Player:
         selection: str = "",
         width: int = WIDTH,
     ) -> Scene:
-        """The picture right after event `n` (default: the newest).
+        """Draw and return the scene right after event `n` (by default the newest).
 
-        `now` is the shown moment in tape seconds, by default that of the last event. `width` is the
-        room, WIDTH or NARROW; a view that cannot be narrow is WIDTH all the same.
+        `now` is the time shown in tape seconds, by default that of the last event. `width` is WIDTH or
+        NARROW; a view that cannot be narrow ignores it. For an attached NATS only read-only actions remain.
         """
         with self._looked_at(n, now, mode, selection, width) as state:
             scene: Scene = self.view.draw(state)
             scene.view, scene.mode, scene.now = self.name, mode, state.now
             if self.tape.foreign:
                 scene.marks = read_only(scene.marks)
-                scene.controls = [one for one in scene.controls if one.reads]
+                scene.controls = [control for control in scene.controls if control.reads]
             return scene
 
     def describe(self, n: int | None = None) -> tuple[str, str]:
-        """The sentence and the note right after event `n`."""
+        """Return the view's headline and note right after event `n` (by default the newest)."""
         with self._lock:
-            words: tuple[str, str] = self.view.describe(self._seek(n))
-            return words
+            summary: tuple[str, str] = self.view.describe(self._seek(n))
+            return summary
 
     def table(self, n: int | None = None, *, selection: str = "", width: int = WIDTH) -> views.Table:
-        """The table right after event `n`, of what a picture so wide shows."""
+        """Return the view's table right after event `n`, with the rows that a scene of this `width` shows."""
         with self._looked_at(n, None, "live", selection, width) as state:
             table: views.Table = self.view.table(state)
             return table
 
     def dot(self, n: int | None = None) -> str | None:
-        """The view as a graph in DOT, or None where it is not a graph."""
+        """Return the view as a DOT graph right after event `n`; None if the view has no graph."""
         with self._lock:
             draw = getattr(self.view, "dot", None)
             return None if draw is None else str(draw(self._seek(n)))
 
     def stop(self, n: int, by: int, far: bool = False) -> int:
-        """The event where a step on from `n` ends, or back from it (`by` < 0).
+        """Return the event number at which a step from `n` ends: forward, or back if `by` is negative.
 
-        A `far` one ends at a turn; of a view that knows none, where changes of the picture pause.
+        A `far` step ends at a turning point or, if the view defines no stops, where the picture stops
+        changing.
         """
         stops = getattr(self.view, "stops", None)
         if stops is None:
             return self._seen(n, by, far)
-        known: list[tuple[int, bool]]
+        candidates: list[tuple[int, bool]]
         with self._lock:
             if by < 0:
-                known = [(at, turn) for at, turn in stops(self._seek(n)) if at < n]
-                oldest = known[0][0] if known else self.tape.first
-                return max((at for at, turn in known if turn or not far), default=oldest)
-            head, found = self.tape.head, None
-            for place in itertools.chain(range(n + AHEAD, head, AHEAD), [head]):
-                known = [(at, turn) for at, turn in stops(self._seek(place)) if at > n]
-                found = next((at for at, turn in known if turn or not far), None)
-                if found is not None and found < known[-1][0]:
-                    return found  # what comes after it is another
-            return head if found is None else found
+                candidates = [(at, turn) for at, turn in stops(self._seek(n)) if at < n]
+                oldest = candidates[0][0] if candidates else self.tape.first
+                return max((at for at, turn in candidates if turn or not far), default=oldest)
+            head, stop = self.tape.head, None
+            for position in itertools.chain(range(n + AHEAD, head, AHEAD), [head]):
+                candidates = [(at, turn) for at, turn in stops(self._seek(position)) if at > n]
+                stop = next((at for at, turn in candidates if turn or not far), None)
+                if stop is not None and stop < candidates[-1][0]:
+                    return stop  # a later stop exists, so this one is final
+            return head if stop is None else stop
 
     def _seen(self, n: int, by: int, far: bool) -> int:
-        """Where a step ends that shows another picture: most events, such as reports, change none."""
-        until = time.monotonic() + PATIENCE
-        found: int | None = None  # the newest event on the way that changed the picture
+        """Return the event number at which a step from `n` in direction `by` shows a different picture.
+
+        Most events, such as reports, change nothing. A `far` step continues to the end of a burst of changes.
+        After STEP_TIMEOUT it returns the position reached.
+        """
+        deadline = time.monotonic() + PATIENCE
+        change: int | None = None  # the last event passed that changed the picture
         with self._lock:
             end = self.tape.first if by < 0 else self.tape.head
-            while n != end and time.monotonic() < until:
+            while n != end and time.monotonic() < deadline:
                 first, last = (max(end, n - AHEAD), n) if by < 0 else (n, min(end, n + AHEAD))
                 for at in self._told(first, last)[:: 1 if by > 0 else -1]:
-                    if found is not None and abs(self._time(at) - self._time(found)) > BURST:
-                        return found if by > 0 else found - 1
+                    if change is not None and abs(self._time(at) - self._time(change)) > BURST:
+                        return change if by > 0 else change - 1
                     if self._looks(at) != self._looks(at - 1):
-                        found = at
+                        change = at
                         if not far:
-                            return found if by > 0 else found - 1
-                    if time.monotonic() > until:
+                            return change if by > 0 else change - 1
+                    if time.monotonic() > deadline:
                         return at
                 n = first if by < 0 else last
-        return n if found is None else found if by > 0 else found - 1
+        return n if change is None else change if by > 0 else change - 1
 
     def _told(self, first: int, last: int) -> list[int]:
-        """The events after `first`, up to `last`, from which the view learned anything."""
-        found = []
+        """Return the numbers of the events with first < n <= last that changed the view's state."""
+        changes = []
         before = self._known(first)
         for n in range(first + 1, last + 1):
-            known = self._known(n)
-            if known != before:
-                found.append(n)
-            before = known
-        return found
+            state = self._known(n)
+            if state != before:
+                changes.append(n)
+            before = state
+        return changes
 
     def _known(self, n: int) -> bytes:
-        """All that the view knows after event `n`, but for the time."""
+        """Return the view's state after event `n`, encoded and without its time, for comparisons."""
         state = self._seek(n)
         now, state.now = state.now, 0.0
         try:
@@ -171,41 +176,45 @@ class Player:
             state.now = now
 
     def _looks(self, n: int) -> bytes:
-        """What a person sees of the moment after event `n`."""
+        """Return the visible parts of the scene after event `n`, encoded for comparisons."""
         scene = self.scene(n, mode="paused")
         return self._encoder.encode([scene.marks, scene.sentence, scene.note, [f.key for f in scene.flights]])
 
     def _time(self, n: int) -> float:
+        """Return the time of event `n` in tape seconds."""
         return self.tape.between(n - 1, n)[0].t
 
     def stops(self) -> list[tuple[int, bool]]:
-        """Every event where a step ends, and whether it is a turn; none where the view has no such."""
+        """Return (event number, is a turning point) for every stop on the tape; [] if the view has none."""
         stops = getattr(self.view, "stops", None)
         if stops is None:
             return []
-        found: dict[int, bool] = {}
+        turns: dict[int, bool] = {}
         with self._lock:
             head = self.tape.head
-            for place in itertools.chain(range(self.tape.first + AHEAD, head, AHEAD), [head]):
-                found.update(stops(self._seek(place)))
-        return sorted(found.items())
+            for position in itertools.chain(range(self.tape.first + AHEAD, head, AHEAD), [head]):
+                turns.update(stops(self._seek(position)))
+        return sorted(turns.items())
 
     @contextlib.contextmanager
     def _looked_at(
         self, n: int | None, now: float | None, mode: str, selection: str, width: int = WIDTH
     ) -> Iterator[ViewState]:
-        """The state right after event `n` as one person looks at it; it stays as the events made it."""
+        """Yield the state after event `n` with a viewer's time, mode, selection and width; restore them
+        after.
+        """
         with self._lock:
             state = self._seek(n)
-            kept = state.now, state.mode, state.selection, state.width
+            saved = state.now, state.mode, state.selection, state.width
             state.now, state.mode, state.selection = max(state.now, now or 0.0), mode, selection
             state.width = width
             try:
                 yield state
             finally:
-                state.now, state.mode, state.selection, state.width = kept
+                state.now, state.mode, state.selection, state.width = saved
 
     def _seek(self, n: int | None) -> ViewState:
+        """Move the player to event `n` (None: the newest) and return its own state, not a copy."""
         head = self.tape.head
         target = head if n is None else max(0, min(n, head))
         if self._cut != self.tape.cut:
@@ -222,46 +231,51 @@ class Player:
         return self._state
 
     def _let_go(self, cut: int) -> None:
-        """The tape no longer has what led to these states: views that open now cannot know it either."""
+        """Drop the keyframes before event `cut`, which the tape has discarded; rewind if the player is there.
+
+        Views that open now cannot know those events either.
+        """
         self._cut = cut
         self._drop([n for n in self._places if 0 < n < cut])
         if self._n < cut:
             self._go_on_from(0)
 
     def _go_on_from(self, n: int) -> None:
+        """Set the player's state and position to the keyframe at event `n`."""
         data = self._keyframes[n]
-        # It makes many objects at once and no garbage: to look for some costs three times as much (measured).
-        collects = gc.isenabled()
+        # Decoding creates many objects and no garbage; collecting would triple its cost (measured).
+        gc_enabled = gc.isenabled()
         gc.disable()
         try:
             self._state = self._decoder.decode(zlib.decompress(data) if n in self._squeezed else data)
         finally:
-            if collects:
+            if gc_enabled:
                 gc.enable()
         self._n, self._spent = n, 0.0
 
     def _fold(self, events: list[Event]) -> None:
-        """Fold on, and keep what it led to where folding up to here again would take long."""
+        """Apply `events` to the state, and save a keyframe after enough folding time since the last."""
         fold, state = self.view.fold, self._state
-        began = time.perf_counter()
+        started = time.perf_counter()
         for event in events:
             fold(state, event)
         self._n = events[-1].n
-        self._spent += time.perf_counter() - began
+        self._spent += time.perf_counter() - started
         if self._spent >= self._due:
             if self._n > self._places[-1]:
                 self._keep()
             self._spent = 0.0
 
     def _keep(self) -> None:
-        began = time.perf_counter()
+        """Save the current state as a keyframe; compress or thin out older ones to limit memory."""
+        started = time.perf_counter()
         data = self._encoder.encode(self._state)
-        took = time.perf_counter() - began
+        took = time.perf_counter() - started
         self._places.append(self._n)
         self._put(self._n, data)
         if self._size > SQUEEZED:
-            plain = (n for n in self._places if n not in self._squeezed)
-            for n in list(itertools.islice(plain, 2)):
+            uncompressed = (n for n in self._places if n not in self._squeezed)
+            for n in list(itertools.islice(uncompressed, 2)):
                 self._put(n, zlib.compress(self._keyframes[n], 1))
                 self._squeezed.add(n)
         if self._size > KEPT:
@@ -270,11 +284,13 @@ class Player:
         self._due = max(self._worth, min(RATIO * took, MOST))
 
     def _put(self, n: int, data: bytes) -> None:
+        """Store the keyframe at event `n`, and update the total size."""
         self._size += len(data) - len(self._keyframes.get(n, b""))
         self._keyframes[n] = data
 
-    def _drop(self, gone: list[int]) -> None:
-        for n in gone:
+    def _drop(self, positions: list[int]) -> None:
+        """Delete the keyframes at these event numbers."""
+        for n in positions:
             self._size -= len(self._keyframes.pop(n))
-        self._squeezed.difference_update(gone)
+        self._squeezed.difference_update(positions)
         self._places = [n for n in self._places if n in self._keyframes]

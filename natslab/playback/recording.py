@@ -1,4 +1,4 @@
-"""What was recorded: a saved tape, or one block of a lab that goes on; its views need no server."""
+"""Recordings: a saved tape, or one block of a running lab's tape. Their views need no server."""
 
 from __future__ import annotations
 
@@ -19,7 +19,14 @@ if TYPE_CHECKING:
 
 
 class Recording:
-    """A tape to look at, as often and wherever one likes."""
+    """A tape with its views, which need no server; `natslab.open` returns one.
+
+    As the last expression of a cell, it displays the views that were shown last while it was recorded.
+
+    >>> recording = natslab.open("orders.tape")
+    >>> recording.view("routing").state.last.subject
+    'orders.new'
+    """
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
@@ -27,16 +34,25 @@ class Recording:
 
     @property
     def tape(self) -> Tape:
-        """The tape. It also knows what was before the recorded block, so that its views draw rightly."""
+        """The event log. That of a recorded block also has the earlier events, which its views need."""
         return self._tape
 
     @property
     def events(self) -> list[Event]:
-        """What happened in it, in order."""
+        """The recorded events in order; see `natslab.events`.
+
+        >>> published = [event for event in recording.events if isinstance(event, natslab.events.Pub)]
+        """
         return self.tape.between(self.tape.first, self.tape.head)
 
     def view(self, name: str, *of: str) -> View:
-        """The view called `name`, as `Lab.view`. Raises CommandError for an unknown name."""
+        """Return the view called `name`, limited by the filters in `of`; equal arguments give the same
+        object.
+
+        Raises CommandError for an unknown name.
+
+        >>> print(recording.view("stream", "ORDERS").text())
+        """
         from natslab.playback.view import View
 
         key = (name, *of)
@@ -45,13 +61,16 @@ class Recording:
         return self._views[key]
 
     def save(self, path: str | Path) -> Path:
-        """Write it to `path`; `natslab.open` shows it again. Raises LabError when that is not possible."""
+        """Write the tape to the file `path` for `natslab.open`, and return the path. Raises LabError."""
         return self.tape.save(path)
 
     def export(self, path: str | Path, views: list[str | tuple[str, ...]] | None = None) -> Path:
-        """Write one HTML page on which its views can be scrubbed without kernel and network.
+        """Write an HTML page on which views can be replayed without a kernel or network, and return its path.
 
-        `views`: names, or tuples of a name and what narrows it; those that were opened when left out.
+        Each of `views` is a name, or a tuple of a name and filters; by default the views opened so far.
+        Raises LabError if there are none, or if the file cannot be written.
+
+        >>> page = recording.export("orders.html", ["routing"])
         """
         from natslab.playback.html_page import export
 
@@ -59,7 +78,10 @@ class Recording:
         return export(path, self.tape, opened, lambda *key: self.view(*key).player, views)
 
     def _ipython_display_(self) -> None:
-        """As a cell's result: the views that were shown last while it was recorded."""
+        """Display the views that were shown last during the recording, after a note on any damage.
+
+        A tape that is not a finished recording is only described.
+        """
         from IPython.display import display
 
         tape = self._tape
@@ -67,10 +89,10 @@ class Recording:
             print(self)
         if not tape.recorded:
             return
-        for words in [one for one in tape.views if one] or [("overview" if tape.foreign else "routing",)]:
+        for key in [view for view in tape.views if view] or [("overview" if tape.foreign else "routing",)]:
             try:
-                display(self.view(*words))  # type: ignore[no-untyped-call]
-            except CommandError as e:  # a view of a later natslab
+                display(self.view(*key))  # type: ignore[no-untyped-call]
+            except CommandError as e:  # a view of a newer natslab
                 print(e)
 
     def __repr__(self) -> str:
@@ -84,13 +106,22 @@ class Recording:
 
 
 class Block(Recording):
-    """A recording of exactly one block of a running lab, from event to event.
+    """A recording of the events between `start` and `stop`, or of a `with` block; `Lab.record` returns one.
+
+    Its tape and views are available once it has ended.
 
     Parameters
     ----------
-    tape: the lab's.
-    settle: waits until what was done so far is on the tape.
-    path: where the recording is saved when the block ends, if anywhere.
+    tape: the lab's tape.
+    settle: waits until the tape has everything that was done so far.
+    path: the file to which the recording is saved when it ends, if any.
+
+    Examples
+    --------
+    >>> with lab.record("orders.tape") as block:
+    ...     lab.run("pub orders.new hello")
+    >>> block.view("routing").state.last.subject
+    'orders.new'
     """
 
     def __init__(self, tape: Tape, settle: Callable[[], None], path: str | Path | None = None) -> None:
@@ -102,12 +133,15 @@ class Block(Recording):
         self._over = False
 
     def start(self) -> None:
-        """Record from here on."""
+        """Wait until earlier activity is on the lab's tape, and begin the recording after it."""
         self._settle()
         self._first = self._source.head
 
     def stop(self) -> None:
-        """The block is over; a second time does nothing. Raises LabError when it cannot be saved."""
+        """End the recording, and save it if it has a path; do nothing unless it is running.
+
+        Raises LabError if it cannot be saved.
+        """
         if self._first is not None and not self._over:
             self._settle()
             self._tape = self._source.part(self._first, self._source.head)
@@ -117,7 +151,7 @@ class Block(Recording):
 
     @property
     def tape(self) -> Tape:
-        """The tape of the block. Raises LabError while it is still being recorded."""
+        """The recorded part of the lab's tape. Raises LabError until the recording has ended."""
         if not self._over:
             raise LabError(
                 "This recording is not over.", "End it first: leave the with block, or %natslab record off"
@@ -126,7 +160,7 @@ class Block(Recording):
 
     @property
     def events(self) -> list[Event]:
-        """What happened in it, in order; while it is being recorded, so far."""
+        """The recorded events in order: those so far while it is running, and none before `start`."""
         if self._over or self._first is None:
             return super().events if self._over else []
         return self._source.between(self._first, self._source.head)

@@ -1,4 +1,4 @@
-"""From picture to picture: the first as a whole, then what changed, in the words of the stage."""
+"""Encoding of successive scenes for the renderer: the first in full, then only the changes."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ from natslab.drawing.header import header, headline
 from natslab.drawing.legend import foot, legend_marks
 from natslab.drawing.scene import WIDTH, Scene
 
-FRAME = 64_000  # bytes of a frame
-FULL = 256_000  # bytes of a full scene
+FRAME = 64_000  # bytes
+FULL = 256_000  # bytes
 
 _json = msgspec.json.Encoder()
 
 
 class Deltas:
-    """What one stage has of one view, and what it must be told to have the next picture.
+    """Remembers the scene that a renderer has, and encodes each new scene as the difference from it.
 
     Parameters
     ----------
-    controls: whether the view's buttons are shown.
-    bounded: whether frames keep within `FRAME` and `FULL`; what does not fit comes in the next one.
+    controls: whether to include the view's buttons.
+    bounded: whether to keep within MAX_DELTA_SIZE and MAX_SCENE_SIZE; the rest goes into the next frame.
     """
 
     def __init__(self, *, controls: bool = True, bounded: bool = True) -> None:
@@ -31,75 +31,82 @@ class Deltas:
         self.forget()
 
     def forget(self) -> None:
-        """The stage has nothing: the next frame is a full scene."""
-        self.scene: Scene | None = None  # as the stage has it, but for what did not fit
+        """Forget what the renderer has, so that the next frame is a full scene."""
+        self.scene: Scene | None = None  # what the renderer has, except for marks that did not fit
         self.left_out = False  # something did not fit into the last frame
-        self._sent: dict[str, bytes] = {}  # key -> mark as the stage has it
+        self._sent: dict[str, bytes] = {}  # key -> the encoded mark that the renderer has
         self._order: list[str] = []
         self._flights: dict[str, bytes] = {}
         self._strip: dict[str, Any] = {}
 
     def frame(self, scene: Scene) -> dict[str, Any]:
-        """What to tell the stage: `{"op": "scene", ...}` at first, later `{"op": "delta", ...}`."""
+        """Return the message that brings the renderer to `scene`, and remember it as sent.
+
+        Its "op" is "scene" at first and after `reset`, and otherwise "delta".
+        """
         marks = [*headline(scene), *scene.marks]
         encoded = {m.key: _json.encode(m) for m in marks}
         flights = {f.key: _json.encode(f) for f in scene.flights}
-        strip = self._strip_of(scene)
+        chrome = self._strip_of(scene)
         full = self.scene is None
-        flown = {k: d for k, d in flights.items() if self._flights.get(k) != d}
-        # Beside the marks that changed travel flights, the strip around the picture, and keys: what goes,
-        # and the order of what stays.
+        new_flights = {k: d for k, d in flights.items() if self._flights.get(k) != d}
+        # Besides the changed marks, a frame holds flights, the chrome, and the keys of deletions and of the
+        # new order.
         keys = sum(len(k) + 3 for k in (*encoded, *self._sent, *self._flights))
-        room = (FULL if full else FRAME) - 1_000 - keys - len(_json.encode(strip))
-        room -= sum(map(len, flown.values()))
+        budget = (FULL if full else FRAME) - 1_000 - keys - len(_json.encode(chrome))
+        budget -= sum(map(len, new_flights.values()))
         changed: dict[str, bytes] = {}
         self.left_out = False
         for key, data in encoded.items():
             if self._sent.get(key) != data:
-                if self._bounded and (room := room - len(data)) < 0:
+                if self._bounded and (budget := budget - len(data)) < 0:
                     self.left_out = True
                     break
                 changed[key] = data
-        marks_now = [msgspec.Raw(d) for d in changed.values()]
+        raw_marks = [msgspec.Raw(d) for d in changed.values()]
         frame: dict[str, Any]
         if full:
-            flying = [msgspec.Raw(f) for f in flights.values()]
-            frame = {"op": "scene", "full": True, "scene": {**strip, "marks": marks_now, "flights": flying}}
-        else:
-            gone = [k for k in self._sent if k not in encoded]
+            raw_flights = [msgspec.Raw(f) for f in flights.values()]
             frame = {
-                "op": "delta", **self._strip_change(strip), "set": marks_now, "del": gone,
-                "flights": [msgspec.Raw(d) for d in flown.values()],
+                "op": "scene",
+                "full": True,
+                "scene": {**chrome, "marks": raw_marks, "flights": raw_flights},
+            }
+        else:
+            deleted = [k for k in self._sent if k not in encoded]
+            frame = {
+                "op": "delta", **self._strip_change(chrome), "set": raw_marks, "del": deleted,
+                "flights": [msgspec.Raw(d) for d in new_flights.values()],
                 "gone": [k for k in self._flights if k not in flights],
             }  # fmt: skip
-            for key in gone:
+            for key in deleted:
                 del self._sent[key]
         self._sent.update(changed)
         order = [k for k in encoded if k in self._sent]
         if not full and order != self._order:
             frame["order"] = order
-        self._order, self._flights, self._strip, self.scene = order, flights, strip, scene
+        self._order, self._flights, self._strip, self.scene = order, flights, chrome, scene
         return frame
 
     def _strip_of(self, scene: Scene) -> dict[str, Any]:
-        """Everything of a scene that is not a mark or a flight, as plain JSON."""
-        said = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
+        """Return the scene's chrome as JSON values: its size, header, summary, legend and buttons."""
+        summary = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
         legend = legend_marks(scene)
         narrow = {"width": scene.width, "top": scene.top} if scene.width != WIDTH else {}
         return {
             "view": scene.view, "title": scene.title, "height": scene.height, "foot": foot(legend), **narrow,
-            "lab": scene.lab, "said": said.strip(),
+            "lab": scene.lab, "said": summary.strip(),
             "head": msgspec.to_builtins(header(scene)),
             "legend": msgspec.to_builtins(legend),
             "controls": msgspec.to_builtins(scene.controls) if self._controls else [],
             "burst": msgspec.to_builtins(scene.burst) if scene.burst and self._controls else None,
         }  # fmt: skip
 
-    def _strip_change(self, strip: dict[str, Any]) -> dict[str, Any]:
-        """What of it changed: plain values together, lists of marks and buttons by themselves."""
-        changed = {k: v for k, v in strip.items() if self._strip.get(k) != v}
-        out: dict[str, Any] = {}
+    def _strip_change(self, chrome: dict[str, Any]) -> dict[str, Any]:
+        """Return the changed parts of `chrome`: header marks, legend, controls, and under "head" the rest."""
+        changed = {k: v for k, v in chrome.items() if self._strip.get(k) != v}
+        delta: dict[str, Any] = {}
         for key, name in (("head", "hd"), ("legend", "legend"), ("controls", "controls")):
             if key in changed:
-                out[name] = changed.pop(key)
-        return {**out, "head": changed} if changed else out
+                delta[name] = changed.pop(key)
+        return {**delta, "head": changed} if changed else delta

@@ -1,7 +1,7 @@
-"""What travels from a player to its stages: scenes as frames, and the stage's wishes back.
+"""The protocol between a player and its renderers in the browser: frames out, user requests in.
 
-At most ten frames a second and 64 KB a frame, only what changed; a full scene (at most 256 KB)
-when the stage asks for one. To a browser that cannot draw so many they become fewer.
+At most ten frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
+KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames.
 """
 
 from __future__ import annotations
@@ -24,36 +24,36 @@ from natslab.playback.scene_diff import Deltas
 from natslab.playback.timeline import Track
 
 PERIOD = 0.1  # seconds between two frames
-SCRUB = 0.05  # the same, while somebody goes through the past
-SLOWEST = 1.0  # the same, to a browser that is behind
-EASE = 2.0  # seconds without complaint after which frames become more frequent again
-TRACK_PERIOD = 0.5  # seconds between two pictures of the scrubber
-OUTPUT = 15_000  # characters of a line's output: a frame holds them in any script
+SCRUB = 0.05  # seconds between two frames while the user scrubs
+SLOWEST = 1.0  # seconds between two frames to a browser that is behind
+EASE = 2.0  # seconds without a "behind" message after which the frame rate doubles again
+TRACK_PERIOD = 0.5  # seconds between two updates of the timeline
+OUTPUT = 15_000  # characters of a command's output; they fit into a frame in any script
 
 _json = msgspec.json.Encoder()
 
-_drawing = 0  # stages that are open; all of them draw on the one loop
+_drawing = 0  # running senders, which all draw on the same loop
 
 
 def _output(result: object) -> str:
+    """Return the repr of a command's result, truncated to MAX_OUTPUT characters; "" for None."""
     text = "" if result is None else repr(result)
     return text if len(text) <= OUTPUT else f"{text[:OUTPUT]}…\n\nFor the rest, run the line in a cell."
 
 
 class Frames:
-    """Sends what a view looks like to its stages, and does what they ask for.
+    """Sends a live view's frames to its renderers, and carries out their requests.
 
-    A widget has one model and as many stages as show it: in two places of a page, in two browsers.
-
-    Lives on natslab's loop; `heard` and `end` may be called from any thread.
+    One widget may have several renderers: in two places on a page, or in two browsers. This runs on natslab's
+    loop; `receive`, `reveal` and `close` may be called from any thread.
 
     Parameters
     ----------
     player: the view and its tape.
-    send: takes one frame to the stage.
-    act: runs the line of an action that was clicked, off the loop; what it raises is shown, and what
-        one that only reads returns.
-    watched: told +1 when the stage opens and -1 when it closes.
+    send: sends one message to the renderers.
+    act: runs the command of a clicked action, off the loop. Its errors are shown, as is the result of a
+        read-only one.
+    watched: called with +1 when sending starts and -1 when it stops.
     """
 
     def __init__(
@@ -69,50 +69,53 @@ class Frames:
         self._act = act
         self._watched = watched or (lambda by: None)
         self._seq = 0
-        self._stages: dict[str, bool] = {}  # by their ids: whether one has room for a narrow picture only
-        self._tables: set[str] = set()  # stages that show the table
-        self._over = False  # the stage knows that the lab is gone
+        self._stages: dict[str, bool] = {}  # renderer id -> whether it is narrow
+        self._tables: set[str] = set()  # ids of the renderers that show the table
+        self._over = False  # the end of the tape has been sent
         self._deltas = Deltas(controls=act is not None)
         self._track_sent = (0.0, -1)
         self._track = Track(player.tape)
         self._period = PERIOD
         self._eased = 0.0
-        self._took = 0.0  # seconds that the last picture took
+        self._took = 0.0  # seconds that the last frame took
         self._awake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._unlisten: list[Callable[[], None]] = []
 
     def heard(self, message: dict[str, Any]) -> None:
-        """The stage said something."""
+        """Queue a renderer's message for handling on natslab's loop; callable from any thread."""
         loop().post(self._heard, message)
 
     def look(self, n: int, key: str = "") -> None:
-        """Show the moment right after event `n`, with the mark `key` lit up, and come into sight."""
+        """Pause at event `n`, highlight the mark `key`, and have the renderers scroll into view."""
         self.heard({"op": "select", "key": key})
         self.heard({"op": "seek", "n": n})
         loop().post(self._send, {"op": "look"})
 
     @property
     def open(self) -> bool:
-        """Whether a stage has asked for frames and was not closed since."""
+        """Whether frames are being sent: a renderer has connected, and the sender was not stopped since."""
         return self._task is not None
 
     def end(self) -> None:
-        """Stop sending."""
+        """Stop sending frames; callable from any thread."""
         if self._task is not None:
             loop().post(self._end)
 
-    # --- from the stage, on the loop ---------------------------------------------------------
+    # --- from the renderer, on the loop ------------------------------------------------------
 
     def _heard(self, message: dict[str, Any]) -> None:
+        """Carry out a renderer's message: connect, disconnect, move the cursor, or run an action; then
+        redraw.
+        """
         op, cursor = message.get("op"), self._cursor
-        stage = str(message.get("stage", ""))[:100]
+        renderer = str(message.get("stage", ""))[:100]
         if op == "hello":
-            self._stages[stage] = bool(message.get("narrow"))
+            self._stages[renderer] = bool(message.get("narrow"))
             self._begin()
             self._forget()
         elif op == "bye":
-            self._bye(stage)
+            self._bye(renderer)
             return
         elif op == "behind":
             self._period = min(SLOWEST, 2 * self._period)
@@ -131,20 +134,20 @@ class Frames:
         elif op == "speed":
             cursor.speed = min(1.0, max(0.001, float(message.get("speed", 1))))
         elif op == "table":
-            (self._tables.add if message.get("open") else self._tables.discard)(stage)
+            (self._tables.add if message.get("open") else self._tables.discard)(renderer)
         elif op == "select":
             cursor.select(str(message.get("key", ""))[:300])
         elif op == "act":
             self._do(str(message.get("key", "")), int(message.get("i", 0)))
         elif op == "painted":
-            return  # only for who measures
+            return  # only benchmarks use it
         self._awake.set()
 
-    def _bye(self, stage: str) -> None:
-        """One stage is gone; with the last of them the pictures end, until there is another."""
+    def _bye(self, renderer: str) -> None:
+        """Forget a renderer. Stop sending if it was the last one; resend the scene if the width changes."""
         width = self._width
-        self._tables.discard(stage)
-        if self._stages.pop(stage, None) is None:
+        self._tables.discard(renderer)
+        if self._stages.pop(renderer, None) is None:
             return
         if not self._stages:
             self._end()
@@ -154,21 +157,28 @@ class Frames:
 
     @property
     def _width(self) -> int:
-        """Of the picture: one for all stages, so a wide one while anybody has the room for it."""
+        """The scene width that all renderers share: NARROW only if every one of them is narrow."""
         return NARROW if self._stages and all(self._stages.values()) else WIDTH
 
     def _step(self, by: int, far: bool) -> None:
-        """To where something else is to be seen in this view."""
+        """Move the cursor to this view's next stop, or the previous one if `by` is negative."""
         self._cursor.seek(self._player.stop(self._cursor.n, by, far))
 
     def _slow(self, auto: bool) -> None:
-        """Slow motion of what our own scene offers; `auto`: nobody asked for it."""
+        """Play the current scene's burst, if any, in slow motion.
+
+        With `auto` the user did not ask for it, so only a burst marked `auto` is played, and only once.
+        """
         burst = self._deltas.scene.burst if self._deltas.scene is not None else None
         if burst is not None and (burst.auto or not auto):
             self._cursor.slow(burst.first, burst.last, burst.words, burst.key if auto else "")
 
     def _do(self, key: str, i: int) -> None:
-        """Run an action of our own scene; the stage only points at it."""
+        """Run action `i` of the mark `key` ("": the scene's controls) in a thread, and send its outcome.
+
+        The command comes from the kernel's scene, never from the browser. Does nothing unless the view is
+        live.
+        """
         scene = self._deltas.scene
         if scene is None or self._act is None or self._cursor.mode != "live" or self._player.tape.over:
             return
@@ -176,25 +186,27 @@ class Frames:
         if key:
             actions = next((m.actions for m in walk(scene.marks) if m.key == key), [])
         if 0 <= i < len(actions):
-            line, reads, act = actions[i].line, actions[i].reads, self._act
+            command, reads, act = actions[i].line, actions[i].reads, self._act
 
             def run() -> None:
-                error, more = "", {}
+                """Run the command, and send its error or read-only output to the renderers."""
+                error, extra = "", {}
                 try:
-                    result = act(line)
+                    result = act(command)
                     if reads:
-                        more["output"] = _output(result)
+                        extra["output"] = _output(result)
                 except NatslabError as e:
                     error = str(e)
-                except Exception as e:  # a fault of ours must not leave the button waiting
+                except Exception as e:  # a bug in natslab must not leave the button waiting
                     error = f"This could not be done: {type(e).__name__}."
-                loop().post(self._send, {"op": "said", "line": line, "error": error, **more})
+                loop().post(self._send, {"op": "said", "line": command, "error": error, **extra})
 
             loop().asyncio.run_in_executor(None, run)
 
-    # --- to the stage, on the loop -----------------------------------------------------------
+    # --- to the renderer, on the loop --------------------------------------------------------
 
     def _begin(self) -> None:
+        """Start the task that sends frames and listen to the tape and cursor, unless it is running."""
         global _drawing
         if self._task is None:
             self._unlisten = [
@@ -206,52 +218,55 @@ class Frames:
             self._watched(1)
 
     def _end(self) -> None:
+        """Cancel the task that sends frames, stop listening, and forget all renderers."""
         global _drawing
         if self._task is not None:
             self._task.cancel()
             self._task = None
             self._stages.clear()
             _drawing -= 1
-            for stop in self._unlisten:
-                stop()
+            for unsubscribe in self._unlisten:
+                unsubscribe()
             self._watched(-1)
 
     def _forget(self) -> None:
-        """The stage has nothing: the next frame is a full scene."""
+        """Make the next frame a full scene, followed by the timeline."""
         self._deltas.forget()
         self._track_sent = (0.0, -1)
 
     async def _pump(self) -> None:
+        """Send a frame whenever something changes, within the rate and CPU limits, until cancelled."""
         while True:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
             elif self._cursor.mode == "live" and not self._over:
-                # Without events the clock of a live view still goes on, twice a second.
-                # timeout and not wait_for, which in Python 3.11 can swallow a cancellation.
+                # The clock of a live view advances twice a second even without events. Not wait_for, which in
+                # Python 3.11 can swallow a cancellation.
                 with contextlib.suppress(TimeoutError):
                     async with asyncio.timeout(0.5):
                         await self._awake.wait()
             else:
                 await self._awake.wait()
             self._awake.clear()
-            began = time.monotonic()
+            started = time.monotonic()
             try:
                 self._frame()
             except Exception as e:
-                # A fault of the view, not of the person: say so and go on with what comes next.
+                # A bug in the view: report it, and continue with the next frame.
                 error = f"This picture could not be drawn: {type(e).__name__}."
                 self._send({"op": "said", "line": self._player.name, "error": error})
-            took = time.monotonic() - began
-            # One that took long by itself (the collector of garbage, another process) is not what they cost.
+            took = time.monotonic() - started
+            # Ignore a single slow frame, which garbage collection or another process may cause.
             cost, self._took = min(took, self._took), took
-            if self._period > PERIOD and began - self._eased > EASE:
+            if self._period > PERIOD and started - self._eased > EASE:
                 self._period = max(PERIOD, self._period / 2)
-                self._eased = began
-            # Whatever pictures cost, the lab has all but a fifth of the time, however many are open.
-            calm = self._cursor.mode == "live" or self._period > PERIOD
-            await asyncio.sleep(max((self._period if calm else SCRUB) - took, cost * (5 * _drawing - 1)))
+                self._eased = started
+            # All open views together take at most a fifth of the loop's time.
+            throttled = self._cursor.mode == "live" or self._period > PERIOD
+            await asyncio.sleep(max((self._period if throttled else SCRUB) - took, cost * (5 * _drawing - 1)))
 
     def _frame(self) -> None:
+        """Draw the scene at the cursor and send its changes, then the timeline and table if needed."""
         cursor = self._cursor
         n = cursor.n
         live = cursor.mode == "live"
@@ -276,8 +291,9 @@ class Frames:
         self._side_frames(n)
 
     def _side_frames(self, n: int) -> None:
-        at, head = self._track_sent
-        if head != self._player.tape.head and time.monotonic() - at >= TRACK_PERIOD:
+        """Send the timeline if it changed and is due, and the table at event `n` if a renderer shows it."""
+        sent_at, head = self._track_sent
+        if head != self._player.tape.head and time.monotonic() - sent_at >= TRACK_PERIOD:
             self._track_sent = (time.monotonic(), self._player.tape.head)
             scene = self._deltas.scene
             self._send(self._track.painted(scene.leads if scene is not None else ""))
@@ -288,6 +304,7 @@ class Frames:
             self._send({"op": "table", **msgspec.to_builtins(table)})
 
     def _send(self, frame: dict[str, Any]) -> None:
+        """Send a message to the renderers as plain JSON values; scenes and deltas get a sequence number."""
         if frame["op"] in ("scene", "delta"):
             self._seq += 1
             frame["seq"] = self._seq

@@ -1,5 +1,4 @@
-"""What the scrubber shows of a tape: publishes as bars, what became of them as ticks, faults as signs, and
-who led a group as bands."""
+"""A view's timeline: bars for publishes, ticks for deliveries, signs for faults and bands for leaders."""
 
 from __future__ import annotations
 
@@ -8,15 +7,15 @@ from typing import Any
 from natslab.tape.event import Ack, Deliver, Drop, Leader, Link, Many, Mark, Pub, Raft, Server
 from natslab.tape.tape import Tape
 
-BINS = 280  # bars on the scrubber
-GROUPS = 400  # whose leaders are kept
-TERMS = 60  # of one group
-TOGETHER = 0.25  # seconds within which changes of several wires are one
+BINS = 280  # bars on the timeline
+GROUPS = 400  # RAFT groups whose leaders are kept
+TERMS = 60  # leader bands per group
+TOGETHER = 0.25  # seconds within which changes of several links share a sign
 _WIRES = {"cut": "┇", "held": "┆", "delayed": "…", "open": "="}
 
 
 class Track:
-    """One scrubber's picture of one tape; each call of `painted` reads only what is new."""
+    """The timeline of one tape, built incrementally: each `update` reads only the new events."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
@@ -24,16 +23,19 @@ class Track:
         before = tape.between(self._n - 1, self._n)
         self._t0 = before[0].t if before else 0.0
         self._bars: list[list[float]] = []  # n, t, count
-        self._beats: list[list[float]] = []  # n, t: something happened to messages that were there already
+        self._beats: list[list[float]] = []  # n, t of deliveries, acks, drops and RAFT activity
         self._signs: list[dict[str, Any]] = []
-        self._states: dict[str, str] = {}  # of each server
-        self._wires: dict[tuple[str, str], str] = {}  # state of each wire
-        self._changed: list[tuple[str, str]] = []  # wires of the newest sign
+        self._states: dict[str, str] = {}  # state of each server
+        self._wires: dict[tuple[str, str], str] = {}  # state of each link
+        self._changed: list[tuple[str, str]] = []  # links of the newest sign
         self._leads: dict[str, list[dict[str, Any]]] = {}  # group -> bands
         self._t1 = 0.0
 
     def painted(self, group: str = "", to: int | None = None) -> dict[str, Any]:
-        """The message to the stage; with the leaders of `group`, and as it was after event `to`."""
+        """Read the new events up to `to` (by default all), and return the "track" message for the renderer.
+
+        It includes the leader bands of the RAFT group `group`.
+        """
         tape = self._tape
         head, now = (tape.head, tape.now()) if to is None else (to, self._t0)
         for event in tape.between(self._n, head):
@@ -79,7 +81,7 @@ class Track:
         }  # fmt: skip
 
     def _leader(self, event: Leader) -> None:
-        """From now on somebody else leads, or nobody does."""
+        """End the group's current leader band if the leader or term changed, and start the new leader's."""
         bands = self._leads.get(event.group)
         if bands is None:
             if len(self._leads) >= GROUPS:
@@ -98,13 +100,13 @@ class Track:
             del bands[:-TERMS]
 
     def _died(self, event: Server) -> None:
-        """Its lead ends with it, seconds before the others notice."""
+        """End the leader bands of a server that went down, which is seconds before its peers notice."""
         for bands in self._leads.values():
             if bands and bands[-1]["name"] == event.name[:20]:
                 bands[-1].setdefault("t1", round(event.t, 3))
 
     def _wire(self, event: Link) -> None:
-        """A wire was cut, held, slowed or healed; what happens to several at once has one sign."""
+        """Add a sign for a link that was cut, held, delayed or healed; simultaneous changes share one."""
         pair = (event.a, event.b)
         before = self._wires.get(pair, "open")
         if event.state == "removed":
@@ -121,15 +123,16 @@ class Track:
         else:
             self._changed = [pair]
         common = sorted(set.intersection(*(set(p) for p in self._changed)))
-        many = len(self._changed)
-        name = "–".join(pair) if many == 1 else common[0] if common else f"{many} wires"
-        what = {"cut": "cut", "held": "held", "delayed": "slow", "open": "whole again"}[event.state]
-        text = f"the wire {name} is {what}" if many == 1 else f"the wires of {name} are {what}"
-        if many > 1 and not common:
-            text = f"{name} are {what}"
+        count = len(self._changed)
+        name = "–".join(pair) if count == 1 else common[0] if common else f"{count} wires"
+        status = {"cut": "cut", "held": "held", "delayed": "slow", "open": "whole again"}[event.state]
+        text = f"the wire {name} is {status}" if count == 1 else f"the wires of {name} are {status}"
+        if count > 1 and not common:
+            text = f"{name} are {status}"
         self._sign(event.n, event.t, glyph, text, name)
 
     def _bar(self, n: int, t: float, count: int) -> None:
+        """Add `count` publishes at event `n` and time `t`, to the last bar if that is under 20 ms old."""
         if self._bars and t - self._bars[-1][1] < 0.02:
             self._bars[-1][0] = n
             self._bars[-1][2] += count
@@ -137,11 +140,13 @@ class Track:
             self._bars.append([n, round(t, 3), count])
 
     def _beat(self, n: int, t: float) -> None:
+        """Add a tick at event `n` and time `t`, or extend the last tick if that is under 100 ms old."""
         if self._beats and t - self._beats[-1][1] < 0.1:
             self._beats[-1][0] = n
         else:
             self._beats.append([n, round(t, 3)])
 
     def _sign(self, n: int, t: float, glyph: str, text: str, name: str = "") -> None:
+        """Add a sign at event `n` and time `t`, keeping the newest 60."""
         self._signs.append({"n": n, "t": round(t, 3), "glyph": glyph, "text": text[:80], "name": name[:20]})
         del self._signs[:-60]

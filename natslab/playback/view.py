@@ -1,4 +1,4 @@
-"""A view as a person uses it in a cell: live, as a still, as words, as a table, as a state."""
+"""`View`: the public interface to a view, as a live widget, static image, summary, table or state."""
 
 from __future__ import annotations
 
@@ -22,20 +22,31 @@ if TYPE_CHECKING:
     from natslab.playback.widget import Stage
 
 
-#: Says which view an output shows; see labextension/src/still.ts.
+#: The MIME type that identifies the view an output shows; see labextension/src/still.ts.
 MIME = "application/vnd.natslab.view+json"
 
 
 class View:
-    """One view of one tape. As the last expression of a cell it is the live view.
+    """A visualisation of a tape, from `lab.view(name)`. As the last expression of a cell it is a live widget.
+
+    Reading its state, text or picture first waits until the tape has everything that was done so far.
 
     Parameters
     ----------
-    tape: what happened.
-    name, of: the view, and what narrows it.
-    settle: called before anything is read, so that all that was done so far is on the tape.
-    act: runs the line behind a button.
-    watched: told +1 when a live view opens and -1 when it closes.
+    tape: the event log.
+    name: the view's name, such as "routing". Raises CommandError if it is unknown.
+    of: the filters that limit it, such as a subject.
+    settle: waits until the tape is up to date.
+    act: runs the command behind a button.
+    watched: called with +1 when a live view opens and -1 when it closes.
+
+    Examples
+    --------
+    >>> lab.run("pub orders.new hello")
+    >>> routing = lab.view("routing")
+    >>> routing.state.last.outcome
+    'nobody'
+    >>> print(routing.text())
     """
 
     def __init__(
@@ -58,55 +69,78 @@ class View:
 
     @property
     def state(self) -> Any:
-        """What the view knows now, for assertions: a copy that does not change any more."""
+        """A copy of the view's current state, for assertions; the view's `State` class documents its fields.
+
+        >>> assert lab.view("routing").state.published == 1
+        """
         self._settle()
         return self.player.at()
 
     def at(self, n: int) -> Any:
-        """What the view knew right after event `n` of the tape."""
+        """Return a copy of the view's state right after event `n` of the tape."""
         return self.player.at(n)
 
     def describe(self) -> str:
-        """What happened, in a sentence or two without times."""
+        """Return the view's summary of what happened: a sentence or two, without times."""
         self._settle()
         return " ".join(s for s in self.player.describe() if s)
 
     def table(self) -> Table:
-        """The same facts in rows."""
+        """Return the view's current content as a table, with `columns`, `rows` and `text()`."""
         self._settle()
         return self.player.table()
 
     def scene(self) -> Scene:
-        """The picture as data."""
+        """Return the view's current picture as data: a `Scene` of marks."""
         self._settle()
         return self.player.scene()
 
     def svg(self, *, patterns: bool = True, theme: str = "") -> str:
-        """The picture as one self-contained SVG; `theme` "light" or "dark" fixes its colours."""
+        """Return the view's current picture as a self-contained SVG document.
+
+        `patterns` adds fill patterns to the colours. `theme` "light" or "dark" fixes the colours, which
+        otherwise follow the viewer's.
+
+        >>> Path("routing.svg").write_text(lab.view("routing").svg(theme="light"), encoding="utf-8")
+        """
         self._settle()
         return to_svg(self.player.scene(mode="paused"), patterns=patterns, theme=theme)
 
     def text(self) -> str:
-        """`[name]`, the sentence and the table."""
-        words, table = self.describe(), self.player.table().text()
-        return f"[{self.name}] {words}" + (f"\n\n{table}" if table else "")
+        """Return the view as plain text: "[name]" and the summary, then the table if it has rows."""
+        summary, table = self.describe(), self.player.table().text()
+        return f"[{self.name}] {summary}" + (f"\n\n{table}" if table else "")
 
     def picture(self, *, patterns: bool = False) -> Picture:
-        """A still of this moment for a cell's output: picture, sentence and table, no widget."""
+        """Return a static `Picture` of the view as it is now; it stays visible in a notebook without a
+        kernel.
+
+        `patterns` adds fill patterns to the colours.
+
+        >>> lab.view("routing").picture()
+        """
         svg = self.svg(patterns=patterns)
         self._shown()
         return Picture(self.name, self.text(), svg, html_page.note(self.player, self.player.tape.head))
 
     def film(self, *, patterns: bool = True) -> Picture:
-        """A still of what happened last: a few moments side by side. Raises CommandError if there is none."""
+        """Return a filmstrip as a static `Picture`: a few moments of the latest episode, side by side.
+
+        Raises CommandError if this view has no filmstrip, or if there is no episode to show.
+
+        >>> lab.view("raft", "ORDERS").film()  # after an election
+        """
         self._settle()
-        made = strip(self.player)
+        filmstrip = strip(self.player)
         self._shown()
-        text = f"[{self.name}] {made.sentence}\n\n{made.table.text()}"
-        return Picture(self.name, text, to_svg(made.scene, patterns=patterns))
+        text = f"[{self.name}] {filmstrip.sentence}\n\n{filmstrip.table.text()}"
+        return Picture(self.name, text, to_svg(filmstrip.scene, patterns=patterns))
 
     def dot(self) -> Graph:
-        """The view as a graph in Graphviz's DOT language. Raises CommandError if it is none."""
+        """Return the view as a graph in Graphviz's DOT language. Raises CommandError if it has no graph.
+
+        >>> print(lab.view("topology").dot())
+        """
         from natslab.errors import CommandError
 
         self._settle()
@@ -122,7 +156,7 @@ class View:
         return Graph(source)
 
     def widget(self) -> Stage:
-        """The live view."""
+        """Return the widget that shows the view live, creating it on first use."""
         self._shown()
         if self._stage is None:
             from natslab.playback.widget import Stage
@@ -131,51 +165,67 @@ class View:
         return self._stage
 
     def frames(self, send: Callable[[dict[str, Any]], None]) -> Frames:
-        """The live view for a stage that is no widget of a cell: what `send` takes goes to that stage."""
-        made = Frames(self.player, send, self._act, self._watched)
-        self._others.add(made)
+        """Return a new sender of live frames, for a renderer outside a cell; `send` receives its messages."""
+        sender = Frames(self.player, send, self._act, self._watched)
+        self._others.add(sender)
         self._shown()
-        return made
+        return sender
 
     def show(self, n: int, key: str = "") -> bool:
-        """Bring the moment right after event `n` before who has the view open; False when nobody has.
+        """Pause the open live views at event `n`, highlight the mark `key`, and scroll this one into sight.
 
-        The other views of the tape go there, too. `key` is the mark that is lit up.
+        Returns False, and does nothing, if this view is not open anywhere.
         """
-        there = self._open()
-        for frames in there:
-            frames.look(n, key)
-        return bool(there)
+        senders = self._open()
+        for sender in senders:
+            sender.look(n, key)
+        return bool(senders)
 
     @property
     def stages(self) -> int:
-        """How many stages show it live now."""
+        """The number of open live displays of this view: its widget, and docked views."""
         return len(self._open())
 
     def _shown(self) -> None:
+        """Add this view to the tape's recently shown views."""
         self.player.tape.show((self.name, *self.player.of))
 
     def _lab_ends(self) -> None:
-        """An exported page shows the lab at work, not how its servers were stopped."""
+        """End this tape's live views in an export now, so that the page does not show the shutdown."""
         html_page.turn(self.player.tape)
 
     def _open(self) -> list[Frames]:
-        own = [] if self._stage is None else [self._stage.frames]
-        return [frames for frames in (*own, *self._others) if frames.open]
+        """Return the frame senders of this view that have a renderer connected."""
+        in_cell = [] if self._stage is None else [self._stage.frames]
+        return [sender for sender in (*in_cell, *self._others) if sender.open]
 
     def __repr__(self) -> str:
         return f"[{self.name}] the live view"
 
     def _repr_mimebundle_(self, **kwargs: Any) -> Any:
+        """Return the widget's MIME bundle and metadata, plus the view's identity and a text fallback."""
         bundle = self.widget()._repr_mimebundle_(**kwargs)
         data, meta = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
-        # Without a kernel JupyterLab with natslab shows a picture in place of the widget, others these words.
-        known = {MIME: {"view": self.name, "of": list(self.player.of)}, "text/plain": repr(self)}
-        return {**data, **known, **html_page.note(self.player, settle=self._settle)}, meta
+        # Without a kernel, natslab's JupyterLab extension shows an image instead of the widget; other
+        # frontends show the text.
+        fallback = {MIME: {"view": self.name, "of": list(self.player.of)}, "text/plain": repr(self)}
+        return {**data, **fallback, **html_page.note(self.player, settle=self._settle)}, meta
 
 
 class Picture:
-    """A still of a view."""
+    """A static image of a view, from `View.picture` or `View.film`; a cell displays it as SVG.
+
+    Attributes
+    ----------
+    name: the view's name.
+    text: the summary and table as plain text, which is also its repr.
+    svg: the SVG document.
+
+    Examples
+    --------
+    >>> lab.view("routing").picture().text.startswith("[routing]")
+    True
+    """
 
     def __init__(self, name: str, text: str, svg: str, more: dict[str, Any] | None = None) -> None:
         self.name = name
@@ -191,9 +241,10 @@ class Picture:
 
 
 class Graph(str):
-    """DOT source; a cell draws it where Graphviz's `dot` is installed."""
+    """A string of DOT source; a cell draws it if Graphviz's `dot` is installed."""
 
     def _repr_svg_(self) -> str | None:
+        """Return the graph as SVG, or None if Graphviz's `dot` is missing or fails."""
         import graphviz
 
         try:

@@ -18,6 +18,7 @@ from natslab.playback.stage_protocol import Frames
 
 @cache
 def _stylesheets() -> str:
+    """Return the renderer's CSS."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
 
 
@@ -25,21 +26,24 @@ _stages: weakref.WeakValueDictionary[str, Stage] = weakref.WeakValueDictionary()
 
 
 def still(model: str) -> str:
-    """What the live view of that widget shows now, as SVG; its lab may be over, and another one up."""
-    stage = _stages.get(model)
-    if stage is None:
+    """Return the newest scene of the widget with this model id as SVG, even if its lab has stopped.
+
+    Raises CommandError if this kernel has no such widget.
+    """
+    widget = _stages.get(model)
+    if widget is None:
         raise CommandError("This live view is of an earlier kernel.", "Run its cell again.")
-    return to_svg(stage.player.scene(mode="paused"), patterns=False)
+    return to_svg(widget.player.scene(mode="paused"), patterns=False)
 
 
 class Stage(anywidget.AnyWidget):
-    """One live view. Parameters as `Frames`, which does the work."""
+    """The widget of one live view. Its `FrameSender` does the work, and documents the parameters."""
 
     _esm = STATIC / "stage.js"
     _css = traitlets.Unicode("").tag(sync=True)
     view = traitlets.Unicode("").tag(sync=True)
-    of = traitlets.List(traitlets.Unicode()).tag(sync=True)  # what narrows it
-    attached = traitlets.Unicode("").tag(sync=True)  # the name of its NATS; "" for the lab
+    of = traitlets.List(traitlets.Unicode()).tag(sync=True)  # the view's filters
+    attached = traitlets.Unicode("").tag(sync=True)  # the name of the attached NATS; "" for the lab
     measure = traitlets.Bool(False).tag(sync=True)
 
     def __init__(
@@ -50,8 +54,8 @@ class Stage(anywidget.AnyWidget):
     ) -> None:
         attached = player.tape.lab if player.tape.foreign else ""
         super().__init__(view=player.name, of=list(player.of), attached=attached, _css=_stylesheets())
-        # Newer ipykernels answer on the shell that last published on a comm, the main one,
-        # which a running cell blocks; the front end opened a subshell for just this.
+        # Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a
+        # running cell blocks, so use the subshell that the frontend opened for this.
         if hasattr(self.comm, "_reply_subshell_for"):
             self.comm._reply_subshell_for = lambda data, default: default
         self.player = player
@@ -60,13 +64,14 @@ class Stage(anywidget.AnyWidget):
         self.on_msg(self._said)
 
     def _said(self, widget: object, content: dict[str, Any], buffers: object) -> None:
+        """Pass a message from the browser to the frame sender."""
         self.frames.heard(content)
 
     def __repr__(self) -> str:
         return f"[{self.view}] the live view"
 
     def close(self) -> None:
-        """Stop sending and close the comm."""
+        """Stop sending frames and close the comm."""
         frames = getattr(self, "frames", None)
         if frames is not None:
             frames.end()
