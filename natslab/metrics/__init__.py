@@ -1,4 +1,4 @@
-"""Metrics as a person holds them: an endpoint for Prometheus, a dashboard, rules to take home."""
+"""Prometheus metrics of a lab or attached NATS: an endpoint, a dashboard and alerting rules."""
 
 from natslab.metrics.handle import Metrics
 

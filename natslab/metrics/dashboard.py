@@ -1,4 +1,4 @@
-"""The dashboard: six charts of sums over all servers, and the page that shows them under the alert board."""
+"""The dashboard: six charts of totals over all servers, and the page that shows them with the alerts."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from natslab.drawing.scene import Scene
 from natslab.sources.metrics.rules import Rule
 from natslab.sources.metrics.samples import Scrape
 
-KEPT = 480  # scrapes
+KEPT = 480
 WIDE, HIGH = 260, 80
 
 
 class Curve(NamedTuple):
-    """The sum of one metric; of a consumer only its leader counts."""
+    """One line of a chart: the sum of a metric, or its rate. A consumer counts only on its leader."""
 
     word: str
     metric: str
@@ -48,7 +48,7 @@ _Sums = dict[str, float]  # by server
 
 
 class Dashboard:
-    """Listens to `Scraper.scraped`."""
+    """Keeps the recent history of the charted metrics, and draws the charts."""
 
     def __init__(self) -> None:
         self._past: dict[Curve, deque[tuple[float, _Sums]]] = {
@@ -56,27 +56,28 @@ class Dashboard:
         }
 
     def heard(self, now: float, scrape: Scrape) -> None:
-        """Keep what the charts need."""
-        for curve, past in self._past.items():
+        """Append each curve's per-server sums in `scrape` to its history, at tape time `now`."""
+        for curve, history in self._past.items():
             sums: _Sums = {}
             for _, labels, value, _ in scrape.get(curve.metric, ()):
                 if labels.get("is_consumer_leader") != "false":
                     server = labels.get("server_id", "")
                     sums[server] = sums.get(server, 0) + value
-            past.append((now, sums))
+            history.append((now, sums))
 
     def _points(self, curve: Curve) -> list[tuple[float, float]]:
-        past = list(self._past[curve])
+        """Return a curve's history as (tape time, value): the total, or its change per second."""
+        history = list(self._past[curve])
         if not curve.rate:
-            return [(t, sum(sums.values())) for t, sums in past]
-        # Server by server: one that comes or goes would be a jump in the sum.
+            return [(t, sum(sums.values())) for t, sums in history]
+        # Per server, because one that joins or leaves would make the sum jump.
         return [
             (t, sum(v - before.get(k, v) for k, v in sums.items()) / (t - then))
-            for (then, before), (t, sums) in pairwise(past)
-        ] or [(past[0][0], 0)]
+            for (then, before), (t, sums) in pairwise(history)
+        ] or [(history[0][0], 0)]
 
     def draw(self, board: Scene) -> Scene:
-        """The charts, under a header like that of the alert board."""
+        """Return a scene with all charts, with the header of `board`, the alerts view's scene."""
         scene = Scene(view="dashboard", title="Dashboard", height=446, sources=board.sources)
         scene.lab, scene.servers, scene.foreign = board.lab, board.servers, board.foreign
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
@@ -90,24 +91,25 @@ class Dashboard:
         return scene
 
     def _chart(self, pen: Pen, curves: list[Curve], start: float, span: float) -> None:
+        """Draw one chart with its legend, for the `span` seconds from the tape time `start`."""
         lines = {curve: self._points(curve) for curve in curves}
         top, floor = max(1, *(v for points in lines.values() for _, v in points)), HIGH + 10
-        written = size if curves[0].metric.endswith("bytes") else amount
-        pen.label("top", WIDE, 0, written(round(top)), "t11 ink3 num end")
+        formatter = size if curves[0].metric.endswith("bytes") else amount
+        pen.label("top", WIDE, 0, formatter(round(top)), "t11 ink3 num end")
         pen.path("frame", f"M0 10H{WIDE}M0 {floor}H{WIDE}", "edge line")
         for i, (curve, points) in enumerate(lines.items()):
             d = "L".join(f"{WIDE * (t - start) / span:.1f} {floor - HIGH * v / top:.1f}" for t, v in points)
             y = floor + 20 + 18 * i
             pen.path(f"{i}/line", f"M{d}M0 {y - 4}H14", f"edge {curve.colour} round", 2, title=curve.metric)
             pen.label(f"{i}/word", 22, y, curve.word, "t12 ink2")
-            pen.label(f"{i}/now", WIDE, y, written(round(points[-1][1])), "t12 w6 num end")
+            pen.label(f"{i}/now", WIDE, y, formatter(round(points[-1][1])), "t12 w6 num end")
 
 
 def page(name: str, pictures: list[str], firing: dict[Rule, list[str]]) -> str:
-    """A page without script, which loads itself again."""
+    """Return an HTML page with the firing alerts and the SVG `pictures`; it reloads every five seconds."""
     alerts = "".join(
-        f"<p><b>{rule.name}</b> {html.escape(', '.join(whom[:20]))}<br>{html.escape(rule.summary)}</p>"
-        for rule, whom in firing.items()
+        f"<p><b>{rule.name}</b> {html.escape(', '.join(targets[:20]))}<br>{html.escape(rule.summary)}</p>"
+        for rule, targets in firing.items()
     )
     return (
         '<!doctype html><html lang="en"><meta http-equiv="refresh" content="5">'

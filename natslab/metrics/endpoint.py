@@ -1,4 +1,4 @@
-"""An HTTP endpoint on 127.0.0.1 that answers only who has its token."""
+"""An HTTP endpoint on 127.0.0.1 that requires a token."""
 
 from __future__ import annotations
 
@@ -13,11 +13,15 @@ from urllib.parse import parse_qs
 from natslab._util import redaction
 from natslab.errors import CommandError
 
-Pages = Mapping[str, tuple[str, Callable[[], str]]]  # path -> media type, and what writes it
+# path -> (media type, function that returns the body)
+Pages = Mapping[str, tuple[str, Callable[[], str]]]
 
 
 class Endpoint(ThreadingTCPServer):
-    """Serves from threads of this process, so it ends with it. Raises CommandError for a port in use."""
+    """An HTTP server for `pages` that starts at once, in daemon threads, and requires its random `token`.
+
+    Port 0 picks a free one. Raises CommandError if the port cannot be used.
+    """
 
     daemon_threads = allow_reuse_address = True
 
@@ -31,20 +35,26 @@ class Endpoint(ThreadingTCPServer):
         threading.Thread(target=self.serve_forever, args=(0.1,), name="natslab metrics", daemon=True).start()
 
     def close(self) -> None:
-        """Stop listening."""
+        """Stop serving and close the socket."""
         self.shutdown()
         self.server_close()
 
 
 class _Handler(BaseHTTPRequestHandler):
+    """Handles one request to an `Endpoint`."""
+
     server: Endpoint
     timeout = 10
 
     def handle(self) -> None:
+        """Handle the request, ignoring a client that disconnects."""
         with contextlib.suppress(ConnectionError):  # a scrape that gave up
             super().handle()
 
     def do_GET(self) -> None:
+        """Send the requested page; 401 without the token (in the query or as a bearer), 404 for unknown
+        paths.
+        """
         path, _, query = self.path.partition("?")
         bearer = self.headers.get("Authorization", "").removeprefix("Bearer ")
         token = parse_qs(query).get("token", [bearer])[0]
@@ -53,10 +63,11 @@ class _Handler(BaseHTTPRequestHandler):
         elif path not in self.server.pages:
             self._answer(404, f"There is no such page. There are: {' '.join(self.server.pages)}\n")
         else:
-            media, write = self.server.pages[path]
-            self._answer(200, write(), media)
+            media, render = self.server.pages[path]
+            self._answer(200, render(), media)
 
     def _answer(self, status: int, text: str, media: str = "text/plain") -> None:
+        """Send an uncacheable HTTP response with `text` as its body."""
         self.send_response(status)
         self.send_header("Content-Type", f"{media}; charset=utf-8")
         self.send_header("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
@@ -65,4 +76,4 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
     def log_message(self, format: str, *args: object) -> None:
-        """Nothing: a request's line may hold the token."""
+        """Log nothing, because the request line may contain the token."""

@@ -1,4 +1,4 @@
-"""The folder that leads Prometheus and a browser to an endpoint, so that no output has to show its token."""
+"""The files that point Prometheus and a browser at an endpoint, so that no output need show its token."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ _OURS = "Written by natslab, which overwrites this file while this line is in it
 
 
 def write(folder: Path, port: int, token: str, rules: str) -> None:
-    """Write prometheus.yml, nats-rules.yml and dashboard.html. Raises CommandError."""
+    """Write prometheus.yml, nats-rules.yml and dashboard.html into `folder`, creating it if needed.
+
+    Raises CommandError if that fails, or if it would overwrite a file that natslab did not write.
+    """
     address = f"127.0.0.1:{port}"
     job = {
         "job_name": "nats",

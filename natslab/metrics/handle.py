@@ -1,4 +1,4 @@
-"""`lab.metrics()`: scraper, endpoint and dashboard of one NATS."""
+"""`Metrics`, which `lab.metrics()` returns: the scraper, endpoint and dashboard of one NATS."""
 
 from __future__ import annotations
 
@@ -26,18 +26,28 @@ from natslab.sources.metrics.source import Scraper
 from natslab.sources.survey.observer import Observer
 from natslab.tape.tape import Tape
 
-LAB_SPEED = 60  # a minute of a rule is a second
-FASTEST, FASTEST_ATTACHED = 240, 15  # an attached NATS is asked once a second at most
+LAB_SPEED = 60  # a minute in a rule takes one second
+FASTEST, FASTEST_ATTACHED = 240, 15  # an attached NATS is polled once a second at most
 
 
 class Metrics:
-    """Prometheus metrics and alerts of a lab or an attached NATS; they end with it, or at `close`."""
+    """Prometheus metrics and alerts of a lab or attached NATS, from its `metrics` method.
+
+    They are served until `close` is called or that NATS goes away; after that, a scrape raises LabError.
+    An attached NATS needs system account credentials that may request VARZ and JSZ, or ClientError is raised.
+
+    >>> lab = Lab.up(3)
+    >>> metrics = lab.metrics()
+    >>> lab.server("n2").kill()
+    >>> "server-silent" in metrics.wait("server-silent")
+    True
+    """
 
     def __init__(self, tape: Tape, servers: Fleet | Observer | None) -> None:
         poll: Callable[[], Awaitable[reports.Poll]]
         if isinstance(servers, Fleet):
             poll = partial(reports.of_lab, servers)
-        elif servers and all(servers.may(f"$SYS.REQ.SERVER.PING.{what}") for what in ("VARZ", "JSZ")):
+        elif servers and all(servers.may(f"$SYS.REQ.SERVER.PING.{report}") for report in ("VARZ", "JSZ")):
             poll = partial(reports.of_attached, servers)
         else:
             raise ClientError(
@@ -56,84 +66,101 @@ class Metrics:
         return f"Metrics of {self._tape.lab}: {'served' if self._endpoint else 'stopped'}"
 
     def serve(self, speed: float | None = None, port: int | None = None) -> Metrics:
-        """Begin, or go on at another speed or port. Raises CommandError, LabError."""
-        fastest = FASTEST_ATTACHED if self._tape.foreign else FASTEST
-        if speed is not None and not 1 <= speed <= fastest:
-            raise CommandError(f"The speed cannot be {speed:g} here.", f"Name one from 1 to {fastest}.")
+        """Start scraping and serving, or change the speed or port, and return this object.
+
+        `speed` is the factor by which the rules' durations are shortened. A new port gets a new token. Raises
+        CommandError for a bad speed or a port in use, and LabError if the NATS is gone.
+        """
+        max_speed = FASTEST_ATTACHED if self._tape.foreign else FASTEST
+        if speed is not None and not 1 <= speed <= max_speed:
+            raise CommandError(f"The speed cannot be {speed:g} here.", f"Name one from 1 to {max_speed}.")
         if self._tape.over:
             raise LabError(f"{self._tape.lab} is no longer there.", "Start a lab, or attach again.")
-        if (before := self._endpoint) is None or port not in (None, before.port):
+        if (previous := self._endpoint) is None or port not in (None, previous.port):
             pages = {"/": ("text/html", self._page), "/metrics": ("text/plain; version=0.0.4", self._served)}
             self._endpoint = Endpoint(port or 0, pages)
-            if before is not None:
-                before.close()
+            if previous is not None:
+                previous.close()
         self._scraper.evaluator.speed = speed or self.speed
         run(self._scraper.start())
         return self
 
     def close(self) -> None:
-        """Ask no more, and stop listening."""
+        """Stop scraping the servers, and close the HTTP endpoint."""
         run(self.stop())
 
     async def stop(self) -> None:
-        """`close`, on natslab's loop."""
+        """Stop scraping and close the HTTP endpoint; the coroutine behind `close`, for natslab's loop."""
         await self._scraper.stop()
         endpoint, self._endpoint = self._endpoint, None
         if endpoint is not None:
             await asyncio.to_thread(endpoint.close)
 
     def _open(self) -> Endpoint:
+        """Return the HTTP endpoint. Raises LabError if the metrics are stopped."""
         if self._endpoint is None:
             raise LabError("These metrics are stopped.", "Start them again: %natslab metrics")
         return self._endpoint
 
     @property
     def url(self) -> str:
-        """Where Prometheus scrapes."""
+        """The URL that Prometheus scrapes; a request needs `token`."""
         return f"http://127.0.0.1:{self._open().port}/metrics"
 
     @property
     def token(self) -> str:
-        """The bearer token that the endpoint asks for."""
+        """The bearer token that the endpoint requires."""
         return self._open().token
 
     @property
     def speed(self) -> float:
-        """By how much the durations of the rules are divided."""
+        """The factor by which the durations in the alerting rules are divided."""
         return self._scraper.evaluator.speed
 
     @property
     def rules(self) -> dict[str, Rule]:
-        """The rules by name."""
+        """A copy of the alerting rules by name; change one with `tune`."""
         return dict(self._scraper.evaluator.rules)
 
     @property
     def firing(self) -> dict[str, list[str]]:
-        """The alerts that fire now, each with the servers, streams or consumers that it means."""
+        """The alerts that fire after a fresh scrape: rule name -> affected servers, streams or consumers."""
         self._fresh()
         return self._scraper.firing
 
     def _fresh(self) -> Scrape:
+        """Scrape the servers now and return the samples. Raises LabError if the metrics are stopped."""
         self._open()
         run(self._scraper.scrape())
         return self._scraper.latest
 
     def _served(self) -> str:
-        """However often it is read, the servers are not asked more often."""
+        """Return the latest scrape in Prometheus's text format, without polling; no samples once stopped."""
         return exposition(self._scraper.latest if self._scraper.running else {})
 
     def text(self) -> str:
-        """All samples of now, in Prometheus's text format."""
+        """Scrape the servers now, and return all samples in Prometheus's text format."""
         return exposition(self._fresh())
 
     def samples(self, name: str, /, **labels: str) -> list[Sample]:
-        """The samples of a metric that have these labels. Raises CommandError for an unknown name."""
+        """Scrape the servers now, and return the samples of the metric `name` that have all of `labels`.
+
+        Raises CommandError for an unknown name.
+
+        >>> clients = sum(sample.value for sample in metrics.samples("nats_core_connection_count"))
+        """
         scrape = self._fresh()
         _known("metric", name, scrape)
-        return [one for one in scrape[name] if labels.items() <= one.labels.items()]
+        return [sample for sample in scrape[name] if labels.items() <= sample.labels.items()]
 
     def tune(self, name: str, *, threshold: float | None = None, hold: float | None = None) -> None:
-        """Change a rule, here and in the rule file; `hold` is its `for`, in seconds at speed 1."""
+        """Change the rule `name`, for the alerts here and in `rule_file`.
+
+        `threshold` is the value to exceed, and `hold` the rule's `for`, in seconds at speed 1. Raises
+        CommandError for an unknown rule or a value that is not a number from 0 up.
+
+        >>> metrics.tune("server-silent", hold=30)
+        """
         rules = self._scraper.evaluator.rules
         _known("rule", name, rules)
         for value in (threshold, hold):
@@ -145,9 +172,12 @@ class Metrics:
             rules[name] = replace(rules[name], hold=hold)
 
     def wait(self, name: str | None = None, timeout: float = 30) -> list[str]:
-        """Wait until that alert fires, or without a name until none does; returns all that fire.
+        """Wait until the alert `name` fires, or without a name until none does; return the names that fire.
 
-        Raises Timeout.
+        Raises Timeout after `timeout` seconds, and CommandError for an unknown name.
+
+        >>> metrics.wait()  # until all alerts have cleared
+        []
         """
         if name is not None:
             _known("rule", name, self.rules)
@@ -155,40 +185,51 @@ class Metrics:
         return run(self._waited(name, timeout))
 
     async def _waited(self, name: str | None, timeout: float) -> list[str]:
-        end = self._tape.now() + timeout
+        """Wait until the alert `name` fires (None: until none does); return those that fire, or raise
+        Timeout.
+        """
+        deadline = self._tape.now() + timeout
         while True:
             firing = list(self._scraper.firing)
             if name in firing or not (name or firing):
                 return firing
-            if self._tape.over or self._tape.now() > end:
-                what = f"{name} did not fire" if name else f"{listed(firing)} did not clear"
-                raise Timeout(f"{what} within {timeout:g} s.", "See why: %natslab view alerts")
+            if self._tape.over or self._tape.now() > deadline:
+                problem = f"{name} did not fire" if name else f"{listed(firing)} did not clear"
+                raise Timeout(f"{problem} within {timeout:g} s.", "See why: %natslab view alerts")
             await asyncio.sleep(0.02)
 
     def rule_file(self, speed: float = 1) -> str:
-        """The rules for Prometheus, with their real durations unless a `speed` is named."""
+        """Return the alerting rules as a Prometheus rule file in YAML, with durations divided by `speed`."""
         return rule_file(self.rules.values(), speed)
 
     def write(self, path: str | Path) -> None:
-        """Write prometheus.yml, nats-rules.yml and dashboard.html into a folder. Raises CommandError."""
+        """Write prometheus.yml, nats-rules.yml and dashboard.html into the folder `path`.
+
+        Raises CommandError if that fails, or if it would overwrite a file that natslab did not write.
+
+        >>> metrics.write("monitoring")  # then: prometheus --config.file monitoring/prometheus.yml
+        """
         folder.write(Path(path).expanduser(), self._open().port, self.token, self.rule_file())
 
     def dashboard(self) -> Picture:
-        """The charts of the page, for a notebook."""
+        """Scrape the servers now, and return the dashboard's charts as a static `Picture`."""
         self._fresh()
         return Picture("dashboard", f"[dashboard] {'; '.join(dashboard.PANELS)}.", self._pictures()[1])
 
     def _pictures(self) -> list[str]:
+        """Return two SVG documents: the alerts view and the charts."""
         with self._drawing:
             board = self._board.scene()
         return [to_svg(board), to_svg(self._dashboard.draw(board))]
 
     def _page(self) -> str:
-        firing = {self.rules[name]: whom for name, whom in self._scraper.firing.items()}
+        """Return the dashboard's HTML page."""
+        firing = {self.rules[name]: targets for name, targets in self._scraper.firing.items()}
         return dashboard.page(self._tape.lab, self._pictures(), firing)
 
 
 def _known(kind: str, name: str, names: Collection[str]) -> None:
+    """Raise CommandError with a suggestion if `name` is not among the `names` of this `kind`."""
     if name not in names:
         hint = did_you_mean(name, names) or available(names, 12)
         raise CommandError(f"There is no {kind} called {name!r}.", hint)
