@@ -1,4 +1,4 @@
-"""Disaster recovery drills: what a recovery loses (RPO) and how long it takes (RTO), seen by a publisher."""
+"""Disaster recovery drills: measure data loss (RPO) and downtime (RTO) as a publisher sees them."""
 
 from __future__ import annotations
 
@@ -26,17 +26,41 @@ _BAR = 24  # characters
 
 
 class Drill:
-    """A publisher that remembers its acks, and after an outage looks which of those messages are left.
+    """A JetStream publisher that records its acks, and after an outage checks which messages survived.
 
-    It publishes to `subject` at the server `on`, which has to survive, and tries for `within` seconds.
+    It uses the current lab. Raises LabError without one, and CommandError for an unknown server.
+
+    Parameters
+    ----------
+    name: its label in reports.
+    subject: the subject to publish to; a stream must store it.
+    on: the server to connect to, which must survive the outage.
+    within: the seconds for which each request is retried.
+
+    Attributes
+    ----------
+    acked: the number of messages that had an ack when the outage began.
+    lost: how many of those the stream lacks afterwards.
+    downtime: the seconds from the start of the outage to the next ack; None until one is measured.
+
+    Examples
+    --------
+    >>> lab = Lab.up(3)
+    >>> lab.run("stream add ORDERS --subjects orders --replicas 3 --defaults")
+    >>> drill = Drill("three replicas", "orders", on="n1")
+    >>> drill.publish(20)
+    >>> with drill.outage():
+    ...     lab.server("n3").kill()
+    >>> drill.acked, drill.lost
+    (20, 0)
     """
 
     def __init__(self, name: str, subject: str, *, on: str, within: float = 60) -> None:
         check_subject(subject)
         self.name, self.subject = name, subject
-        self.acked = 0  # messages that had an ack when the outage began
-        self.lost = 0  # those of them that the stream lacks afterwards
-        self.downtime: float | None = None  # seconds from the outage's start to the next ack
+        self.acked = 0
+        self.lost = 0
+        self.downtime: float | None = None
         self._lab = current_lab()
         self._on = self._lab.server(on).name
         self._within = within
@@ -45,39 +69,46 @@ class Drill:
     def __repr__(self) -> str:
         if self.downtime is None:
             return f"{self.name}: no outage yet"
-        said = f"{self.name}: {self.lost} of {self.acked} acknowledged messages are lost"
-        return f"{said}\nmeasured: the next ack came after {self.downtime:.1f} s"
+        summary = f"{self.name}: {self.lost} of {self.acked} acknowledged messages are lost"
+        return f"{summary}\nmeasured: the next ack came after {self.downtime:.1f} s"
 
     @property
     def latency(self) -> float:
-        """The median of the seconds that an ack took."""
+        """The median seconds that `publish` waited for an ack; 0 before the first message."""
         return statistics.median(self._latencies.values() or [0.0])
 
     def publish(self, count: int, *, on: str | None = None) -> None:
-        """Publish so many messages, each until it has an ack; `on`: at that server. Raises ClientError."""
+        """Publish `count` messages, retrying each until it is acked, and record their ids and latencies.
+
+        `on` names another server to connect to. Raises ClientError if a message gets no ack in time.
+        """
         with self._connected(on or self._on) as js:
             for _ in range(count):
-                id, began = uuid.uuid4().hex, time.monotonic()
+                id, started = uuid.uuid4().hex, time.monotonic()
                 self._store(js, id)
-                self._latencies[id] = time.monotonic() - began
+                self._latencies[id] = time.monotonic() - started
 
     @contextlib.contextmanager
     def outage(self) -> Iterator[None]:
-        """Time a disaster and its runbook, up to the first ack after the block. Raises ClientError."""
+        """Time a `with` block that causes a fault and recovers from it; set `acked`, `lost` and `downtime`.
+
+        The time ends when a new message is acked after the block. Raises ClientError if none is in time.
+        """
         self.downtime = None
         with self._connected(self._on) as js:
-            before, began = set(self._latencies), time.monotonic()
+            acked, started = set(self._latencies), time.monotonic()
             yield
             stream = self._store(js, uuid.uuid4().hex)
-            downtime = time.monotonic() - began
-            # By id, because a recovered stream gives the numbers of lost messages to new ones.
-            kept = self._lab.do(self._retried(lambda: self._ids(js, stream)))
-        self.acked, self.lost, self.downtime = len(before), len(before - kept), downtime
+            downtime = time.monotonic() - started
+            # Compare ids, because a recovered stream reuses the sequence numbers of lost messages.
+            surviving = self._lab.do(self._retried(lambda: self._ids(js, stream)))
+        self.acked, self.lost, self.downtime = len(acked), len(acked - surviving), downtime
 
     @contextlib.contextmanager
     def _connected(self, server: str) -> Iterator[JetStreamContext]:
+        """Yield a JetStream context on a new connection to `server`, and close the connection afterwards."""
         lab = self._lab
-        lab.server(server).report("varz")  # says so if it is down
+        lab.server(server).report("varz")  # raises a clear error if it is down
         client = lab.do(lab.hub.connect("drill", lab.fleet.login("app", server)))
         try:
             yield client.jetstream(timeout=_ANSWER)
@@ -85,23 +116,28 @@ class Drill:
             lab.do(client.close())
 
     def _store(self, js: JetStreamContext, id: str) -> str:
+        """Publish one message with this Nats-Msg-Id until it is acked, and return the stream's name."""
         sent = self._retried(lambda: js.publish(self.subject, b"drill", headers={"Nats-Msg-Id": id}))
         return self._lab.do(sent).stream
 
     async def _ids(self, js: JetStreamContext, stream: str) -> set[str]:
-        state, found = (await js.stream_info(stream)).state, set()
+        """Return the Nats-Msg-Id of every message in `stream`; "" stands for messages without one."""
+        state, ids = (await js.stream_info(stream)).state, set()
         for seq in range(state.first_seq, state.last_seq + 1):
             with contextlib.suppress(NotFoundError):
-                found.add(((await js.get_msg(stream, seq)).headers or {}).get("Nats-Msg-Id", ""))
-        return found
+                ids.add(((await js.get_msg(stream, seq)).headers or {}).get("Nats-Msg-Id", ""))
+        return ids
 
     async def _retried(self, request: Callable[[], Awaitable[T]]) -> T:
-        end = time.monotonic() + self._within
+        """Return the result of `request()`, retrying on NATS errors; raise ClientError after `within`
+        seconds.
+        """
+        deadline = time.monotonic() + self._within
         while True:
             try:
                 return await request()
             except nats.errors.Error as e:
-                if time.monotonic() >= end:
+                if time.monotonic() >= deadline:
                     raise ClientError(
                         f"No stream served {self.subject} within {self._within:g} s ({e}).",
                         "See whether one has that subject and a leader: %js stream report",
@@ -110,27 +146,35 @@ class Drill:
 
 
 def compare(*drills: Drill) -> Text:
-    """The figures of drills side by side, with bars. Raises ClientError for one without an outage."""
-    for one in drills:
-        if one.downtime is None:
-            raise ClientError(f"The drill {one.name} has no figures yet.", "Run it: with drill.outage(): …")
+    """Return text bar charts of the drills' lost messages, downtime and ack latency.
+
+    Raises ClientError if a drill has had no outage.
+
+    >>> compare(backup, mirror)
+    """
+    for drill in drills:
+        if drill.downtime is None:
+            raise ClientError(f"The drill {drill.name} has no figures yet.", "Run it: with drill.outage(): …")
     figures: dict[str, list[tuple[float, str]]] = {
         "Acknowledged messages that are lost (RPO)": [(d.lost, f"{d.lost} of {d.acked}") for d in drills],
         "Time until the next ack (RTO)": [(d.downtime or 0.0, f"{d.downtime:.1f} s") for d in drills],
         "Time for one ack before the outage": [(d.latency, f"{d.latency * 1000:.0f} ms") for d in drills],
     }
-    width = max((len(one.name) for one in drills), default=0)
+    width = max((len(drill.name) for drill in drills), default=0)
     lines = []
     for title, row in figures.items():
-        most = max((value for value, _ in row), default=0) or 1
+        largest = max((value for value, _ in row), default=0) or 1
         lines += ["", title]
-        for one, (value, words) in zip(drills, row, strict=True):
-            lines.append(f"measured: {one.name:{width}} {words:>9} {'■' * round(_BAR * value / most)}")
+        for drill, (value, label) in zip(drills, row, strict=True):
+            lines.append(f"measured: {drill.name:{width}} {label:>9} {'■' * round(_BAR * value / largest)}")
     return Text("\n".join(lines[1:]))
 
 
 def stored(stream: str, on: str) -> int:
-    """How many messages of a stream a server holds, or the fullest one of a cluster; needs no leader."""
+    """Return the number of messages of `stream` on the server `on`, or on the fullest server of that cluster.
+
+    It works without a leader, and returns 0 if there is no replica.
+    """
     lab = current_lab()
     fleet = lab.fleet
     copies = [c for name in fleet.topology.clusters.get(on, (on,)) for c in lab.do(fleet.streams(name))]
@@ -138,8 +182,13 @@ def stored(stream: str, on: str) -> int:
 
 
 def until(condition: Callable[[], object], within: float = 60) -> None:
-    """Wait for a condition; while it raises an error of natslab it does not hold. Raises ClientError."""
-    end = time.monotonic() + within
+    """Wait until `condition()` is true, polling every 0.1 s; a NatslabError from it counts as false.
+
+    Raises ClientError after `within` seconds.
+
+    >>> until(lambda: stored("ORDERS", "n2") == 20)
+    """
+    deadline = time.monotonic() + within
     while True:
         hint = "See what is down or cut: %natslab status"
         try:
@@ -147,6 +196,6 @@ def until(condition: Callable[[], object], within: float = 60) -> None:
                 return
         except NatslabError as e:
             hint = f"{e.what} {e.hint}"
-        if time.monotonic() >= end:
+        if time.monotonic() >= deadline:
             raise ClientError(f"What was waited for did not happen within {within:g} s.", hint)
         time.sleep(0.1)

@@ -1,6 +1,6 @@
-"""What pytest finds by itself: `pytest --nbval notebooks/` knows what NATS randomises.
+"""The pytest plugin that makes `pytest --nbval notebooks/` mask what NATS randomises.
 
-Only notebooks that load natslab are compared so, beside the rules that the person gives.
+Its sanitize rules apply only to notebooks that mention natslab in their code, beside the user's own rules.
 """
 
 from __future__ import annotations
@@ -9,18 +9,19 @@ from typing import Any
 
 
 def pytest_collectstart(collector: Any) -> None:
-    """Add natslab's rules to those of a notebook of nbval."""
-    given = getattr(collector, "get_sanitize_files", None)
-    if given is not None:
-        collector.get_sanitize_files = lambda: [*_rules(collector.nb), *given()]
-        # What a live view or a card leaves beside its widget, which nbval passes over too.
-        ours = (f"application/vnd.natslab.{one}+json" for one in ("view", "card"))
-        collector.skip_compare = (*collector.skip_compare, *ours)
+    """Add natslab's sanitize rules and ignored MIME types to an nbval collector; ignore other collectors."""
+    user_files = getattr(collector, "get_sanitize_files", None)
+    if user_files is not None:
+        collector.get_sanitize_files = lambda: [*_rules(collector.nb), *user_files()]
+        # Ignore the MIME entries beside the widget of a view or card, as nbval ignores the widget itself.
+        mime_types = (f"application/vnd.natslab.{kind}+json" for kind in ("view", "card"))
+        collector.skip_compare = (*collector.skip_compare, *mime_types)
 
 
 def _rules(notebook: Any) -> list[str]:
+    """Return [path of natslab's sanitize.cfg] if the notebook's code mentions natslab, else []."""
     from natslab.learning.lessons import shipped
 
     rules = shipped() / "sanitize.cfg"
-    ours = any("natslab" in cell.source for cell in notebook.cells if cell.cell_type == "code")
-    return [str(rules)] if ours and rules.is_file() else []
+    uses_natslab = any("natslab" in cell.source for cell in notebook.cells if cell.cell_type == "code")
+    return [str(rules)] if uses_natslab and rules.is_file() else []
