@@ -1,4 +1,4 @@
-"""A NATS to practise `attach` on: a plain server that is no lab, with the programs and troubles of a shop."""
+"""A NATS on which to practise `attach`: a plain server, not a lab, with a shop's programs and problems."""
 
 from __future__ import annotations
 
@@ -29,19 +29,31 @@ _EXPORTS = 15
 
 
 class Shop:
-    """Runs from when it is made until `close`, the next Shop, or the end of this process.
+    """A standalone nats-server with a small shop's clients and some deliberate problems, to attach to.
 
-    Its users are app and viewer in the account SHOP, admin and watcher in the system account.
-    Raises ServerError when it does not start.
+    Creating one starts it and closes the previous one. It runs until `close` or the end of the process. Its
+    users are app and viewer in the account SHOP, and admin and watcher in the system account. Raises
+    ServerError if it does not start.
+
+    Attributes
+    ----------
+    reserved: the number of requests that the inventory service has replied to.
+
+    Examples
+    --------
+    >>> shop = Shop()
+    >>> with natslab.attach(shop.url("viewer")) as attached:
+    ...     findings = attached.look().findings
+    >>> shop.close()
     """
 
     _last: ClassVar[Shop | None] = None
 
     def __init__(self) -> None:
-        if Shop._last is not None:  # its cell is run again
+        if Shop._last is not None:  # its cell is being run again
             Shop._last.close()
         Shop._last = self
-        self.reserved = 0  # requests that the inventory has answered
+        self.reserved = 0
         self._asks_on = "shop.resreve.tea"
         self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}
         self._server = StandaloneServer()
@@ -53,21 +65,25 @@ class Shop:
         return "a shop to practise on"
 
     def url(self, user: str) -> str:
-        """The address with the login of that user. Raises CommandError when there is none."""
+        """Return the server's URL with the credentials of `user`. Raises CommandError for an unknown user."""
         if user not in self._passwords:
             raise CommandError(f"The shop has no user {user!r}.", available(list(self._passwords)))
         return f"nats://{user}:{self._passwords[user]}@{self._server.address}"
 
     def configure_checkout(self, subject: str) -> None:
-        """From now on the checkout sends its requests there. Raises NatslabError for what is no subject."""
+        """Make the checkout send its requests to `subject`. Raises NatslabError for an invalid subject.
+
+        >>> shop.configure_checkout("shop.reserve.tea")
+        """
         check_subject(subject)
         self._asks_on = subject
 
     def close(self) -> None:
-        """End programs and server, and remove what it stored."""
+        """Stop the shop's programs and server, and delete its data."""
         run(self._undo.aclose())
 
     async def _open(self) -> None:
+        """Start the server and all programs; on failure clean up and raise ServerError."""
         async with self._undo:
             try:
                 async with asyncio.timeout(_START):
@@ -80,12 +96,14 @@ class Shop:
             self._undo = self._undo.pop_all()
 
     async def _serve(self) -> None:
+        """Start the server and register its cleanup. Raises NoServersError if it does not start."""
         self._undo.push_async_callback(self._server.stop)
         if not await self._server.start(self._configuration):
             raise nats.errors.NoServersError
 
     def _configuration(self, folder: Path) -> str:
-        secret = {user: quote(password) for user, password in self._passwords.items()}
+        """Return the server's configuration, with its JetStream data in `folder`."""
+        passwords = {user: quote(password) for user, password in self._passwords.items()}
         watcher, viewer = READ_ONLY.split("# in your account")
         return f"""
             server_name: shop-1
@@ -94,19 +112,20 @@ class Shop:
               max_mem: 64MB, max_file: 256MB}}
             system_account: SYS
             accounts {{
-              SYS {{users: [{{user: admin, password: {secret["admin"]}}}
-                {watcher.replace("CHANGE_ME", secret["watcher"])}]}}
-              SHOP {{jetstream: true, users: [{{user: app, password: {secret["app"]}}}
-                {viewer.replace("CHANGE_ME", secret["viewer"])}]}}
+              SYS {{users: [{{user: admin, password: {passwords["admin"]}}}
+                {watcher.replace("CHANGE_ME", passwords["watcher"])}]}}
+              SHOP {{jetstream: true, users: [{{user: app, password: {passwords["app"]}}}
+                {viewer.replace("CHANGE_ME", passwords["viewer"])}]}}
             }}"""
 
     async def _connect(self, name: str) -> Client:
+        """Return a new client called `name`, logged in as app, that is closed with the shop."""
         client = await nats.connect(self.url("app"), name=name, allow_reconnect=False, error_cb=ignore)
         self._undo.push_async_callback(client.close)
         return client
 
     async def _orders(self) -> None:
-        """Two workers hold three orders each: billing hangs, packing has the time."""
+        """Fill ORDERS, and let two consumers hold three orders each: billing is overdue, packing is not."""
         js = (await self._connect("web")).jetstream()
         await js.add_stream(name="ORDERS", subjects=["shop.orders"], max_msgs=10_000)
         for n in range(1, 21):
@@ -115,19 +134,22 @@ class Shop:
             js = (await self._connect(name)).jetstream()
             await js.add_consumer("ORDERS", durable_name=name, ack_wait=wait, max_ack_pending=3)
             await (await js.pull_subscribe_bind(name, "ORDERS")).fetch(3)
-        await asyncio.sleep(2.2 * _ACK_WAIT)  # from then on billing is overdue
+        await asyncio.sleep(2.2 * _ACK_WAIT)  # after this, billing's acks are overdue
 
     async def _full_streams(self) -> None:
-        """LOGS makes room; EXPORTS refuses, and its writer tries again."""
+        """Fill two streams and keep publishing: LOGS discards old messages, EXPORTS refuses new ones."""
         logs, exports = [(await self._connect(name)).jetstream() for name in ("logger", "exporter")]
         await logs.add_stream(name="LOGS", subjects=["shop.logs"], max_msgs=10)
         await exports.add_stream(name="EXPORTS", subjects=["shop.exports"], max_msgs=10, discard="new")
-        left = [f"export {n + 1}" for n in range(_EXPORTS)]
+        pending = [f"export {n + 1}" for n in range(_EXPORTS)]
 
         async def export() -> None:
-            if left:
-                await exports.publish("shop.exports", left[0].encode(), headers={"Nats-Msg-Id": left[0]})
-                del left[0]
+            """Publish the next pending export, and remove it from the list once it is acked."""
+            if pending:
+                await exports.publish(
+                    "shop.exports", pending[0].encode(), headers={"Nats-Msg-Id": pending[0]}
+                )
+                del pending[0]
 
         for _ in range(10):
             await export()
@@ -136,9 +158,10 @@ class Shop:
         self._workload.repeat(lambda: logs.publish("shop.logs", b"all is well"))
 
     async def _requests(self) -> None:
-        """The inventory hears nothing by a typo, the pager because there is no alarm."""
+        """Start the checkout and two idle subscribers: the inventory (a typo) and the pager (no alarms)."""
 
         async def reserve(request: Msg) -> None:
+            """Count the request in `reserved`, and reply to it."""
             self.reserved += 1
             await request.respond(b"reserved")
 

@@ -1,4 +1,4 @@
-"""A patient: the lab of a seed, with its programs running and one disease."""
+"""A patient: a lab generated from a seed, with running programs and one hidden fault."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.session import current_session
 
-_WINDOW = 1.0  # seconds that an examination gets at least
+_WINDOW = 1.0  # seconds
 
 
 class _Clinic:
@@ -26,7 +26,10 @@ class _Clinic:
 
 
 class Patient:
-    """Runs until its lab goes down, or the next patient comes. Raises LabError when another lab is up."""
+    """A lab with running programs and one hidden fault; creating one starts it and stops the previous one.
+
+    It runs until its lab goes down. Raises LabError if another lab is running.
+    """
 
     def __init__(self, seed: int) -> None:
         session = current_session()
@@ -52,15 +55,19 @@ class Patient:
 
     @classmethod
     def present(cls) -> Patient:
-        """The patient of this kernel. Raises LabError when there is none."""
+        """Return the current session's patient. Raises LabError if there is none."""
         if (patient := current_session().state(_Clinic).patient) is None:
             raise LabError("There is no patient.", "Call one in: %natslab clinic admit")
         return patient
 
     async def _start(self) -> None:
+        """Install each team on the servers, take down the servers that the plan names, and start the
+        programs.
+        """
         for team in self._plan.teams:
             await team.install(self.lab)
-        if down := self._plan.down:  # a power cut: a leader that lived on would act as one for some seconds
+        # kill all servers first: a surviving leader would act as one for some seconds
+        if down := self._plan.down:
             servers = self.lab.fleet.servers.values()
             await asyncio.gather(*(server.kill() for server in servers))
             await asyncio.gather(*(server.start() for server in servers if server.name not in down))
@@ -68,6 +75,7 @@ class Patient:
             await program.start(self.lab)
 
     def _discharge(self) -> None:
+        """If the patient's lab has stopped, stop its programs and remove it from the session."""
         if not self.lab.running:
             self._unlisten()
             self._clinic.patient = None
@@ -75,7 +83,10 @@ class Patient:
                 run(program.stop())
 
     def deploy(self, name: str, settings: dict[str, str], *, rollback: bool = False) -> None:
-        """Restart a program with these settings. Raises CommandError; then nothing has changed."""
+        """Restart the program `name` with changed settings; `rollback` also removes its bug.
+
+        Raises CommandError for an unknown program or a bad setting, in which case nothing changes.
+        """
         if (program := self.programs.get(name)) is None:
             raise CommandError(f"The patient has no program {name[:60]!r}.", "See: %natslab clinic programs")
         for key, value in settings.items():
@@ -89,20 +100,21 @@ class Patient:
             program.bug = ""
         run(program.start(self.lab))
 
-    async def symptoms(self, patience: float) -> list[str]:
-        """What is still wrong after so many seconds, with the neighbours too; nothing once it is cured."""
-        end = time.monotonic() + patience
-        found = await asyncio.gather(*(self._examine(team, end) for team in self._plan.teams))
-        if not any(found) and any(server.state != "up" for server in self.lab.fleet.servers.values()):
+    async def symptoms(self, timeout: float) -> list[str]:
+        """Examine all teams for up to `timeout` seconds, and return their remaining symptoms; [] if cured."""
+        deadline = time.monotonic() + timeout
+        symptoms = await asyncio.gather(*(self._examine(team, deadline) for team in self._plan.teams))
+        if not any(symptoms) and any(server.state != "up" for server in self.lab.fleet.servers.values()):
             return ["everything works, but not every server does"]
-        return list(filter(None, found))
+        return list(filter(None, symptoms))
 
-    async def _examine(self, team: Team, end: float) -> str:
+    async def _examine(self, team: Team, deadline: float) -> str:
+        """Examine a team until it is healthy and return "", or after the monotonic `deadline` its symptom."""
         while True:
             try:
-                symptom = await team.symptom(self.lab, max(end, time.monotonic() + _WINDOW))
+                symptom = await team.symptom(self.lab, max(deadline, time.monotonic() + _WINDOW))
             except NatslabError as e:
                 symptom = e.what[0].lower() + e.what[1:].rstrip(".")
-            if not symptom or time.monotonic() > end:
+            if not symptom or time.monotonic() > deadline:
                 return symptom
             await asyncio.sleep(3 * PAUSE)

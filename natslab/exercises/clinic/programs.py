@@ -1,4 +1,4 @@
-"""A patient's applications: real clients, with settings to deploy and maybe a bug to roll back."""
+"""A patient's applications: real clients, with settings to deploy and possibly a bug to roll back."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 
 PAUSE = 0.1  # seconds between two messages
 _TIMEOUT = 0.5  # seconds
-_LEAKED = 500  # subscriptions at which a leaking program starts over, so that a forgotten patient stays small
+_LEAKED = 500  # subscriptions at which a leaking program reconnects, so a forgotten patient stays small
 
 
 @dataclass(repr=False)
 class Program:
-    """Connects, works, and connects again when it must. Lives on natslab's loop."""
+    """A client that repeats one unit of work, and reconnects when needed. It runs on natslab's loop."""
 
     role: ClassVar[str]
     pause: ClassVar[float] = PAUSE
@@ -34,28 +34,28 @@ class Program:
     settings: dict[str, str]
     server: str | None = None
     bug: Literal["", "hangs", "reconnects", "leaks", "no ack", "same id"] = ""
-    done: int = 0  # pieces of work
+    done: int = 0  # completed units of work
     log: str = ""  # its last error
     busy: asyncio.Lock = field(default_factory=asyncio.Lock)
     _client: Client | None = None
     _workload: Workload = field(default_factory=lambda: Workload(PAUSE))
 
     async def start(self, lab: Lab) -> None:
-        """Run until `stop`."""
+        """Connect to `lab`, and start repeating the work in the background until `stop`."""
         self._lab, self.log = lab, ""
         with contextlib.suppress(NatslabError, nats.errors.Error):  # `attempt` will log it
             await self._connected()
         self._workload.repeat(self._turn, self.pause)
 
     async def stop(self) -> None:
-        """End work and connection."""
+        """Stop the work and close the connection."""
         await self._workload.stop()
         if self._client is not None:
             with contextlib.suppress(OSError):
                 await self._client.close()
 
     async def attempt(self) -> bool:
-        """One piece of work; whether it succeeded."""
+        """Do one unit of work and return whether it succeeded; store an error's text in `log`."""
         try:
             await self._work(await self._connected())
         except (NatslabError, nats.errors.Error, OSError, ValueError) as e:
@@ -64,17 +64,19 @@ class Program:
         return True
 
     async def _turn(self) -> None:
+        """Attempt one unit of work while holding `busy`, and pause after a failure."""
         async with self.busy:
             succeeded = await self.attempt()
         if not succeeded:
             await asyncio.sleep(PAUSE)
 
     async def _connected(self) -> Client:
+        """Return the program's client, connecting and subscribing first if it is not connected."""
         if self._client is None or self._client.is_closed:
             fleet = self._lab.fleet
-            known = self.user in fleet.accounts.users
-            login = fleet.login(self.user if known else "app", self.server)
-            if not known:
+            user_exists = self.user in fleet.accounts.users
+            login = fleet.login(self.user if user_exists else "app", self.server)
+            if not user_exists:
                 login |= {"user": self.user, "password": "unknown"}
             self._client = await self._lab.hub.connect(
                 self.name, login, allow_reconnect=False, error_cb=ignore
@@ -84,10 +86,10 @@ class Program:
         return self._client
 
     async def _subscribe(self, client: Client) -> None:
-        pass
+        """Set up the subscriptions of a new connection; by default none."""
 
     async def _work(self, client: Client) -> None:
-        pass
+        """Do one unit of work, and raise if it fails; by default nothing."""
 
 
 class Requester(Program):
@@ -96,6 +98,7 @@ class Requester(Program):
     role = "asks"
 
     async def _work(self, client: Client) -> None:
+        """Send one request and count the reply; with a bug, then leak a subscription or disconnect."""
         await client.request(self.settings["subject"], b"1", timeout=_TIMEOUT)
         self.done += 1
         if self.bug == "leaks":
@@ -105,24 +108,27 @@ class Requester(Program):
 
 
 class Responder(Program):
-    """Answers on `subject`, in the queue group `queue`."""
+    """Replies to requests on `subject`, in the queue group `queue`."""
 
     role = "answers"
 
     async def _subscribe(self, client: Client) -> None:
-        async def answer(request: Msg) -> None:
+        """Subscribe with a handler that replies "ok", unless the program's bug is that it hangs."""
+
+        async def reply(request: Msg) -> None:
             if request.reply and self.bug != "hangs":
                 await client.publish(request.reply, b"ok")
 
-        await client.subscribe(self.settings["subject"], self.settings["queue"], answer)
+        await client.subscribe(self.settings["subject"], self.settings["queue"], reply)
 
 
 class Publisher(Program):
-    """Stores numbers on `subject`, each with a message id."""
+    """Publishes numbers to a stream on `subject`, each with a message id."""
 
     role = "writes"
 
     async def _work(self, client: Client) -> None:
+        """Publish the next number and count its ack; with the bug "same id" the message id never changes."""
         headers = {"Nats-Msg-Id": f"{self.name}-{0 if self.bug == 'same id' else self.done}"}
         await client.jetstream().publish(
             self.settings["subject"], b"%d" % self.done, _TIMEOUT, headers=headers
@@ -131,19 +137,24 @@ class Publisher(Program):
 
 
 class Worker(Program):
-    """Pulls from `consumer` of `stream` in `domain`, and naks what is no number."""
+    """Pulls from `consumer` of `stream` in `domain`, and naks messages that are not numbers."""
 
     role = "works"
     pause = 0.0
-    seconds = 0.0  # that a message takes; it works on several at once
+    seconds = 0.0  # processing time per message; several are processed at once
 
     async def _subscribe(self, client: Client) -> None:
+        """Bind a pull subscription to the consumer."""
         js = client.jetstream(domain=self.settings["domain"] or None)
         self._pulls = await js.pull_subscribe_bind(self.settings["consumer"], self.settings["stream"])
         self._open: set[asyncio.Task[None]] = set()
 
     async def _work(self, client: Client) -> None:
-        with contextlib.suppress(TimeoutError):  # nothing came
+        """Fetch one message and start processing it, unless the bug is "no ack".
+
+        Naks a message that is not a number, and raises ValueError.
+        """
+        with contextlib.suppress(TimeoutError):  # no message arrived
             for msg in await self._pulls.fetch(1, timeout=1):
                 if not msg.data.isdigit():
                     await msg.nak()
@@ -154,6 +165,7 @@ class Worker(Program):
                     task.add_done_callback(self._open.discard)
 
     async def _handle(self, msg: Msg) -> None:
+        """Wait for the processing time, then ack the message and count it."""
         await asyncio.sleep(self.seconds)
         with contextlib.suppress(nats.errors.Error):
             await msg.ack()
