@@ -1,4 +1,4 @@
-"""The `natslab` command of a terminal: lab, run, test, doctor, nats."""
+"""The `natslab` program and its commands: lab, run, export, test, doctor, nats and others."""
 
 from __future__ import annotations
 
@@ -21,15 +21,15 @@ if TYPE_CHECKING:
 
 _CELL = 120  # seconds a cell may take
 
-# JupyterLab's own way to set defaults that a person's settings win over.
+# JupyterLab defaults, which the user's own settings override.
 _SETTINGS = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False}}
 
 
 class Friendly(click.Group):
-    """Says what went wrong in a sentence and a hint, never with a traceback."""
+    """The top-level command group; it prints errors as a problem and a hint, never as a traceback."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the program, or answer a shell that asks for completions."""
+        """Run the program, or print completions if a shell asks for them."""
         if "_NATSLAB_COMPLETE" in os.environ:
             from natslab.cli import shell_scripts
 
@@ -37,7 +37,7 @@ class Friendly(click.Group):
         return super().main(*args, **kwargs)
 
     def invoke(self, ctx: click.Context) -> Any:
-        """Run the command; a natslab error ends it with code 1, an interrupt with 130."""
+        """Run the command; print a natslab or OS error and exit with 1, or exit with 130 on an interrupt."""
         try:
             return super().invoke(ctx)
         except NatslabError as e:
@@ -47,8 +47,8 @@ class Friendly(click.Group):
         except BrokenPipeError:
             raise  # click ends quietly
         except OSError as e:  # a full disk under a temporary folder, for example
-            where = f"{escape_line(str(e.filename))}: " if e.filename else ""
-            click.echo(f"{where}{e.strerror or e}.\nCheck the free disk space and permissions.", err=True)
+            prefix = f"{escape_line(str(e.filename))}: " if e.filename else ""
+            click.echo(f"{prefix}{e.strerror or e}.\nCheck the free disk space and permissions.", err=True)
             ctx.exit(1)
         except (Cancelled, KeyboardInterrupt):
             ctx.exit(130)
@@ -61,14 +61,16 @@ def main() -> None:
     lazy_imports.skip_iri_validation()
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
-            stream.reconfigure(errors="replace")  # a log or an old terminal may lack a letter
+            # a log or an old terminal may not encode every character
+            stream.reconfigure(errors="replace")
 
 
-def _module(name: str, what: str, extra: str) -> None:
+def _module(name: str, label: str, extra: str) -> None:
+    """Raise CommandError, naming the pip `extra` to install, if the module `name` is missing."""
     import importlib.util
 
     if importlib.util.find_spec(name) is None:
-        raise CommandError(f"{what} is not installed.", f"Run: pip install 'natslab[{extra}]'")
+        raise CommandError(f"{label} is not installed.", f"Run: pip install 'natslab[{extra}]'")
 
 
 # --- lab -----------------------------------------------------------------------------------------
@@ -103,7 +105,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     if not browser:
         command.append("--no-browser")
     if hasattr(os, "geteuid") and os.geteuid() == 0:
-        command.append("--allow-root")  # a container; the server still asks for its token
+        command.append("--allow-root")  # as in a container; the server still requires its token
     with tempfile.TemporaryDirectory(prefix="natslab-") as config:
         defaults = Path(config) / "labconfig" / "default_setting_overrides.json"
         defaults.parent.mkdir()
@@ -112,7 +114,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         process = subprocess.Popen(
             [*command, *jupyter], cwd=folder, env={**os.environ, "JUPYTER_CONFIG_PATH": path}
         )
-        # JupyterLab asks back on Ctrl-C; it decides when it ends.
+        # JupyterLab asks for confirmation on Ctrl-C, so it decides when to exit.
         signal.signal(signal.SIGINT, signal.SIG_IGN)
         signal.signal(signal.SIGTERM, lambda *_: process.terminate())
         code = process.wait()
@@ -135,11 +137,11 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 
     A lesson may be named alone: natslab run 01-publish-subscribe.ipynb
     """
-    from natslab.authoring import execute as books
+    from natslab.authoring import execute
 
     path, output = _chosen(notebook, output)
-    done = books.run(path, output, timeout)
-    click.echo(f"{path.name}: {done.cells} cells in {done.took:.1f} s → {output}")
+    result = execute.run(path, output, timeout)
+    click.echo(f"{path.name}: {result.cells} cells in {result.took:.1f} s → {output}")
 
 
 @main.command()
@@ -153,16 +155,21 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> Non
 
     A lesson may be named alone: natslab export 01-publish-subscribe.ipynb
     """
-    from natslab.authoring import execute as books
+    from natslab.authoring import execute
 
     path, output = _chosen(notebook, output)
-    done = books.run(path, output, timeout, scrub=True, theme=theme)
+    result = execute.run(path, output, timeout, scrub=True, theme=theme)
     click.echo(
-        f"{path.name}: {done.cells} cells in {done.took:.1f} s, {done.pictures} pictures to scrub → {output}"
+        f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
+        f"{result.pictures} pictures to scrub → {output}"
     )
 
 
 def _chosen(notebook: Path, output: Path | None) -> tuple[Path, Path]:
+    """Show progress in the terminal from now on, and return the notebook's path and the output path.
+
+    The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
+    """
     from natslab import frontend
     from natslab.learning.lessons import find
     from natslab.magics.waiting import Waiting
@@ -224,11 +231,11 @@ def progress(folders: tuple[Path, ...]) -> None:
     from natslab.commands.learning.roster_report import report
     from natslab.learning import roster
 
-    found = roster.read(folders)
-    click.echo(escape_controls(report(found)))
-    for problem in found.partly_read + found.unread:
+    learners = roster.read(folders)
+    click.echo(escape_controls(report(learners)))
+    for problem in learners.partly_read + learners.unread:
         click.echo(one_line(problem, 999), err=True)
-    if found.unread:
+    if learners.unread:
         raise CommandError("All else is shown above; ask for a copy.")
 
 
@@ -243,9 +250,11 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
     from natslab.learning.summary import write
 
     chosen = []
-    for one in lessons or (shipped(),):
-        numbered = [path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(one).zfill(2)]
-        chosen += sorted(one.glob("[0-9][0-9]-*.ipynb")) if one.is_dir() else numbered or [find(one)]
+    for lesson in lessons or (shipped(),):
+        numbered = [
+            path for path in sorted(shipped().glob("*.ipynb")) if path.name[:2] == str(lesson).zfill(2)
+        ]
+        chosen += sorted(lesson.glob("[0-9][0-9]-*.ipynb")) if lesson.is_dir() else numbered or [find(lesson)]
     problems: list[str] = []
     click.echo(f"{count_of(write(chosen, output, problems), 'lesson')} → {output}")
     authoring.fail_with(problems)
@@ -290,25 +299,26 @@ def print_completion_script(shell: str) -> None:
 
 
 def _completer(shell: str) -> ShellComplete:
+    """Return click's completion handler for `shell`: bash, zsh or fish."""
     from click.shell_completion import get_completion_class
 
     from natslab.cli import shell_scripts
 
     shell_scripts.register()
-    made = get_completion_class(shell)
-    assert made is not None
-    return made(main, {}, "natslab", "_NATSLAB_COMPLETE")
+    handler_class = get_completion_class(shell)
+    assert handler_class is not None
+    return handler_class(main, {}, "natslab", "_NATSLAB_COMPLETE")
 
 
 class Line(click.Command):
-    """A line of the nats command line, whose words are for natslab to read, and to complete."""
+    """The `natslab nats` command, whose arguments natslab parses and completes itself instead of click."""
 
     def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem[str]]:
-        """What may stand in the place of the last word."""
+        """Return the completion candidates for the last word."""
         lazy_imports.install()
         from natslab.cli.completion import candidates
 
-        # Of --flag=value click hands on only the value.
+        # For --flag=value, click passes only the value.
         shell = os.environ["_NATSLAB_COMPLETE"].partition("_")[0]
         _, typed = _completer(shell).get_completion_args()
         return candidates(list(ctx.params["words"]), typed, splits_at_equals=shell == "bash")

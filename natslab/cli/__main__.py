@@ -1,4 +1,4 @@
-"""`python -m natslab.cli`, the same as `natslab`."""
+"""`python -m natslab.cli`, which runs the `natslab` program."""
 
 from natslab.cli import main
 

@@ -1,4 +1,4 @@
-"""Completion of `natslab nats ...` in a shell: verbs, flags, and names on the server that it is for."""
+"""Shell completion of `natslab nats ...`: commands, flags, and names from the server that it addresses."""
 
 from __future__ import annotations
 
@@ -27,75 +27,76 @@ def candidates(words: list[str], typed: str, *, splits_at_equals: bool = False) 
 
     `splits_at_equals`: the shell completes a file name after `--flag=` by itself.
     """
-    if typed in _BREAKS:  # bash puts what is found behind it
+    if typed in _BREAKS:  # bash inserts the candidate after it
         words, typed = [*words, typed], ""
-    whole = joined([*words, typed])
-    said, last = whole[:-1], whole[-1]
-    found, alone = complete("nats", shlex.join([*said, ""])[:-2] + last, Elsewhere(said))
-    if not found and not alone:
+    rejoined = joined([*words, typed])
+    previous, last = rejoined[:-1], rejoined[-1]
+    matches, exclusive = complete("nats", shlex.join([*previous, ""])[:-2] + last, Elsewhere(previous))
+    if not matches and not exclusive:
         return [CompletionItem(typed, type="file")] if splits_at_equals else _files(typed)
-    begun = len(last) - len(typed)  # what the shell takes for words of their own
+    offset = len(last) - len(typed)  # the prefix that the shell treats as separate words
     return [
-        CompletionItem(word[begun:], help=description)
-        for word, description in found
+        CompletionItem(word[offset:], help=description)
+        for word, description in matches
         # Shells print candidates, and a name that begins with a dash would be read as a flag.
         if word.isprintable() and word.startswith("-") == last.startswith("-")
     ]
 
 
 def _files(typed: str) -> list[CompletionItem[str]]:
-    """A shell finds files by itself, but not behind `--flag=` in the same word."""
-    flag, equals, begun = typed.partition("=")
+    """Return the file names that complete `--flag=PREFIX`; for other words, let the shell complete files."""
+    flag, equals, prefix = typed.partition("=")
     if not (equals and flag.startswith("--")):
         return [CompletionItem(typed, type="file")]
-    paths = sorted(filter(str.isprintable, glob.glob(glob.escape(begun) + "*")))
+    paths = sorted(filter(str.isprintable, glob.glob(glob.escape(prefix) + "*")))
     return [CompletionItem(f"{flag}={path}{'/' * Path(path).is_dir()}") for path in paths]
 
 
 def joined(words: list[str]) -> list[str]:
-    """The words as they were typed: bash takes nats://127.0.0.1:4222 for five."""
-    whole: list[str] = []
+    """Return the words as typed, undoing bash's splits at ":", "=" and "@", as in nats://127.0.0.1:4222."""
+    rejoined: list[str] = []
     glued = False
     for word in words:
-        if whole and (glued or word in _BREAKS):
-            whole[-1] += word
+        if rejoined and (glued or word in _BREAKS):
+            rejoined[-1] += word
         else:
-            whole.append(word)
+            rejoined.append(word)
         glued = word in _BREAKS
-    return whole
+    return rejoined
 
 
 def _login(words: list[str]) -> list[str]:
-    """The flags among them that say where the line goes, and as whom."""
+    """Return the flags in `words`, with their values, that select the server and the credentials."""
     flags = {
         name: param
         for param in NATS.params
         for name in param.opts
         if isinstance(param, click.Option) and {*ENVIRONMENT, "--context"} & {*param.opts}
     }
-    found = []
+    selected = []
     for number, word in enumerate(words):
         if word.partition("=")[0] in flags:
-            found += words[number : number + (1 if "=" in word else 2)]
-    return found
+            selected += words[number : number + (1 if "=" in word else 2)]
+    return selected
 
 
 class Elsewhere:
-    """What is kept on the server that a line names, or the environment, or the selected context."""
+    """Looks up JetStream names on the server that a command, the environment or the context selects."""
 
     def __init__(self, words: list[str]) -> None:
         self._login = [*settings(words), *_login(words)]
 
     def streams(self) -> list[str]:
-        """All streams."""
+        """Request and return the names of all streams; [] on an error."""
         return self._names("stream", "ls", "--all")
 
     def consumers(self, stream: str) -> list[str]:
-        """Those of a stream."""
+        """Request and return the names of a stream's consumers; [] on an error."""
         return self._names("consumer", "ls", "--", stream)
 
-    def _names(self, *line: str) -> list[str]:
+    def _names(self, *args: str) -> list[str]:
+        """Run a listing command with a short timeout and return its names; [] on a NatslabError."""
         result: Any = None
         with contextlib.suppress(NatslabError):
-            result = parse(shlex.join([_PATIENCE, *self._login, *line]), python=False).run()
+            result = parse(shlex.join([_PATIENCE, *self._login, *args]), python=False).run()
         return [] if result is None else [str(name) for name in result.cli_json()]

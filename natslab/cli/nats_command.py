@@ -1,4 +1,4 @@
-"""`natslab nats ...`: a line of the nats command line in a terminal, with its pipes, bytes and exit codes."""
+"""`natslab nats ...`: one nats CLI command in a terminal, with pipes, raw bytes and exit codes."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ from natslab.loop import run
 #: Arguments whose text may come through a pipe.
 _PIPED = ("payload", "body", "value")
 _PART = 2**22  # bytes of a pipe that are read at once
-#: Words for a notebook, and those for a terminal.
+#: Wording for a notebook, and its replacement in a terminal.
 _HERE = [
-    (re.compile(there), here)
-    for there, here in (
+    (re.compile(pattern), replacement)
+    for pattern, replacement in (
         (r"%?%(?:nats|js)(?= |$)", "natslab nats"),
         (r"%natslab (?:attach|doctor)", "natslab doctor"),
         (r"%natslab metrics", "natslab metrics"),
@@ -52,7 +52,7 @@ _HERE = [
 
 
 def main(words: list[str]) -> NoReturn:
-    """Run the line, and end the process as a program of a pipe does."""
+    """Run the command and exit the process: 1 after an error, 130 after Ctrl-C, 141 after a closed pipe."""
     # Ctrl-C can arrive between creating a coroutine and starting it.
     warnings.filterwarnings("ignore", "coroutine .* was never awaited", RuntimeWarning)
     try:
@@ -64,12 +64,12 @@ def main(words: list[str]) -> NoReturn:
         _tell(*render(e))
     except (Cancelled, KeyboardInterrupt):
         status = 130
-    except BrokenPipeError:  # who reads has enough
+    except BrokenPipeError:  # the reader has closed the pipe
         status = 141
     except OSError as e:
         status = 1
         _tell(f"The output cannot be written: {e.strerror}.")
-    # Python takes longer to put its modules away than a message to be sent.
+    # Skip the interpreter's shutdown, which takes longer than sending a message.
     atexit._run_exitfuncs()
     with contextlib.suppress(OSError, AttributeError):
         sys.stdout.flush()
@@ -77,9 +77,9 @@ def main(words: list[str]) -> NoReturn:
 
 
 def do(words: list[str]) -> int:
-    """Run the line, print what it says, and return what the terminal exits with.
+    """Run the command, with any piped input as its body; print its output and return the exit status.
 
-    Raises NatslabError, whose hints are lines of a terminal.
+    Raises NatslabError, with its hint reworded for a terminal.
     """
     frontend.use(frontend.Frontend(streams_output=True, show_note=_tell))
     line = shlex.join(words if words[:1] == ["natslab"] else [*settings(words), *words])
@@ -105,47 +105,53 @@ def do(words: list[str]) -> int:
 
 
 def _done(command: Any) -> int:
-    """Run it and print what it says; what it exits with."""
+    """Run a parsed command, print its output and on stderr its notes, and return the exit status."""
     if isinstance(command, Command) and "full" in command.values:
-        command.values["full"] = True  # nobody compares what a terminal shows with the run before
+        command.values["full"] = True  # terminal output need not be the same in every run
     result = command.run()
     if isinstance(result, Handle):
         return _follow(result)
     if not isinstance(result, Result):
         return 0
-    aside = [_here(said) for said in result.aside()]
+    notes = [_here(note) for note in result.aside()]
     result.wire, result.notes = [], []
     if not result.quiet:
         _show(result)
-    _tell(*aside)
+    _tell(*notes)
     return result.exit_status
 
 
 def settings(words: list[str]) -> list[str]:
-    """The flags that the environment stands for, before those of the line, which win."""
-    said = {word.partition("=")[0] for word in itertools.takewhile(lambda word: word != "--", words)}
+    """Return the connection flags that environment variables and the selected context add to `words`.
+
+    They go before the command's own flags, which take precedence.
+    """
+    given = {word.partition("=")[0] for word in itertools.takewhile(lambda word: word != "--", words)}
     names = {flag: param.name or "" for param in NATS.params for flag in param.opts}
-    typed = {names[flag]: True for flag in said & names.keys()}
+    typed = {names[flag]: True for flag in given & names.keys()}
     variables = {names[flag]: value for flag, name in ENVIRONMENT.items() if (value := os.environ.get(name))}
-    kept = stored_context.from_variables(variables, typed)
-    flags = [f"{flag}={kept[names[flag]]}" for flag in ENVIRONMENT if names[flag] in kept]
-    return flags + _context(words, said)
+    values = stored_context.from_variables(variables, typed)
+    flags = [f"{flag}={values[names[flag]]}" for flag in ENVIRONMENT if names[flag] in values]
+    return flags + _context(words, given)
 
 
-def _context(words: list[str], said: set[str]) -> list[str]:
-    """The flag for the context that the environment or `nats context select` names."""
+def _context(words: list[str], given: set[str]) -> list[str]:
+    """Return ["--context=NAME"] for NATS_CONTEXT or the selected context; [] if there is none.
+
+    Also [] if `given` has a context flag, or if the command works only on local files.
+    """
     group = NATS.find(words[0]) if words else None
     name = group.name if group is not None else ""
     # Commands that only work on files must not fail because the selected context is damaged.
-    offline = name == "context" or (name == "auth" and not said & {"push", "query", "pull"})
-    if offline or said & {"--context", "--no-context"}:
+    offline = name == "context" or (name == "auth" and not given & {"push", "query", "pull"})
+    if offline or given & {"--context", "--no-context"}:
         return []
     chosen = os.environ.get("NATS_CONTEXT") or stored_context.selected()
     return [f"--context={chosen}"] if chosen else []
 
 
 def _takes_pipe(command: Any) -> bool:
-    """Whether the line leaves out a text that it could take, and a pipe may have it."""
+    """Return whether to read stdin: it is forced, or a payload is missing and stdin is not a terminal."""
     if command.values.get("force_stdin"):
         return True
     missing = any(name in command.values and command.values[name] is None for name in _PIPED)
@@ -153,11 +159,14 @@ def _takes_pipe(command: Any) -> bool:
 
 
 def _piped(by_line: bool) -> Iterator[str]:
-    """What comes through the pipe: all of it, or whole lines as soon as they are there."""
+    """Yield all of stdin as one text or, with `by_line`, batches of whole lines as soon as they arrive.
+
+    Raises CommandError if it is too large for one message.
+    """
     rest = b""
-    while by_line and (new := os.read(sys.stdin.fileno(), _PART)):
-        lines, end, rest = (rest + new).rpartition(b"\n")
-        if end:
+    while by_line and (chunk := os.read(sys.stdin.fileno(), _PART)):
+        lines, newline, rest = (rest + chunk).rpartition(b"\n")
+        if newline:
             yield _text(lines)
     if rest or not by_line:
         try:
@@ -169,11 +178,12 @@ def _piped(by_line: bool) -> Iterator[str]:
 
 
 def _text(data: bytes) -> str:
-    """Bytes that are no text come back as they were when the payload is made."""
+    """Decode UTF-8 with surrogate escapes, so that other bytes survive when the payload is encoded again."""
     return data.decode("utf-8", "surrogateescape")
 
 
 def _show(result: Result) -> None:
+    """Write a result to stdout as raw bytes, JSON or terminal text."""
     if (raw := result.raw_bytes()) is not None:
         sys.stdout.buffer.write(raw)
         sys.stdout.buffer.flush()
@@ -185,36 +195,37 @@ def _show(result: Result) -> None:
         click.echo(_here(text) if isinstance(result, Help) else escape_controls(text))
 
 
-def _follow(handle: Handle) -> int:
-    """Print what comes until it ends."""
-    _tell(*(_here(said) for said in handle.aside()))
+def _follow(job: Handle) -> int:
+    """Write a job's output to stdout until it ends; return 1 if it failed or dropped messages, else 0."""
+    _tell(*(_here(note) for note in job.aside()))
     try:
-        while lines := run(handle.lines()):
-            sys.stdout.buffer.write(handle.line_end.join([*lines, b""]))  # bytes as they are
+        while lines := run(job.lines()):
+            sys.stdout.buffer.write(job.line_end.join([*lines, b""]))  # bytes as they are
             sys.stdout.buffer.flush()
     finally:
-        if not handle.ended:
-            handle.stop()
-    if handle.broken:
-        _tell(escape_line(f"{handle.what} ended: {handle.why}."))
-    if handle.dropped:
-        _tell(f"{handle.dropped} messages were lost: they came faster than they could be written.")
-    return int(handle.broken or handle.dropped > 0)
+        if not job.ended:
+            job.stop()
+    if job.broken:
+        _tell(escape_line(f"{job.what} ended: {job.why}."))
+    if job.dropped:
+        _tell(f"{job.dropped} messages were lost: they came faster than they could be written.")
+    return int(job.broken or job.dropped > 0)
 
 
 def _tell(*lines: str) -> None:
-    """Beside what goes into a pipe."""
+    """Print lines to stderr, with control characters escaped."""
     for line in lines:
         click.echo(escape_controls(line), err=True)
 
 
 def _here(text: str) -> str:
-    """What is said for a notebook, as it is in a terminal."""
-    for there, here in _HERE:
-        text = there.sub(here, text)
+    """Return `text` with notebook wording, such as `%nats`, replaced by that for a terminal."""
+    for pattern, replacement in _HERE:
+        text = pattern.sub(replacement, text)
     return text.replace(BRACE, "{=")
 
 
 def _said_here(error: NatslabError) -> NatslabError:
+    """Reword the error's hint for a terminal in place, and return the error."""
     error.hint = _here(error.hint)
     return error

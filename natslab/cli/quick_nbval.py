@@ -1,4 +1,4 @@
-"""A pytest plugin with which the nbval runs of `natslab test` start sooner."""
+"""A pytest plugin that makes the nbval runs of `natslab test` start faster."""
 
 from natslab.cli.lazy_imports import skip_iri_validation
 

@@ -57,10 +57,10 @@ class Bash(BashComplete):
         if "_NATSLAB_LINE" not in os.environ:
             # A saved copy of click's own script removes backslashes, so it gets only harmless words.
             return super().format_completion(item) if shlex.quote(item.value) == item.value else ""
-        kept = os.environ["_NATSLAB_LINE"].removesuffix(os.environ["_NATSLAB_WORD"])
-        closed = _CLOSED.match(kept)
-        open_quote = kept[closed.end() :][:1] if closed else ""
-        return f"{item.type},{bash_completion(item.value.removeprefix(_words(kept)[-1]), open_quote)}"
+        prefix = os.environ["_NATSLAB_LINE"].removesuffix(os.environ["_NATSLAB_WORD"])
+        closed = _CLOSED.match(prefix)
+        open_quote = prefix[closed.end() :][:1] if closed else ""
+        return f"{item.type},{bash_completion(item.value.removeprefix(_words(prefix)[-1]), open_quote)}"
 
 
 def _words(line: str) -> list[str]:
