@@ -1,1 +1,1 @@
-"""The magics: how a notebook speaks to the commands."""
+"""The IPython magics, through which a notebook runs commands; editor support; the workbench panel."""

@@ -1,6 +1,7 @@
-"""A bare `assert` in a cell says what did not hold, with the values that it compared.
+"""Messages for failed bare `assert` statements in cells, with the values that were compared.
 
-What is compared is looked at again for that, only after it failed and only where looking does nothing.
+The operands are evaluated again for this, but only after a failure and only if they have no side effects.
+Generated code calls `why` and `found` by name.
 """
 
 from __future__ import annotations
@@ -14,75 +15,85 @@ _HARMLESS = set("abs all any dict len list max min repr round set sorted str sum
 
 
 class Explained(ast.NodeTransformer):
-    """Gives each `assert` without a message one."""
+    """An AST transformer that adds a message to each `assert` that has none."""
 
     def visit_Assert(self, node: ast.Assert) -> ast.Assert:
-        """The same, with a message that is made when it fails."""
+        """Give the node a message that is computed on failure, unless it has one, and return the node."""
         if node.msg is None:
             node.msg = message(node, "why")
         return node
 
 
-def message(node: ast.Assert, how: Literal["why", "found"]) -> ast.expr:
-    """The call of one of the two functions below that makes the message of an assert."""
+def message(node: ast.Assert, function: Literal["why", "found"]) -> ast.expr:
+    """Return the AST of a call to `function`, `why` or `found`, that builds an assert's message."""
     module = ast.Call(
         ast.Name("__import__", ast.Load()),
         [ast.Constant(__name__)],
-        [ast.keyword("fromlist", ast.List([ast.Constant(how)], ast.Load()))],
+        [ast.keyword("fromlist", ast.List([ast.Constant(function)], ast.Load()))],
     )
-    shown = [
-        ast.Tuple([ast.Constant(ast.unparse(one)), _later(one)], ast.Load()) for one in _sides(node.test)
+    operands = [
+        ast.Tuple([ast.Constant(ast.unparse(operand)), _later(operand)], ast.Load())
+        for operand in _sides(node.test)
     ]
-    said = [] if node.msg is None else [ast.keyword("said", node.msg)]
-    made = ast.Call(
-        ast.Attribute(module, how, ast.Load()), [ast.Constant(ast.unparse(node.test)), *shown], said
+    keywords = [] if node.msg is None else [ast.keyword("said", node.msg)]
+    call = ast.Call(
+        ast.Attribute(module, function, ast.Load()),
+        [ast.Constant(ast.unparse(node.test)), *operands],
+        keywords,
     )
-    return ast.fix_missing_locations(ast.copy_location(made, node.test))
+    return ast.fix_missing_locations(ast.copy_location(call, node.test))
 
 
-def why(test: str, *sides: tuple[str, Callable[[], Any]]) -> str:
-    """The sentence of a failed assert, and what may be the cause."""
-    said = found(test, *sides)
-    return f"{said} If a cell above ran twice, or not at all: restart the kernel and run all cells."
+def why(test: str, *operands: tuple[str, Callable[[], Any]]) -> str:
+    """Return a failed assert's message from `found`, followed by advice to restart and run all cells."""
+    message = found(test, *operands)
+    return f"{message} If a cell above ran twice, or not at all: restart the kernel and run all cells."
 
 
-def found(test: str, *sides: tuple[str, Callable[[], Any]], said: object = "") -> str:
-    """What was expected, which `said` may tell in words, and what was found."""
+def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = "") -> str:
+    """Return a sentence with the failed expression `test` and the values of its operands.
+
+    Each operand is its source and a function that evaluates it; one that raises is left out. `said` is the
+    assert's own message.
+    """
     values = []
-    for text, value in sides:
+    for text, value in operands:
         try:
             values.append(f"{_short(text)} is {_short(repr(value()))}")
         except Exception:
             continue
-    words = f" ({said})" if said else ""
+    remark = f" ({said})" if said else ""
     if not values:
-        return f"This does not hold: {_short(test)}{words}."
-    return f"Expected {_short(test)}{words}, but {' and '.join(values)}."
+        return f"This does not hold: {_short(test)}{remark}."
+    return f"Expected {_short(test)}{remark}, but {' and '.join(values)}."
 
 
 def _short(text: str) -> str:
+    """Return `text` cut to _MAX_LENGTH characters, ending in an ellipsis if it was longer."""
     return text if len(text) <= _LONGEST else text[: _LONGEST - 1] + "…"
 
 
 def _later(node: ast.expr) -> ast.Lambda:
-    nothing = ast.arguments(posonlyargs=[], args=[], kwonlyargs=[], kw_defaults=[], defaults=[])
-    return ast.Lambda(nothing, node)
+    """Return the AST of `lambda: <node>`."""
+    no_arguments = ast.arguments(posonlyargs=[], args=[], kwonlyargs=[], kw_defaults=[], defaults=[])
+    return ast.Lambda(no_arguments, node)
 
 
 def _sides(test: ast.expr) -> list[ast.expr]:
-    """What is compared, but for constants and what may do something when it is looked at again."""
+    """Return the operands of the comparisons in `test`, except constants and those with side effects."""
     if isinstance(test, ast.BoolOp):
-        return [side for part in test.values for side in _sides(part)]
+        return [operand for part in test.values for operand in _sides(part)]
     if not isinstance(test, ast.Compare):
         return []
     return [
-        one
-        for one in (test.left, *test.comparators)
-        if any(isinstance(n, ast.Name) for n in ast.walk(one)) and all(map(_harmless, ast.walk(one)))
+        operand
+        for operand in (test.left, *test.comparators)
+        if any(isinstance(n, ast.Name) for n in ast.walk(operand)) and all(map(_harmless, ast.walk(operand)))
     ]
 
 
 def _harmless(node: ast.AST) -> bool:
+    """Return whether an AST node itself is safe to evaluate again: no await, yield, `:=` or unknown call."""
     if isinstance(node, ast.Call):
         return isinstance(node.func, ast.Name) and node.func.id in _HARMLESS
     return not isinstance(node, (ast.Await, ast.NamedExpr, ast.Yield, ast.YieldFrom))

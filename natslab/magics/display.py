@@ -6,7 +6,7 @@ from typing import Any
 
 
 def show(result: Any) -> None:
-    """Show the result of a line in the middle of a cell, as IPython shows the last one's."""
+    """Display a command's result in the middle of a cell, as IPython displays the last one; skip None."""
     if result is None:
         return
     from IPython.display import display

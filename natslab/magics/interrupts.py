@@ -1,7 +1,7 @@
-"""Interrupts beside a command itself, as while its result is being shown: told in two lines, as all others.
+"""Two-line messages for interrupts outside a command's own wait, such as while its result is displayed.
 
-An interrupt that a command waits for comes as Cancelled. The others show up in IPython's own code, or in the
-client's, and a traceback through that tells a learner nothing.
+An interrupt during the wait raises Cancelled. Others surface in IPython's or the client library's code, where
+a traceback would not help a learner.
 """
 
 from __future__ import annotations
@@ -21,30 +21,34 @@ _OURS = re.compile(r"run_(?:line|cell)_magic\('(?:nats|js|natslab)'")
 
 
 def take_on(ip: Any) -> Callable[[], None]:
-    """Tell them from now on; returns what leaves the shell as it was."""
-    before = ip.showtraceback
+    """Patch the shell to show interrupts without a traceback, and return a function that undoes this."""
+    original = ip.showtraceback
 
     def showtraceback(exc_tuple: Any = None, *args: Any, **options: Any) -> None:
+        """Show the exception as IPython does, or a short Cancelled message if it is an interrupt."""
         _, error, trace = exc_tuple or sys.exc_info()
-        told = None if isinstance(error, Cancelled) else _told(ip, error, trace)
-        before(exc_tuple if told is None else (Cancelled, told, trace), *args, **options)
+        cancelled = None if isinstance(error, Cancelled) else _told(ip, error, trace)
+        original(exc_tuple if cancelled is None else (Cancelled, cancelled, trace), *args, **options)
 
-    def take_back() -> None:
+    def uninstall() -> None:
         if ip.showtraceback is showtraceback:
-            ip.showtraceback = before
+            ip.showtraceback = original
 
     ip.showtraceback = showtraceback
-    return take_back
+    return uninstall
 
 
 def _told(ip: Any, error: BaseException | None, trace: TracebackType | None) -> Cancelled | None:
-    """None for what is no interrupt, and for the person's own code: its traceback says where it was."""
-    # A cell that awaits is cancelled as a whole; any other cancelled task is not the person's doing.
+    """Return a Cancelled error that describes an interrupt.
+
+    Returns None for other exceptions, and for interrupts in the user's own code, where the traceback helps.
+    """
+    # Interrupting a cell with top-level await cancels its task; other cancellations are not the user's.
     awaited = isinstance(error, asyncio.CancelledError) and _is_cancelled()
     if not (awaited or isinstance(error, KeyboardInterrupt)):
         return None
     line = ""
-    below: list[str] | None = None  # the modules of the frames that the person's own line called
+    below: list[str] | None = None  # modules of the frames below the user's own line
     for frame, number in traceback.walk_tb(trace):
         if frame.f_globals is ip.user_ns:
             line, below = linecache.getline(frame.f_code.co_filename, number).strip(), []
@@ -56,11 +60,12 @@ def _told(ip: Any, error: BaseException | None, trace: TracebackType | None) -> 
         return Cancelled(f"Interrupted: the cell waited in {line!r}.", "What came before that is done.")
     if below and "display" in below[0]:
         return Cancelled("Interrupted while the result was being shown.", "The line itself is done.")
-    ours = _OURS.search(line) or any(name.startswith("natslab.") for name in below)
-    return Cancelled() if ours else None
+    in_natslab = _OURS.search(line) or any(name.startswith("natslab.") for name in below)
+    return Cancelled() if in_natslab else None
 
 
 def _is_cancelled() -> bool:
+    """Return whether the current asyncio task, if any, is being cancelled."""
     try:
         task = asyncio.current_task()
     except RuntimeError:

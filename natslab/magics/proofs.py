@@ -1,6 +1,6 @@
-"""`%%natslab proves SENTENCE`: the cell body runs as any other cell does, inside what the verb returns.
+"""`%%natslab proves SENTENCE`: runs the cell body as ordinary code, inside the command's context manager.
 
-So `await`, lines of ours and names mean there what they mean everywhere.
+`await`, magics and variables therefore work there as in any other cell.
 """
 
 from __future__ import annotations
@@ -10,31 +10,31 @@ import re
 
 from natslab.magics.asserts import message
 
-#: What stands behind `%%natslab` in the first line of a proof, and not of `proves --help`.
+#: Matches the text after `%%natslab` in a proof's first line, but not `proves --help`.
 LINE = re.compile(r"\s*proves\s+[^\s-]")
 
 
 class Proofs(ast.NodeTransformer):
-    """Puts the body of a proof inside of it, and lets its asserts say what was expected and found."""
+    """An AST transformer that wraps a proof's body in a `with` block, and adds values to its asserts."""
 
     def visit_Module(self, node: ast.Module) -> ast.Module:
-        """The cell; one that is no proof stays as it is."""
+        """If the cell is a proof, move its body into a `with` block on the magic's call; return the node."""
         if len(node.body) > 1 and (proof := _proof(node.body[0])) is not None:
             body = [self.visit(part) for part in node.body[1:]]
             node.body = [ast.copy_location(ast.With([ast.withitem(proof)], body), node.body[0])]
         return ast.fix_missing_locations(node)
 
     def visit_Assert(self, node: ast.Assert) -> ast.Assert:
-        """The same, with what was found in its message."""
+        """Replace the assert's message with one that also shows the compared values; return the node."""
         node.msg = message(node, "found")
         return node
 
 
 def _proof(node: ast.stmt) -> ast.Call | None:
-    """The call of the magic, where the cell begins with one; see register.Raw."""
+    """Return the call if the statement runs `%%natslab proves`, else None; see `register.CellTransformer`."""
     if not (isinstance(node, ast.Expr) and isinstance(node.value, ast.Call)):
         return None
     call = node.value
-    said = [arg.value for arg in call.args if isinstance(arg, ast.Constant)]
-    ours = isinstance(call.func, ast.Attribute) and call.func.attr == "run_cell_magic"
-    return call if ours and said[:1] == ["natslab"] and str(said[1]).startswith("proves ") else None
+    args = [arg.value for arg in call.args if isinstance(arg, ast.Constant)]
+    is_cell_magic = isinstance(call.func, ast.Attribute) and call.func.attr == "run_cell_magic"
+    return call if is_cell_magic and args[:1] == ["natslab"] and str(args[1]).startswith("proves ") else None

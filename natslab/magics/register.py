@@ -1,6 +1,6 @@
-"""`%nats`, `%js`, `%natslab` and their `%%` forms: taken on by `%load_ext natslab`, taken away again.
+"""Registration of `%nats`, `%js`, `%natslab` and their `%%` forms by `%load_ext natslab`, and its undoing.
 
-Loading must be quick, so the commands, the lab and the NATS client are imported with the first line.
+Loading must be quick, so the commands, the lab and the NATS client are imported later.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _NAMES = ("nats", "js", "natslab")
 _CELL = re.compile(r"%%(nats|natslab|js)(?![\w?])[^\S\n]?(.*)")
-_TICK = 200  # ms
+_TICK = 200
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -60,9 +60,9 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
     after it is JavaScript, as without natslab.
     """
     if cell is not None and not line.strip() and _loaded is not None:
-        own = _loaded.before("cell", "js")
-        if own is not None:
-            return own(line, cell)
+        original = _loaded.before("cell", "js")
+        if original is not None:
+            return original(line, cell)
     return _run("js", line, cell, local_ns)
 
 
@@ -81,16 +81,17 @@ def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | No
 
 
 def _run(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | None) -> Any:
+    """Parse and run the command of the magic `name`, and return its result; an interrupt raises Cancelled."""
     from natslab.errors import Cancelled
 
     try:
         from natslab.commands import parse
 
-        names = None  # those of the notebook
+        names = None  # the notebook's variables
         if _loaded is not None:
             _loaded.connect()
             if local_ns is not None and local_ns is not _loaded.ip.user_ns:
-                names = ChainMap(dict(local_ns), _loaded.ip.user_ns)  # those of a function come first
+                names = ChainMap(dict(local_ns), _loaded.ip.user_ns)  # a function's locals come first
         return parse(f"{name} {line}", _body(cell), names=names).run()
     except Cancelled:
         raise
@@ -99,40 +100,41 @@ def _run(name: str, line: str, cell: str | None, local_ns: Mapping[str, Any] | N
 
 
 def _body(cell: str | None) -> str | None:
-    """The cell body as typed: IPython ends every cell with a line break that nobody typed."""
+    """Return the cell body without the newline that IPython appends; None for a line magic."""
     return cell if cell is None else cell.removesuffix("\n")
 
 
 class Raw:
-    """Hands `%%nats` cells on before IPython touches their body (it strips `>>>` and empty lines).
+    """An input transformer that passes natslab's cell bodies on before IPython strips `>>>` and empty lines.
 
-    An empty body becomes one line break, so that our own error appears and not IPython's.
+    An empty body becomes a newline, so that natslab's error appears instead of IPython's.
     """
 
-    #: IPython then leaves it out when it asks whether the input is complete.
+    #: With this, IPython skips the transformer when it checks whether the input is complete.
     has_side_effects = True
 
     def __call__(self, lines: list[str]) -> list[str]:
-        """The cell as one call of its magic, or as it was."""
+        """Return a natslab cell as a call of its magic (plus a proof's body); others unchanged."""
         first = next((i for i, text in enumerate(lines) if text.strip()), 0)
-        found = _CELL.fullmatch(lines[first].rstrip("\r\n")) if lines else None
-        if found is None or (found[1] == "js" and not found[2].strip()):
-            return lines  # not ours: `%%js` alone is IPython's JavaScript
-        body = "".join(lines[first + 1 :]).replace("\r\n", "\n") or "\n"  # a notebook that Windows saved
-        call = f"get_ipython().run_cell_magic({found[1]!r}, {found[2].rstrip()!r}, {body!r})\n"
-        proves = found[1] == "natslab" and LINE.match(found[2]) is not None
-        return [call, *lines[first + 1 :]] if proves else [call]  # what proves runs as a cell
+        match = _CELL.fullmatch(lines[first].rstrip("\r\n")) if lines else None
+        if match is None or (match[1] == "js" and not match[2].strip()):
+            return lines  # not a natslab cell: `%%js` alone is IPython's JavaScript
+        body = "".join(lines[first + 1 :]).replace("\r\n", "\n") or "\n"  # a notebook saved on Windows
+        call = f"get_ipython().run_cell_magic({match[1]!r}, {match[2].rstrip()!r}, {body!r})\n"
+        proves = match[1] == "natslab" and LINE.match(match[2]) is not None
+        return [call, *lines[first + 1 :]] if proves else [call]  # a proof's body runs as cell code
 
 
 class ShowEach(ast.NodeTransformer):
-    """Shows the result of every line of ours, not only of the last expression of a cell."""
+    """An AST transformer that displays the result of every natslab magic in a cell, not only the last."""
 
     def visit_Module(self, node: ast.Module) -> ast.Module:
-        """The cell: its last statement is left to IPython."""
+        """Wrap the cell's magic calls in `display.show`, except a final one, and return the node."""
         node.body = [*map(self._shown, node.body[:-1]), *(self._inside(n) for n in node.body[-1:])]
         return ast.fix_missing_locations(node)
 
     def _shown(self, node: ast.stmt) -> ast.stmt:
+        """Return a magic call wrapped in `display.show`; any other statement with its blocks transformed."""
         if not (isinstance(node, ast.Expr) and _is_ours(node.value)):
             return self._inside(node)
         module = ast.Call(
@@ -144,7 +146,8 @@ class ShowEach(ast.NodeTransformer):
         return ast.copy_location(ast.Expr(show), node)
 
     def _inside(self, node: ast.stmt) -> ast.stmt:
-        # Blocks that run once. A loop could show a thousand results.
+        """Wrap the magic calls inside an `if`, `with` or `try` statement in place, and return it."""
+        # Only blocks that run once: a loop could display a thousand results.
         if isinstance(node, (ast.If, ast.With, ast.AsyncWith, ast.Try)):
             for name in ("body", "orelse", "finalbody"):
                 block = getattr(node, name, None)
@@ -157,6 +160,7 @@ class ShowEach(ast.NodeTransformer):
 
 
 def _is_ours(node: ast.expr) -> bool:
+    """Return whether an expression is IPython's call of `%nats`, `%js` or `%natslab`, or of a `%%` form."""
     return (
         isinstance(node, ast.Call)
         and isinstance(node.func, ast.Attribute)
@@ -168,7 +172,7 @@ def _is_ours(node: ast.expr) -> bool:
 
 
 class Loaded:
-    """What one IPython shell got from us, and how it is taken back."""
+    """The changes that natslab makes to one IPython shell, and what is needed to undo them."""
 
     def __init__(self, ip: Any) -> None:
         self.ip = ip
@@ -184,11 +188,11 @@ class Loaded:
         self._interrupts: Callable[[], None] | None = None
 
     def take_on(self) -> None:
-        """Register everything."""
+        """Register the magics, transformers, completer and comm targets, and start warming up natslab."""
         ip = self.ip
         for name, run in (("nats", nats), ("js", js), ("natslab", natslab)):
             for kind in ("line", "cell"):
-                # `find_magic` and not the table: IPython loads its own late, and would then put it over ours.
+                # `find_magic`, not the table: IPython loads its own magics lazily and would overwrite ours.
                 self._before[kind, name] = ip.find_magic(name, kind)
             ip.register_magic_function(needs_local_scope(no_var_expand(run)), "line_cell", name)
         ip.input_transformers_cleanup.insert(0, self.raw)
@@ -201,6 +205,7 @@ class Loaded:
 
             @context_matcher(identifier="natslab", priority=1000.0)  # type: ignore[untyped-decorator]
             def complete(context: Any) -> Any:
+                """Return natslab's completions for IPython, importing the commands on first use."""
                 import natslab.commands  # noqa: F401
                 from natslab.magics.editor.complete import matches
 
@@ -216,15 +221,16 @@ class Loaded:
 
         threading.Thread(target=self._warm, name="natslab warm", daemon=True).start()
         try:
-            supervisor()  # begins to start now, so that the first server need not wait for it
+            supervisor()  # start it now, so that the first server need not wait for it
         except (OSError, NatslabError):
-            return  # the first `up` says why
+            return  # the first `up` reports the error
 
     def _trees(self) -> list[ast.NodeTransformer]:
-        """What changes a cell, in order: the body of a proof has to be in it first."""
+        """Return the AST transformers in order; a proof's body must be wrapped before the others run."""
         return [self.proofs, self.each, self.asserts]
 
     def _start_tick(self) -> None:
+        """Start a periodic no-op callback that wakes the kernel's loop, so that interrupts get through."""
         from tornado.ioloop import PeriodicCallback
 
         # Without it an interrupt does not reach a cell that awaits (measured with ipykernel 7).
@@ -232,7 +238,7 @@ class Loaded:
         self._tick.start()
 
     def _open_door(self, kernel: Any) -> None:
-        """Let the panels of a browser in, where the kernel is one that has comms."""
+        """Register the workbench's comm targets, if the kernel supports comms."""
         if hasattr(kernel, "comm_manager"):
             from natslab.magics.panel.comm_targets import CommTargets
 
@@ -240,8 +246,8 @@ class Loaded:
             self._door.open()
 
     def _warm(self) -> None:
-        """Get ready what the first lines need, while the person still reads."""
-        with contextlib.suppress(Exception):  # the first line says what is wrong
+        """Import and prepare what the first commands need, and rejoin a class; errors are ignored."""
+        with contextlib.suppress(Exception):  # the first command reports any error
             # natslab may also be used without a magic, as `natslab.Lab.up()`.
             self.connect()
             from natslab.commands import parse
@@ -250,15 +256,15 @@ class Loaded:
 
             loop()
             binary.find()
-            for line in ("natslab up", "sub a", "pub a b"):
-                parse(line)  # much of what click needs is made at the first use
+            for command in ("natslab up", "sub a", "pub a b"):
+                parse(command)  # click builds much of its state on first use
             from natslab.commands.learning import attendance
 
             attendance.resume()
 
     def connect(self) -> None:
-        """Tell commands and lab about this notebook; they are imported now."""
-        # The package before what is in it, in every thread: two that begin at different ends deadlock.
+        """Import the commands, and give the default session and the frontend this notebook's callbacks."""
+        # Every thread imports the package before its submodules; different orders can deadlock.
         import natslab.commands  # noqa: F401
         from natslab import frontend
         from natslab.magics.waiting import Waiting
@@ -267,34 +273,34 @@ class Loaded:
         if _loaded is self:
             DEFAULT_SESSION.namespace = lambda: self.ip.user_ns
             DEFAULT_SESSION.cells = lambda: list(self.ip.history_manager.input_hist_raw)
-            door = self._door
-            doing = door.act if door is not None else act
-            dock = door.dock if door is not None else None
-            tell = Waiting(self.ip)
+            targets = self._door
+            run_command = targets.act if targets is not None else act
+            dock = targets.dock if targets is not None else None
+            progress = Waiting(self.ip)
             frontend.use(
                 frontend.Frontend(
-                    run_command=doing, dock=dock, show_progress=tell, is_interactive=tell.person
+                    run_command=run_command, dock=dock, show_progress=progress, is_interactive=progress.person
                 )
             )
 
     def before(self, kind: str, name: str) -> Any:
-        """The magic ("line" or "cell") of that name before ours; None when there was none."""
+        """Return the "line" or "cell" magic that had this name before natslab; None if there was none."""
         return self._before.get((kind, name))
 
     def take_back(self) -> None:
-        """Leave the shell as it was."""
+        """Undo `install` and `connect`, restoring the shell's previous magics and hooks."""
         ip = self.ip
         magics = ip.magics_manager.magics
-        for (kind, name), before in self._before.items():
-            if before is None:
+        for (kind, name), original in self._before.items():
+            if original is None:
                 magics[kind].pop(name, None)
             else:
-                magics[kind][name] = before
-        ours: list[tuple[list[Any], Any]] = [(ip.input_transformers_cleanup, self.raw)]
-        ours += [(ip.ast_transformers, one) for one in self._trees()]
-        for place, one in ours:
-            if one in place:
-                place.remove(one)
+                magics[kind][name] = original
+        installed: list[tuple[list[Any], Any]] = [(ip.input_transformers_cleanup, self.raw)]
+        installed += [(ip.ast_transformers, transformer) for transformer in self._trees()]
+        for transformers, transformer in installed:
+            if transformer in transformers:
+                transformers.remove(transformer)
         matchers = getattr(getattr(ip, "Completer", None), "custom_matchers", [])
         if self._complete in matchers:
             matchers.remove(self._complete)
@@ -313,7 +319,10 @@ class Loaded:
 
 
 def _without_secrets(text: str, printer: Any, cycle: bool) -> None:
-    """A cell's value is saved with the notebook: `lab.url` and `lab.login` must not take a password there."""
+    """Print a string's repr with registered secrets masked, as IPython's formatter for `str`.
+
+    A notebook stores each cell's value, and `lab.url` or `lab.login` would put a password there.
+    """
     from natslab._util.redaction import without_kept
 
     printer.text(without_kept(repr(text)))
@@ -323,7 +332,7 @@ _loaded: Loaded | None = None
 
 
 def load(ip: Any) -> None:
-    """`%load_ext natslab`."""
+    """Install natslab in the shell, for `%load_ext natslab`; uninstall it from any other shell first."""
     global _loaded
     if _loaded is not None:
         if _loaded.ip is ip:
@@ -334,16 +343,16 @@ def load(ip: Any) -> None:
 
 
 def unload(ip: Any) -> None:
-    """`%unload_ext natslab`; a lab that is up stays up."""
+    """Uninstall natslab from the shell, for `%unload_ext natslab`. A running lab keeps running."""
     global _loaded
     if _loaded is not None:
         _loaded.take_back()
         _loaded = None
 
 
-def act(line: str) -> Any:
-    """Run the line behind a button and return its result. Names of the notebook mean nothing in it."""
+def act(command: str) -> Any:
+    """Run the command behind a button, without evaluating `{=expr}`, and return its result."""
     from natslab._util.text import BRACE
     from natslab.commands import parse
 
-    return parse(line.replace(BRACE, "{="), python=False).run()
+    return parse(command.replace(BRACE, "{="), python=False).run()

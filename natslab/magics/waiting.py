@@ -1,4 +1,4 @@
-"""What a long line waits for, shown while it lasts and gone afterwards."""
+"""The progress message of a slow command, which is removed when the command ends."""
 
 from __future__ import annotations
 
@@ -12,25 +12,25 @@ _numbers = itertools.count(1)
 
 
 class Waiting:
-    """Shows one line where a person looks on, and nowhere else.
+    """Shows one progress line in an interactive notebook or terminal, and nowhere else.
 
-    A notebook that is run by a program (nbval, nbclient) allows no questions to a person: there nothing
-    is shown, so that no output depends on how busy a machine was. Where it is shown, taking it away leaves
-    an empty output, which is not seen: to clear would take away what else the cell has shown.
+    A notebook run by a program (nbval, nbclient) allows no stdin, and shows nothing, so that no output
+    depends on the machine's load. Removing the line leaves an empty, invisible output, because clearing would
+    also remove the cell's other outputs.
     """
 
     def __init__(self, ip: Any) -> None:
         self._ip = ip
         self._shown = 0
-        self._at = ""  # the output that shows it; one of its own each time, or all of a page would change
+        self._at = ""  # a new id for each wait, or an update would change every such output on the page
 
     def person(self) -> bool:
-        """Whether somebody looks on."""
+        """Return whether a user is watching: there is no kernel, or the kernel allows stdin."""
         kernel = getattr(self._ip, "kernel", None)
         return kernel is None or bool(getattr(kernel, "_allow_stdin", False))
 
     def __call__(self, said: str) -> None:
-        """Show it in place of the last; "" takes it away."""
+        """Show `text` in place of the previous message; "" removes it."""
         said = escape_line(said)
         if getattr(self._ip, "kernel", None) is not None:
             if self.person():
@@ -39,11 +39,12 @@ class Waiting:
             print(f"\r{said.ljust(self._shown)}", end="" if said else "\r", file=sys.stderr, flush=True)
             self._shown = len(said)
 
-    def _in_notebook(self, said: str) -> None:
+    def _in_notebook(self, text: str) -> None:
+        """Create or update the notebook output that shows `text`; "" empties it for good."""
         from IPython.display import display, update_display
 
         show = update_display if self._at else display
         self._at = self._at or f"natslab-waiting-{next(_numbers)}"
-        show({"text/plain": said}, raw=True, display_id=self._at)  # type: ignore[no-untyped-call]
-        if not said:
+        show({"text/plain": text}, raw=True, display_id=self._at)  # type: ignore[no-untyped-call]
+        if not text:
             self._at = ""

@@ -1,1 +1,1 @@
-"""Help while a line is typed: completion, checks, hints."""
+"""Editor support while a command is typed: completion, checks and hints."""

@@ -1,7 +1,7 @@
-"""What the editor asks while somebody types: completions, what a word means, what is wrong with a line.
+"""Replies to the workbench editor: completions, help for a word, and errors in a cell's commands.
 
-The tree of verbs answers, so that the editor says what the kernel would say. Nothing is done. Columns
-are those of the browser: units of UTF-16, from 0.
+They come from the command declarations, so they agree with the kernel; no command is run. Columns are the
+browser's: UTF-16 code units, from 0.
 """
 
 from __future__ import annotations
@@ -20,16 +20,16 @@ from natslab.errors import CommandError, NatslabError
 from natslab.magics.editor.complete import complete as candidates
 from natslab.magics.editor.complete import line_of
 
-LINES = 200  # of one cell that are checked
-LONGEST = 10_000  # characters of a line
+LINES = 200  # lines of one cell that are checked
+LONGEST = 10_000  # characters
 _ANY = re.compile(r"^(\s*(?:[\w.,\s()\[\]]+=\s*)?)(%{1,2})(natslab|nats|js)(?=\s|$)")
 
-Span = tuple[str, int, int]  # a word without its quotes, and where it stands in the line
+Span = tuple[str, int, int]  # a word without its quotes, and its start and end index
 
 
 def spans(text: str) -> list[Span]:
-    """The words of a line, as `words.split` splits it, with their places; a last one may lack its quote."""
-    found: list[Span] = []
+    """Split a command like `shell_words.split`, and return (word, start, end); the last quote may be open."""
+    words: list[Span] = []
     word: list[str] | None = None
     start, quote, i = 0, "", 0
     while i < len(text):
@@ -44,10 +44,10 @@ def spans(text: str) -> list[Span]:
                 word = [*(word or []), c]
         elif c.isspace():
             if word is not None:
-                found.append(("".join(word), start, i))
+                words.append(("".join(word), start, i))
                 word = None
         elif c == "#" and word is None:
-            return found
+            return words
         else:
             if word is None:
                 word, start = [], i
@@ -60,122 +60,127 @@ def spans(text: str) -> list[Span]:
                 word.append(c)
         i += 1
     if word is not None:
-        found.append(("".join(word), start, len(text)))
-    return found
+        words.append(("".join(word), start, len(text)))
+    return words
 
 
 def lines(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
-    """The lines of ours in a cell: its number, the column where its words begin, tree, words, cell body."""
+    """Yield (line number, start index, magic name, command text, cell body or None) for a cell's commands."""
     rows = cell.split("\n")
     first = next((i for i, row in enumerate(rows) if row.strip()), 0)
-    found = _ANY.match(rows[first]) if rows else None
-    if found is not None and found[2] == "%%" and not found[1].strip():
-        text = rows[first][found.end() :]
+    match = _ANY.match(rows[first]) if rows else None
+    if match is not None and match[2] == "%%" and not match[1].strip():
+        text = rows[first][match.end() :]
         body = "\n".join(rows[first + 1 :])
-        if found[3] == "js" and not text.strip():
+        if match[3] == "js" and not text.strip():
             return  # IPython's JavaScript
-        if found[3] != "natslab" and text.split()[:1] == ["script"]:
+        if match[3] != "natslab" and text.split()[:1] == ["script"]:
             yield from _script(rows, first + 1)
             return
-        yield first, found.end(), found[3], text, body
-        if sentence(f"{found[3]} {text}") is None:
-            return  # the body of a proof is a cell like others
+        yield first, match.end(), match[3], text, body
+        if sentence(f"{match[3]} {text}") is None:
+            return  # the body of `%%natslab proves` is ordinary cell code
     for i, row in enumerate(rows[:LINES]):
-        found = _ANY.match(row)
-        if found is not None and found[2] == "%":
-            yield i, found.end(), found[3], row[found.end() :], None
+        match = _ANY.match(row)
+        if match is not None and match[2] == "%":
+            yield i, match.end(), match[3], row[match.end() :], None
 
 
 def _script(rows: list[str], first: int) -> Iterator[tuple[int, int, str, str, str | None]]:
+    """Yield the commands of a `%%nats script` body from row `first` on, as `find_commands` does."""
     for i, row in enumerate(rows[first : first + LINES], first):
         text = row.lstrip()
         start = len(row) - len(text)
         if not text or text.startswith("#") or text.rstrip().endswith("\\"):
             continue
-        tree = "nats"
+        magic = "nats"
         for name in ("natslab", "nats", "js"):
             if text.startswith(f"{name} "):
-                tree, start, text = name, start + len(name), text[len(name) :]
+                magic, start, text = name, start + len(name), text[len(name) :]
                 break
-        yield i, start, tree, text, None
+        yield i, start, magic, text, None
 
 
 def check(cell: str) -> list[dict[str, Any]]:
-    """What is wrong with the lines of a cell: line, from, to, what, hint. Unfinished ones are left alone."""
+    """Return the errors in a cell's commands as dicts of line, from, to, what and hint.
+
+    A command that is merely unfinished has none.
+    """
     load()
-    found = []
-    for number, start, tree, text, body in lines(cell):
+    errors = []
+    for number, start, magic, text, body in lines(cell):
         if not text.strip() or len(text) > LONGEST:
             continue
         try:
-            trees.read(f"{tree} {text}", python=False, body=body is not None)
+            trees.read(f"{magic} {text}", python=False, body=body is not None)
         except CommandError as e:
-            place = _place(text, e.word)
-            if place is None:
+            span = _place(text, e.word)
+            if span is None:
                 continue
             row = cell.split("\n")[number]
-            found.append(
+            errors.append(
                 {
                     "line": number,
-                    "from": _column(row, start + place[0]),
-                    "to": _column(row, start + place[1]),
+                    "from": _column(row, start + span[0]),
+                    "to": _column(row, start + span[1]),
                     "what": e.what,
                     "hint": e.hint,
                 }
             )
         except NatslabError:
             continue
-    return found
+    return errors
 
 
 def _place(text: str, word: str) -> tuple[int, int] | None:
-    """Where the word stands; None where the error is about something that is not there yet."""
+    """Return the start and end index of `word` in a command; None if it is empty, absent or has `{=`."""
     if not word or "{=" in word:
         return None
-    for said, start, end in spans(text):
-        if said == word or (word.startswith("-") and said.partition("=")[0] == word):
+    for token, start, end in spans(text):
+        if token == word or (word.startswith("-") and token.partition("=")[0] == word):
             return start, end
     return None
 
 
 def explain(cell: str, number: int, column: int) -> dict[str, Any] | None:
-    """What the word at a place of a cell means: a verb or a flag; None for anything else."""
-    for line, start, tree, text, _ in lines(cell):
+    """Return the help for the command or flag at a position in a cell; None for other text."""
+    for line, start, magic, text, _ in lines(cell):
         if line != number:
             continue
         row = cell.split("\n")[number]
-        at = _index(row, column)
-        if at < start:
+        index = _index(row, column)
+        if index < start:
             begin = row.rfind("%", 0, start) + 1 if "%" in row[:start] else start
-            return _shown(row, trees_root(tree), [], begin, start) if begin <= at else None
-        command: Group | Verb = trees_root(tree)
+            return _shown(row, trees_root(magic), [], begin, start) if begin <= index else None
+        command: Group | Verb = trees_root(magic)
         path: list[Group] = []
-        for word, a, b in spans(text):
-            here = start + a <= at < start + b
+        for word, first, last in spans(text):
+            at_cursor = start + first <= index < start + last
             if word.startswith("-") and word != "-":
                 option = _option([command, *reversed(path)], word.partition("=")[0])
-                if here:
-                    return None if option is None else _flag(row, option, start + a, start + b)
+                if at_cursor:
+                    return None if option is None else _flag(row, option, start + first, start + last)
             elif isinstance(command, Group):
-                found = command.find(word)
-                if found is None:
+                subcommand = command.find(word)
+                if subcommand is None:
                     return None
                 path.append(command)
-                command = found
-                if here:
-                    return _shown(row, command, path, start + a, start + b)
-            if start + a > at:
+                command = subcommand
+                if at_cursor:
+                    return _shown(row, command, path, start + first, start + last)
+            if start + first > index:
                 return None
     return None
 
 
-def trees_root(tree: str) -> Group:
-    """The tree of a magic, filled."""
+def trees_root(magic: str) -> Group:
+    """Return the root command group of a magic, with all commands loaded."""
     load()
-    return trees.ROOTS[tree]
+    return trees.ROOTS[magic]
 
 
 def _option(commands: list[Group | Verb], flag: str) -> click.Option | None:
+    """Return the first option `flag` among these commands; None if it is unknown."""
     for command in commands:
         for param in command.params:
             if isinstance(param, click.Option) and flag in (*param.opts, *param.secondary_opts):
@@ -184,11 +189,12 @@ def _option(commands: list[Group | Verb], flag: str) -> click.Option | None:
 
 
 def _flag(row: str, option: click.Option, start: int, end: int) -> dict[str, Any]:
-    kind = "" if option.is_flag else f" {option.make_metavar(click.Context(click.Command('')))}"
+    """Return the editor's help for the option at the indexes `start` to `end` of `row`."""
+    metavar = "" if option.is_flag else f" {option.make_metavar(click.Context(click.Command('')))}"
     return {
         "from": _column(row, start),
         "to": _column(row, end),
-        "title": ", ".join(option.opts) + kind,
+        "title": ", ".join(option.opts) + metavar,
         "says": option.help or "",
         "usage": "",
         "example": "",
@@ -196,40 +202,41 @@ def _flag(row: str, option: click.Option, start: int, end: int) -> dict[str, Any
 
 
 def _shown(row: str, command: Group | Verb, path: list[Group], start: int, end: int) -> dict[str, Any]:
-    whole = " ".join([*(one.name or "" for one in path), command.name or ""])
-    usage, says = f"%{whole} VERB …", command.help or ""
+    """Return the editor's help for the command or group at the indexes `start` to `end` of `row`."""
+    full_name = " ".join([*(group.name or "" for group in path), command.name or ""])
+    usage, description = f"%{full_name} VERB …", command.help or ""
     if isinstance(command, Verb):
-        ctx = click.Context(command, info_name=whole)
-        usage = f"%{whole} {' '.join([*command.collect_usage_pieces(ctx)[1:], '[FLAGS]'])}"
+        ctx = click.Context(command, info_name=full_name)
+        usage = f"%{full_name} {' '.join([*command.collect_usage_pieces(ctx)[1:], '[FLAGS]'])}"
     else:
-        says = f"{says}\n\n{', '.join(command.commands)}".strip()
+        description = f"{description}\n\n{', '.join(command.commands)}".strip()
     return {
         "from": _column(row, start),
         "to": _column(row, end),
         "title": " ".join(dict.fromkeys((command.name or "", *command.aliases))),
-        "says": says,
+        "says": description,
         "usage": usage,
         "example": command.example,
     }
 
 
 def complete(cell: str, number: int, column: int) -> dict[str, Any]:
-    """Candidates for the word at the cursor: `items` of text and what it is, `from` where they begin."""
+    """Return the completions at a position in a cell: "items", and the column "from" which they replace."""
     rows = cell.split("\n")
     row = rows[number] if number < len(rows) else ""
-    at = _index(row, column)
-    tree, text = line_of(row[:at], cell, number)
-    if not tree:
+    index = _index(row, column)
+    magic, text = line_of(row[:index], cell, number)
+    if not magic:
         return {"items": [], "from": column}
-    found, _ = candidates(tree, text)
+    matches, _ = candidates(magic, text)
     return {
-        "items": [{"text": word, "says": says.partition("\n")[0]} for word, says in found],
-        "from": _column(row, at - len(_unfinished(text))),
+        "items": [{"text": word, "says": description.partition("\n")[0]} for word, description in matches],
+        "from": _column(row, index - len(_unfinished(text))),
     }
 
 
 def _unfinished(text: str) -> str:
-    """The last word as typed so far, without the quote that opens it."""
+    """Return the last word as typed so far, without its opening quote; "" after a space."""
     last = spans(text)[-1:]
     if not last or last[0][2] < len(text):
         return ""
@@ -238,10 +245,10 @@ def _unfinished(text: str) -> str:
 
 
 def _column(row: str, index: int) -> int:
-    """The browser's column of a place in a line."""
+    """Convert a string index in `row` to the browser's column, in UTF-16 code units."""
     return len(row[:index].encode("utf-16-le", "surrogatepass")) // 2
 
 
 def _index(row: str, column: int) -> int:
-    """The place in a line that the browser calls `column`."""
+    """Convert the browser's column, in UTF-16 code units, to a string index in `row`."""
     return len(row.encode("utf-16-le", "surrogatepass")[: 2 * column].decode("utf-16-le", "ignore"))

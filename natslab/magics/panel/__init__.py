@@ -1,1 +1,1 @@
-"""The kernel's half of the workbench in JupyterLab: what its panel shows, and what its editor asks."""
+"""The kernel side of the JupyterLab workbench: the panel's data, and replies to the editor."""

@@ -1,4 +1,4 @@
-"""What the panel shows of an attached NATS: the last round of reports, in the rows that a lab has."""
+"""The panel's data for an attached NATS: its last poll, in the same rows as for a lab."""
 
 from __future__ import annotations
 
@@ -12,44 +12,47 @@ from natslab.sources.diagnosis.reports import Entry, Key, Round
 from natslab.tape.overview import Node, Overview
 from natslab.views.overview.words import headline
 
-STREAMS, CONSUMERS = 30, 90  # of all streams together: a snapshot stays within 64 KB
+STREAMS, CONSUMERS = 30, 90  # consumers of all streams together, so that a snapshot stays within 64 KB
 FINDINGS = 5
 
 
 class AttachedFacts:
-    """An attached NATS as the panel shows it; asks it nothing. Lives on natslab's loop."""
+    """Builds the panel's data for an attached NATS, without sending requests. Runs on natslab's loop."""
 
-    def __init__(self, there: Attached) -> None:
-        self.there = there
+    def __init__(self, attached: Attached) -> None:
+        self.there = attached
         self._made: tuple[Round, Overview, dict[str, Any]] | None = None
 
     def snapshot(self) -> dict[str, Any]:
-        """Everything, as JSON-ready values; thousands of rows are sorted only once for each round."""
-        there, now, overview = self.there, self.there.survey.round, self.there.survey.overview
-        if self._made is None or self._made[0] is not now or self._made[1] is not overview:
-            self._made = now, overview, _reported(now, overview)
+        """Return all of the panel's data as JSON values; the rows are cached until the next poll."""
+        attached, poll, overview = self.there, self.there.survey.round, self.there.survey.overview
+        if self._made is None or self._made[0] is not poll or self._made[1] is not overview:
+            self._made = poll, overview, _reported(poll, overview)
         return {
             **self._made[2],
-            "lab": {**snapshot.place(there), "watched": True, "mode": there.tape.cursor.mode},
-            "every": there.survey.every,
-            "views": snapshot.view_rows(there),
-            "jobs": snapshot.job_rows(there),
+            "lab": {**snapshot.place(attached), "watched": True, "mode": attached.tape.cursor.mode},
+            "every": attached.survey.every,
+            "views": snapshot.view_rows(attached),
+            "jobs": snapshot.job_rows(attached),
         }
 
     def info(self, stream: str, consumer: str = "") -> Mapping[str, Any] | None:
-        """What its leader said of a stream or its consumer, by the names of their rows."""
-        now = self.there.survey.round
-        key = next((key for key in now.streams if _called(now, key) == stream), None)
-        found = key and (now.consumers.get(key._replace(consumer=consumer)) if consumer else now.streams[key])
-        return found.info if found else None
+        """Return the leader's info on a stream or its consumer, named as in the panel; None if unknown."""
+        poll = self.there.survey.round
+        key = next((key for key in poll.streams if _called(poll, key) == stream), None)
+        entry = key and (
+            poll.consumers.get(key._replace(consumer=consumer)) if consumer else poll.streams[key]
+        )
+        return entry.info if entry else None
 
 
-def _reported(now: Round, overview: Overview) -> dict[str, Any]:
+def _reported(poll: Round, overview: Overview) -> dict[str, Any]:
+    """Return the panel's data that depends on a poll: verdict, servers, streams, buckets and clients."""
     troubles, nodes = overview.troubles, overview.servers
-    named = {one.name for one in overview.findings}
+    flagged = {finding.name for finding in overview.findings}
     findings = (
-        {"name": name(one.name), "kind": name(one.kind), "sentence": name(one.sentence, 300)}
-        for one in troubles
+        {"name": name(finding.name), "kind": name(finding.kind), "sentence": name(finding.sentence, 300)}
+        for finding in troubles
     )
     return {
         "verdict": {
@@ -58,16 +61,17 @@ def _reported(now: Round, overview: Overview) -> dict[str, Any]:
             "all_servers": overview.all_servers,
             "troubles": cut(findings, FINDINGS, len(troubles)),
             "gaps": [name(gap, 300) for gap in overview.gaps[:FINDINGS]],
-            "seen": sorted(now.seen),
+            "seen": sorted(poll.seen),
         },
-        "servers": cut((_server(now, node) for node in nodes), snapshot.SERVERS, len(nodes)),
-        **_kept(now, named),
-        "clients": _clients(now, named),
+        "servers": cut((_server(poll, node) for node in nodes), snapshot.SERVERS, len(nodes)),
+        **_kept(poll, flagged),
+        "clients": _clients(poll, flagged),
         "silent": {"all": not any(node.up for node in nodes), "since": []},
     }
 
 
-def _server(now: Round, node: Node) -> dict[str, Any]:
+def _server(poll: Round, node: Node) -> dict[str, Any]:
+    """Return the panel's row for a server; memory is in MB."""
     row: dict[str, Any] = {
         "name": name(node.name),
         "state": "up" if node.up else "down",
@@ -76,36 +80,39 @@ def _server(now: Round, node: Node) -> dict[str, Any]:
         "in": 0,
         "out": 0,
     }
-    if node.up and "connections" in now.seen:
+    if node.up and "connections" in poll.seen:
         row["connections"] = node.clients
-    if varz := now.varz.get(node.name):
+    if varz := poll.varz.get(node.name):
         row["mem"] = round(int(varz.get("mem", 0)) / 1e6)
     return row
 
 
-def _elsewhere(now: Round, key: Key) -> str:
-    """Its account and domain, where they are not those in which lines run."""
-    if (key.account, key.domain) == (now.account, now.domain):
+def _elsewhere(poll: Round, key: Key) -> str:
+    """Return a stream's "account/domain"; "" if those are the ones in which commands run."""
+    if (key.account, key.domain) == (poll.account, poll.domain):
         return ""
     return "/".join(filter(None, (key.account, key.domain)))
 
 
-def _called(now: Round, key: Key) -> str:
-    where = _elsewhere(now, key)
-    return name(f"{key.stream} ({where})" if where else key.stream)
+def _called(poll: Round, key: Key) -> str:
+    """Return a stream's name in the panel, with its account and domain if commands run elsewhere."""
+    location = _elsewhere(poll, key)
+    return name(f"{key.stream} ({location})" if location else key.stream)
 
 
-def _kept(now: Round, named: set[str]) -> dict[str, Rows]:
-    """Streams and buckets; what a finding names comes first, so that it is not cut off."""
+def _kept(poll: Round, flagged: set[str]) -> dict[str, Rows]:
+    """Return the "streams" and "buckets" rows; `flagged` names come first, so that they are not cut off."""
     consumers: dict[Key, list[Key]] = {}
-    for key in sorted(now.consumers, key=lambda key: (key.consumer not in named, key)):
+    for key in sorted(poll.consumers, key=lambda key: (key.consumer not in flagged, key)):
         consumers.setdefault(key._replace(consumer=""), []).append(key)
 
-    def order(key: Key) -> tuple[bool, bool, Key]:
-        names = [key.stream, *(one.consumer for one in consumers.get(key, [])[:1])]
-        return named.isdisjoint(names), bool(_elsewhere(now, key)), key
+    def sort_key(key: Key) -> tuple[bool, bool, Key]:
+        """Return the key that sorts flagged streams first, then those of the commands' account."""
+        names = [key.stream, *(consumer.consumer for consumer in consumers.get(key, [])[:1])]
+        return flagged.isdisjoint(names), bool(_elsewhere(poll, key)), key
 
-    def led(key: Key, entry: Entry) -> dict[str, Any]:
+    def leadership(key: Key, entry: Entry) -> dict[str, Any]:
+        """Return a row's fields about its leader and replicas."""
         peers = entry.get("cluster.replicas") or []
         return {
             "leader": name(entry.server),
@@ -113,32 +120,42 @@ def _kept(now: Round, named: set[str]) -> dict[str, Rows]:
             "current": 1 + sum(bool(peer.get("current")) for peer in peers),
             "reach": 1 + sum(not peer.get("offline") for peer in peers),
             "mute": False,
-            "elsewhere": bool(_elsewhere(now, key)),
+            "elsewhere": bool(_elsewhere(poll, key)),
         }
 
-    def stream(key: Key) -> dict[str, Any]:
-        its, entry = consumers.get(key, []), now.streams[key]
+    def stream_row(key: Key) -> dict[str, Any]:
+        """Return the row of a stream, with its share of the consumer rows."""
+        consumer_keys, entry = consumers.get(key, []), poll.streams[key]
         rows = (
-            snapshot.consumer_row(k.consumer, now.consumers[k].info, led(k, now.consumers[k])) for k in its
+            snapshot.consumer_row(k.consumer, poll.consumers[k].info, leadership(k, poll.consumers[k]))
+            for k in consumer_keys
         )
-        most = min(snapshot.CONSUMERS, CONSUMERS // min(STREAMS, len(streams)))
-        total = max(len(its), entry.get("state.consumer_count"))
-        return snapshot.stream_row(_called(now, key), entry.info, led(key, entry), cut(rows, most, total))
+        limit = min(snapshot.CONSUMERS, CONSUMERS // min(STREAMS, len(streams)))
+        total = max(len(consumer_keys), entry.get("state.consumer_count"))
+        return snapshot.stream_row(
+            _called(poll, key), entry.info, leadership(key, entry), cut(rows, limit, total)
+        )
 
-    def bucket(key: Key) -> dict[str, Any]:
-        return snapshot.bucket_row(_called(now, key), now.streams[key].info, led(key, now.streams[key]))
+    def bucket_row(key: Key) -> dict[str, Any]:
+        return snapshot.bucket_row(
+            _called(poll, key), poll.streams[key].info, leadership(key, poll.streams[key])
+        )
 
-    keys = sorted(now.streams, key=order)
+    keys = sorted(poll.streams, key=sort_key)
     streams = [key for key in keys if not snapshot.is_bucket(key.stream)]
     buckets = [key for key in keys if snapshot.is_bucket(key.stream)]
     return {
-        "streams": cut(map(stream, streams), STREAMS, len(streams)),
-        "buckets": cut(map(bucket, buckets), STREAMS, len(buckets)),
+        "streams": cut(map(stream_row, streams), STREAMS, len(streams)),
+        "buckets": cut(map(bucket_row, buckets), STREAMS, len(buckets)),
     }
 
 
-def _clients(now: Round, named: set[str]) -> Rows:
-    called = {key: str(one.get("name") or one.get("ip") or "?") for key, one in now.connections.items()}
-    keys = sorted(called, key=lambda key: (called[key] not in named, called[key], key))
-    rows = (snapshot.client_row(called[key], key[0], now.connections[key].info, own=False) for key in keys)
+def _clients(poll: Round, flagged: set[str]) -> Rows:
+    """Return the rows of the connections; those with `flagged` names come first."""
+    labels = {
+        key: str(connection.get("name") or connection.get("ip") or "?")
+        for key, connection in poll.connections.items()
+    }
+    keys = sorted(labels, key=lambda key: (labels[key] not in flagged, labels[key], key))
+    rows = (snapshot.client_row(labels[key], key[0], poll.connections[key].info, own=False) for key in keys)
     return cut(rows, snapshot.CLIENTS, len(keys))

@@ -1,4 +1,4 @@
-"""Small facts about comms that everything here relies on."""
+"""Helpers for Jupyter comms."""
 
 from __future__ import annotations
 
@@ -7,25 +7,25 @@ from typing import Any
 
 
 def stay_off_the_shell(comm: Any) -> None:
-    """Let answers and questions of this comm pass while a cell runs.
+    """Patch a comm so that its messages pass while a cell is running.
 
-    Newer ipykernels answer on the shell that last published on a comm, the main one, which a running
-    cell blocks; the front end opened a subshell for just this.
+    Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a running
+    cell blocks, so use the subshell that the frontend opened for this.
     """
     if hasattr(comm, "_reply_subshell_for"):
         comm._reply_subshell_for = lambda data, default: default
 
 
 def let_go(comm: Any) -> None:
-    """Forget a comm whose other end is gone, without a message that nobody there would understand."""
+    """Unregister a comm whose other end is gone, without sending a close message."""
     from comm import get_comm_manager
 
-    comm._closed = True  # else its destructor says goodbye
-    with contextlib.suppress(Exception):  # it is forgotten already
+    comm._closed = True  # otherwise its destructor sends comm_close
+    with contextlib.suppress(Exception):  # it is unregistered already
         get_comm_manager().unregister_comm(comm)
 
 
 def data_of(message: Any) -> dict[str, Any]:
-    """What a comm message carries; foreign, so it may be anything."""
+    """Return the untrusted data of a comm message; {} if it is not a dict."""
     data = message.get("content", {}).get("data")
     return data if isinstance(data, dict) else {}

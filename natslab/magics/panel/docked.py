@@ -1,13 +1,13 @@
-"""A view beside the notebook: a stage of the workbench's own, fed over a comm `natslab.view`.
+"""A view docked beside the notebook: a renderer in the workbench, fed over a `natslab.view` comm.
 
-It outlives its lab: while there is none it says so, and the next one's view takes its place. One of an
-attached NATS waits in the same way for the next of that name. Where lines go means nothing to it.
+It outlives its lab, and shows the next lab's view when that starts. A view of an attached NATS likewise waits
+for the next one of that name. The current target of commands does not affect it.
 
-    kernel -> browser   stage {esm, css}        the stage of this natslab, sent once
+    kernel -> browser   stage {esm, css}        this natslab's renderer, sent once
                         sorry {what, hint}      why there is no picture
-                        fresh                   another lab: what follows begins anew
+                        fresh                   another lab: the renderer starts again
                         and the frames of playback/stage_protocol.py
-    browser -> kernel   what a stage says
+    browser -> kernel   the renderer's messages
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from natslab.session import DEFAULT_SESSION
 
 
 class Docked:
-    """One place beside a notebook. Lives on natslab's loop; its comm speaks from other threads."""
+    """One view docked beside a notebook. Runs on natslab's loop; comm callbacks come from other threads."""
 
     def __init__(
         self,
@@ -37,14 +37,14 @@ class Docked:
         of: tuple[str, ...],
         attached: str,
         client: str,
-        ended: Callable[[Docked], None],
+        on_end: Callable[[Docked], None],
     ) -> None:
         self.key = (client, view, *of)
         self._comm = comm
         self._view = view
         self._of = of
-        self._attached = attached  # its name; "" for the lab
-        self._ended = ended
+        self._attached = attached  # the attached NATS's name; "" for the lab
+        self._ended = on_end
         self._lab: Lab | Attached | None = None
         self._frames: Frames | None = None
         self._sent = False
@@ -53,12 +53,16 @@ class Docked:
         comm.on_close(lambda m: loop().post(self.end))
 
     def _heard(self, message: dict[str, Any]) -> None:
-        frames = self._frames
-        if frames is not None:
-            frames.heard(message)
+        """Pass a renderer's message to the frame sender, if there is one."""
+        sender = self._frames
+        if sender is not None:
+            sender.heard(message)
 
     def follow(self) -> None:
-        """Show the view of the lab there is; of one that is gone the last picture stays."""
+        """Switch to the view of the current lab or attached NATS, if that has changed.
+
+        If there is none, the last picture stays; without a picture, the reason is sent instead.
+        """
         try:
             lab = self._shown()
             if lab is self._lab:
@@ -79,31 +83,34 @@ class Docked:
         self._frames = view.frames(self._send)
 
     def _shown(self) -> Lab | Attached:
+        """Return the lab or the attached NATS that this view is for. Raises LabError if it is gone."""
         if not self._attached:
             with DEFAULT_SESSION.pinned(None):
                 return DEFAULT_SESSION.require_lab()
-        if (there := DEFAULT_SESSION.attached) is None or there.name != self._attached:
+        if (attached := DEFAULT_SESSION.attached) is None or attached.name != self._attached:
             raise LabError(f"{self._attached} is not attached.", "Attach it again: %natslab attach")
-        return there
+        return attached
 
     def _leave(self) -> None:
+        """Stop and drop the frame sender, if any."""
         if self._frames is not None:
             self._frames.end()
             self._frames = None
 
     def end(self) -> None:
-        """The page has closed it, or is gone."""
+        """Clean up when the view or its page is gone: stop sending, drop the comm, call `on_end`."""
         self._leave()
         let_go(self._comm)
         self._lab = None
         self._ended(self)
 
     def close(self) -> None:
-        """The kernel has no more to say."""
+        """Close the comm from the kernel's side, and clean up."""
         with contextlib.suppress(Exception):
             self._comm.close()
         self.end()
 
     def _send(self, frame: dict[str, Any]) -> None:
+        """Send a message to the page, ignoring errors."""
         with contextlib.suppress(Exception):  # the page may be gone
             self._comm.send(frame)

@@ -1,20 +1,20 @@
-"""The comm between a kernel and the panels that look at it: snapshots out, lines and questions in.
+"""The comm between a kernel and its workbench panels: snapshots out, commands and queries in.
 
-Target `natslab`, opened by the browser with `{"version", "client"}`. What travels:
+The browser opens the target `natslab` with `{"version", "client"}`. The messages are:
 
-    panel -> kernel   watch {on, hz}           whether this panel is looked at, and how often it wants news
-                      undock {client, view, of} a view beside the notebook was closed
-                      run {id, line, on}       run a line, as in a cell; `on`: on the NATS that began then
+    panel -> kernel   watch {on, hz}            whether the panel is visible, and its update rate
+                      undock {client, view, of} a docked view was closed
+                      run {id, line, on}        run a command; `on` is the start time of its target
                       inspect {id, kind, name, of}
-                      still {id, model}        what a live view shows now, to be saved with the notebook
+                      still {id, model}         a live view's current image, to save in the notebook
                       complete | help {id, cell, line, column}, check {id, cell}     for the editor
-    kernel -> panel   state {seq, ...}         a whole snapshot, when something changed
-                      acted {act, line, ...}   a click in a view was done, as that line
-                      answer {id, ...}         to each of the above that has an id
-                      dock {view, of, side, attached}   a line asked for a view beside the notebook
+    kernel -> panel   state {seq, ...}          a whole snapshot, when something changed
+                      acted {act, line, ...}    a click in a view ran this command
+                      answer {id, ...}          the reply to each message that has an id
+                      dock {view, of, side, attached}   a command asks to dock a view
 
-On `%load_ext natslab` the kernel says a word on the comm `natslab.hello`, which nobody opened: whoever
-waits may come now.
+On `%load_ext natslab` the kernel sends a message on the unopened comm `natslab.hello`, so that waiting panels
+connect.
 """
 
 from __future__ import annotations
@@ -41,33 +41,33 @@ from natslab.magics.panel.inspect import inspect
 from natslab.session import DEFAULT_SESSION
 
 VERSION = 1
-HERTZ = 2.0  # snapshots a second, at most
-SHARE = 0.1  # of the loop's time that snapshots may take, whatever they cost
+HERTZ = 2.0  # snapshots per second
+SHARE = 0.1  # the fraction of the loop's time that snapshots may take
 SLOWEST = 0.1
-TICK = 1.0  # seconds: nothing tells that the views or jobs of an attached NATS have changed
-MOST = 30  # panels, and views beside notebooks; of more the oldest are taken for gone
+TICK = 1.0  # seconds; no event signals a change to an attached NATS's views or jobs
+MOST = 30  # panels, and docked views; beyond this the oldest are presumed gone
 
 _json = msgspec.json.Encoder(order="deterministic")
 
 
 class Panel:
-    """One page of a browser that looks at this kernel."""
+    """The state of one browser page that is connected to this kernel."""
 
     def __init__(self, comm: Any, client: str, session: str) -> None:
         self.comm = comm
         self.client = client
-        self.session = session  # of the page's connection: cells that it runs carry it too
+        self.session = session  # the page's Jupyter session id, which the cells that it runs carry too
         self.watching = False
         self.period = 1 / HERTZ
         self.shown = b""
 
 
 class PanelSession:
-    """Every panel of this kernel. Lives on natslab's loop; comm callbacks come from other threads.
+    """Serves all panels of this kernel. Runs on natslab's loop; comm callbacks come from other threads.
 
     Parameters
     ----------
-    run: runs a line and returns its result.
+    run: runs a command and returns its result.
     """
 
     def __init__(self, run: Callable[[str], object]) -> None:
@@ -87,7 +87,7 @@ class PanelSession:
     # --- from other threads -------------------------------------------------------------------
 
     def opened(self, comm: Any, message: Any) -> None:
-        """A page opened the comm `natslab`."""
+        """Register the panel of a page that opened the comm `natslab`."""
         stay_off_the_shell(comm)
         client = str(data_of(message).get("client", ""))[:100] or str(comm.comm_id)
         panel = Panel(comm, client, str(message.get("header", {}).get("session", "")))
@@ -98,18 +98,18 @@ class PanelSession:
         loop().post(self._admit, panel)
 
     def opened_view(self, comm: Any, message: Any) -> None:
-        """A page opened the comm `natslab.view`: a place beside the notebook for one view."""
+        """Register the docked view for which a page opened the comm `natslab.view`."""
         stay_off_the_shell(comm)
         data = data_of(message)
-        of = data.get("of")
-        words = tuple(str(w)[:200] for w in of[:8]) if isinstance(of, list) else ()
+        raw_filters = data.get("of")
+        filters = tuple(str(w)[:200] for w in raw_filters[:8]) if isinstance(raw_filters, list) else ()
         view, client = str(data.get("view", ""))[:100], str(data.get("client", ""))[:300]
         attached = str(data.get("attached", ""))[:100]
-        docked = Docked(comm, view, words, attached, client or str(comm.comm_id), self._undock)
+        docked = Docked(comm, view, filters, attached, client or str(comm.comm_id), self._undock)
         loop().post(self._dock, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
-        """Ask the page that ran the cell to put a view beside the notebook; False when there is none."""
+        """Ask the page with this Jupyter `session` to dock a view; return False if it has no panel."""
         pages = [panel for panel in tuple(self._panels.values()) if panel.session == session]
         message = {"op": "dock", "view": view.name, "of": list(view.player.of), "side": side}
         if view.player.tape.foreign:
@@ -118,28 +118,29 @@ class PanelSession:
             loop().post(self._send, panel, message)
         return bool(pages)
 
-    def act(self, line: str) -> object:
-        """Run the line behind a click in a view, and tell the panels of it."""
-        done = {"said": "", "error": "", "hint": ""}
+    def act(self, command: str) -> object:
+        """Run the command behind a click in a view, report it to all panels, and return its result."""
+        outcome = {"said": "", "error": "", "hint": ""}
         try:
-            result = self._run(line)
-            done["said"] = _said(result)
+            result = self._run(command)
+            outcome["said"] = _said(result)
             return result
         except Exception as e:
-            done |= _refused(e)
+            outcome |= _refused(e)
             raise
         finally:
-            message = {"op": "acted", "act": next(self._acts), "line": line, "lab": _began(), **done}
+            message = {"op": "acted", "act": next(self._acts), "line": command, "lab": _began(), **outcome}
             loop().post(self._tell, message)
 
     def close(self) -> None:
-        """The extension is unloaded: every panel is told so."""
+        """Schedule the closing of all panels and docked views, when the extension is unloaded."""
         loop().post(self._close)
 
     # --- on the loop --------------------------------------------------------------------------
 
     def _admit(self, panel: Panel) -> None:
-        # A page that was loaded again never closed its comm of before; nor need we, it knows nothing of it.
+        """Add a panel in place of any from before its page reloaded, and start following the target."""
+        # A reloaded page never closed its old comm and does not know it, so just forget that one.
         for key, old in tuple(self._panels.items()):
             if old.client == panel.client and old.session != panel.session:
                 del self._panels[key]
@@ -151,14 +152,16 @@ class PanelSession:
             self._other_lab()
 
     def _tell(self, message: Mapping[str, Any]) -> None:
+        """Send a message to every panel."""
         for panel in list(self._panels.values()):
             self._send(panel, message)
 
     def _dock(self, docked: Docked) -> None:
-        # The same place after a reload of the page, or one of a page that went without a word.
-        before = [self._docked[docked.key]] if docked.key in self._docked else []
-        before += list(self._docked.values())[: max(0, len(self._docked) - MOST + 1)]
-        for old in before:
+        """Add a docked view in place of any with the same key, and start showing it."""
+        # End the same view from before a page reload, and the oldest ones, whose pages may have vanished.
+        stale = [self._docked[docked.key]] if docked.key in self._docked else []
+        stale += list(self._docked.values())[: max(0, len(self._docked) - MOST + 1)]
+        for old in stale:
             old.end()
         self._docked[docked.key] = docked
         if not self._stops:
@@ -167,14 +170,17 @@ class PanelSession:
         docked.follow()
 
     def _undock(self, docked: Docked) -> None:
+        """Forget a docked view that has ended, unless another has replaced it."""
         if self._docked.get(docked.key) is docked:
             del self._docked[docked.key]
 
     def _gone(self, panel: Panel) -> None:
+        """Forget a panel whose page closed its comm."""
         let_go(panel.comm)
         self._panels.pop(panel.comm.comm_id, None)
 
     def _close(self) -> None:
+        """Stop all listeners and the snapshot task, and close all panels and docked views."""
         for stop in (*self._stops, *self._of_lab):
             stop()
         self._stops, self._of_lab, self._facts = [], [], None
@@ -190,16 +196,19 @@ class PanelSession:
             self._task = None
 
     def _other_lab(self) -> None:
-        lab, there = DEFAULT_SESSION.lab, DEFAULT_SESSION.selected
-        self._attached = AttachedFacts(there) if there is not None else None
+        """Switch the panel data and docked views to the current lab and attached NATS, and request a
+        snapshot.
+        """
+        lab, attached = DEFAULT_SESSION.lab, DEFAULT_SESSION.selected
+        self._attached = AttachedFacts(attached) if attached is not None else None
         if lab is not (self._facts.lab if self._facts else None):
             for stop in self._of_lab:
                 stop()
             self._of_lab, self._facts = [], None
             if lab is not None:
-                self._facts = found = snapshot.Facts(lab)
+                self._facts = lab_panel = snapshot.Facts(lab)
                 self._of_lab = [
-                    found.end,
+                    lab_panel.end,
                     lab.tape.listen(self._dirty.set),
                     lab.monitor.polled.add(self._dirty.set),
                 ]
@@ -208,115 +217,128 @@ class PanelSession:
         self._dirty.set()
 
     def _send(self, panel: Panel, message: Mapping[str, Any]) -> None:
-        with contextlib.suppress(Exception):  # the page may be gone, and the next one asks anew
+        """Send a message to one panel, ignoring errors."""
+        with contextlib.suppress(Exception):  # the page may be gone; the next one will ask again
             panel.comm.send(dict(message))
 
     # --- snapshots ----------------------------------------------------------------------------
 
     def snapshot(self) -> dict[str, Any]:
-        """What every panel shows now: the NATS that lines go to, and which there are."""
-        shown = self._attached or self._facts
+        """Return the state that panels show: all views and targets, and the current target's data."""
+        source = self._attached or self._facts
         return {
             "version": VERSION,
             "views_there": self._catalogue,
             "places": [
-                snapshot.place(one)
-                for one in (DEFAULT_SESSION.lab, DEFAULT_SESSION.attached)
-                if one is not None
+                snapshot.place(target)
+                for target in (DEFAULT_SESSION.lab, DEFAULT_SESSION.attached)
+                if target is not None
             ],
-            **(shown.snapshot() if shown is not None else {"lab": None}),
+            **(source.snapshot() if source is not None else {"lab": None}),
         }
 
     def _watch(self, panel: Panel, data: Mapping[str, Any]) -> None:
+        """Apply a panel's "watch" message: set its visibility and rate; if visible, start snapshots."""
         panel.watching = bool(data.get("on"))
         hz = data.get("hz")
         if isinstance(hz, (int, float)) and hz > 0:
             panel.period = 1 / min(HERTZ, max(SLOWEST, float(hz)))
         if panel.watching:
-            panel.shown = b""  # it may have missed what came while nobody looked
+            panel.shown = b""  # it may have missed changes while it was hidden
             self._dirty.set()
             if self._task is None:
                 self._task = loop().spawn(self._pump())
 
     async def _pump(self) -> None:
+        """Send changed snapshots to the visible panels, within the rate and CPU limits, until none is
+        visible.
+        """
         while any(panel.watching for panel in self._panels.values()):
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(TICK if self._attached else None):
                     await self._dirty.wait()
             self._dirty.clear()
             watching = [panel for panel in self._panels.values() if panel.watching]
-            began = time.monotonic()
+            started = time.monotonic()
             try:
                 state = self.snapshot()
-                text = _json.encode(state)
+                encoded = _json.encode(state)
             except Exception as e:
-                # A fault of ours; the panel goes on with what comes next.
-                state, text = {"version": VERSION, "lab": None, "fault": type(e).__name__}, b"fault"
+                # A bug in natslab; the panel continues with the next snapshot.
+                state, encoded = {"version": VERSION, "lab": None, "fault": type(e).__name__}, b"fault"
             for panel in watching:
-                if panel.shown != text:
-                    panel.shown = text
+                if panel.shown != encoded:
+                    panel.shown = encoded
                     self._seq += 1
                     self._send(
                         panel, {"op": "state", "seq": self._seq, **msgspec.json.decode(_json.encode(state))}
                     )
-            took = time.monotonic() - began
+            took = time.monotonic() - started
             period = min((panel.period for panel in watching), default=0.0)
             await asyncio.sleep(max(period, took * (1 / SHARE - 1)))
         self._task = None
 
-    # --- what panels say ----------------------------------------------------------------------
+    # --- messages from panels -----------------------------------------------------------------
 
     def _heard(self, panel: Panel, data: Mapping[str, Any]) -> None:
+        """Dispatch a panel's message; requests that need a reply run in a thread."""
         op = data.get("op")
         if op == "watch":
             self._watch(panel, data)
         elif op == "undock":
             self._ended(panel, data)
         elif op in self._WORK:
-            # Off the loop: a line waits for what the loop does.
+            # Run it off the loop, because a command waits for the loop.
             loop().asyncio.run_in_executor(None, self._answer, panel, str(op), dict(data))
 
     def _ended(self, panel: Panel, data: Mapping[str, Any]) -> None:
-        """A view beside the notebook was closed: its own comm may be gone before it could say so."""
-        of = data.get("of")
-        words = [str(word) for word in of] if isinstance(of, list) else []
+        """End the docked view that an "undock" message names; its own comm may be gone already."""
+        raw_filters = data.get("of")
+        filters = [str(value) for value in raw_filters] if isinstance(raw_filters, list) else []
         client = str(data.get("client", "")) or panel.client
-        docked = self._docked.get((client, str(data.get("view", "")), *words))
+        docked = self._docked.get((client, str(data.get("view", "")), *filters))
         if docked is not None:
             docked.end()
 
     def _answer(self, panel: Panel, op: str, data: dict[str, Any]) -> None:
-        answer: dict[str, Any] = {"op": "answer", "id": data.get("id")}
+        """Run the handler for the request `op`, and send its result or error to the panel."""
+        reply: dict[str, Any] = {"op": "answer", "id": data.get("id")}
         try:
-            answer |= self._WORK[op](self, data)
-        except Exception as e:  # a fault of ours must not leave the panel waiting
-            answer |= _refused(e)
-        loop().post(self._send, panel, answer)
+            reply |= self._WORK[op](self, data)
+        except Exception as e:  # a bug in natslab must not leave the panel waiting
+            reply |= _refused(e)
+        loop().post(self._send, panel, reply)
         if op == "run":
             loop().post(self._dirty.set)
 
     def _do(self, data: Mapping[str, Any]) -> dict[str, Any]:
+        """Run a panel's command on the target it names; return the first output line and the target's id."""
         with DEFAULT_SESSION.pinned(_meant(data["on"])) if data.get("on") else contextlib.nullcontext():
             result = self._run(str(data.get("line", ""))[:10_000])
             return {"said": _said(result), "lab": _began()}
 
     def _look(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        kind, name, of = (str(data.get(key, ""))[:300] for key in ("kind", "name", "of"))
-        known = self._attached or self._facts
-        return {"facts": inspect(known, kind, name, of) if known is not None else []}
+        """Return the details of the server, stream, consumer or client of a request, under "facts"."""
+        kind, name, parent = (str(data.get(key, ""))[:300] for key in ("kind", "name", "of"))
+        source = self._attached or self._facts
+        return {"facts": inspect(source, kind, name, parent) if source is not None else []}
 
     def _still(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        from natslab.playback.widget import still  # who asks has shown one
+        """Return the current image of the live view that a request names, under "svg"."""
+        from natslab.playback.widget import still  # already loaded, since a widget was shown
 
         return {"svg": still(str(data.get("model", "")))}
 
     def _complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the completions at the request's position in a cell."""
         return lines.complete(*_place(data))
 
     def _help(self, data: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the help for the word at the request's position in a cell, under "help"."""
         return {"help": lines.explain(*_place(data))}
 
     def _check(self, data: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the errors in the commands of the request's cell, under "found"."""
         return {"found": lines.check(str(data.get("cell", "")))}
 
     _WORK: dict[str, Callable[[PanelSession, Mapping[str, Any]], dict[str, Any]]] = {
@@ -330,27 +352,28 @@ class PanelSession:
 
 
 def _said(result: object) -> str:
-    """The first line of what a line gave back."""
+    """Return the first line of a result's repr, 300 characters at most; "" for None."""
     return "" if result is None else one_line(repr(result).partition("\n")[0], 300)
 
 
 def _refused(e: Exception) -> dict[str, str]:
+    """Return an exception as "error" and "hint" for a panel; an unexpected one shows only its type."""
     if isinstance(e, NatslabError):
         return {"error": e.what, "hint": e.hint}
     return {"error": f"This could not be done: {type(e).__name__}.", "hint": ""}
 
 
-def _meant(began: object) -> Attached | None:
-    """The attached NATS that began then, or None for the lab. Raises LabError when it is neither."""
-    if (there := DEFAULT_SESSION.attached) is not None and snapshot.began(there) == began:
-        return there
-    if (lab := DEFAULT_SESSION.lab) is not None and snapshot.began(lab) == began:
+def _meant(started: object) -> Attached | None:
+    """Return the attached NATS with this start time, or None if the lab has it; else raise LabError."""
+    if (attached := DEFAULT_SESSION.attached) is not None and snapshot.began(attached) == started:
+        return attached
+    if (lab := DEFAULT_SESSION.lab) is not None and snapshot.began(lab) == started:
         return None
     raise LabError("The NATS that this click was for is gone.", "Look at what the panel shows now.")
 
 
 def _began() -> float:
-    """When the NATS that lines go to began; 0 when there is none."""
+    """Return the start time that identifies the current target; 0 if there is none."""
     try:
         return snapshot.began(DEFAULT_SESSION.target())
     except LabError:
@@ -358,4 +381,5 @@ def _began() -> float:
 
 
 def _place(data: Mapping[str, Any]) -> tuple[str, int, int]:
+    """Return the cell text, line number and column of an editor request."""
     return str(data.get("cell", "")), int(data.get("line", 0)), int(data.get("column", 0))

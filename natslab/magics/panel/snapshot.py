@@ -1,7 +1,7 @@
-"""What the panel shows of a lab: from what the sources have heard, without asking anybody.
+"""The panel's data for a lab, from cached monitoring reports; it sends no requests.
 
-Counts are the servers' own. Rates are the differences between two of their reports. Lists are cut, and
-say how many there are. Names and subjects are foreign text.
+Counts are the servers' own, and rates are differences between two reports. Lists are truncated and carry
+their total. Names and subjects are untrusted input.
 """
 
 from __future__ import annotations
@@ -23,72 +23,73 @@ if TYPE_CHECKING:
 
 SERVERS, STREAMS, CONSUMERS, BUCKETS, CLIENTS, VIEWS, JOBS = 30, 60, 12, 60, 60, 30, 20
 LINKS = 60
-RECENT = 30.0  # seconds for which a slow consumer is a reason to warn
+RECENT = 30.0  # seconds for which a slow consumer raises an alarm
 
 _BUCKETS = {"KV_": "kv", "OBJ_": "object"}
 
 Rows = dict[str, Any]  # {"total": how many there are, "rows": the first of them}
 
 
-def cut(rows: Iterable[dict[str, Any]], most: int, total: int) -> Rows:
-    """At most so many rows, and how many there are."""
+def cut(rows: Iterable[dict[str, Any]], limit: int, total: int) -> Rows:
+    """Return {"total": total, "rows": the first `limit` rows}."""
     kept: list[dict[str, Any]] = []
     for row in rows:
-        if len(kept) == most:
+        if len(kept) == limit:
             break
         kept.append(row)
     return {"total": total, "rows": kept}
 
 
 def name(text: object, limit: int = 120) -> str:
-    """A foreign name on one line."""
+    """Return untrusted text as one escaped line of at most `limit` characters."""
     return one_line(str(text), limit)
 
 
 def began(lab: Lab | Attached) -> float:
-    """When the lab began, unix seconds: no two have the same."""
+    """Return the Unix time at which a lab or attached NATS began, which the panel uses as its id."""
     return round(lab.tape.started, 3)
 
 
 def place(lab: Lab | Attached) -> dict[str, Any]:
-    """What tells a lab and an attached NATS apart."""
+    """Return the name, start time and `foreign` flag that identify a lab or attached NATS."""
     return {"name": lab.name, "started": began(lab), "foreign": lab.tape.foreign}
 
 
 def is_bucket(stream: str) -> bool:
-    """Whether the stream of that name holds keys or objects."""
+    """Return whether a stream name is that of a key-value or object store bucket."""
     return stream.startswith(tuple(_BUCKETS))
 
 
 class Facts:
-    """One lab as the panel shows it. Lives on natslab's loop."""
+    """Builds the panel's data for a lab. Runs on natslab's loop."""
 
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
         self._rates: dict[str, _Rates] = {}
-        # Server -> how many slow consumers it has counted, and when they became more.
+        # Server -> its slow consumer count, and the tape time at which that last grew.
         self._slow: dict[str, tuple[int, float]] = {}
         self._groups = _Groups(lab.tape)
         self._told: dict[Key, Told] = {}
         self._stop = lab.monitor.read(self._read)
-        lab.monitor.wake()  # what there is now is not told again by itself
+        lab.monitor.wake()  # existing streams and consumers are not reported again otherwise
 
     def end(self) -> None:
-        """Let go of the lab."""
+        """Stop listening to the lab's monitor."""
         self._stop()
 
     def _read(self, report: Report) -> None:
-        for told in report.there:
-            self._told[told.key] = told
+        """Store the streams and consumers in a monitoring report, and drop the deleted ones."""
+        for entry in report.there:
+            self._told[entry.key] = entry
         for key in report.gone:
             self._told.pop(key, None)
 
     def snapshot(self) -> dict[str, Any]:
-        """Everything, as JSON-ready values; the same as before when nothing changed."""
+        """Return all of the panel's data as JSON values; it is equal to the last if nothing has changed."""
         lab = self.lab
         self._groups.follow()
-        heard = {name: lab.monitor.heard[name] for name in lab.fleet.servers if name in lab.monitor.heard}
-        servers = [self._server(name, heard.get(name)) for name in lab.fleet.servers]
+        reports = {name: lab.monitor.heard[name] for name in lab.fleet.servers if name in lab.monitor.heard}
+        servers = [self._server(name, reports.get(name)) for name in lab.fleet.servers]
         streams, buckets = self._kept()
         return {
             "lab": {**place(lab), "watched": lab.watched, "mode": lab.tape.cursor.mode},
@@ -96,35 +97,38 @@ class Facts:
             "links": self._links(),
             "streams": streams,
             "buckets": buckets,
-            "clients": self._clients(heard),
+            "clients": self._clients(reports),
             "views": view_rows(lab),
             "jobs": job_rows(lab),
-            "silent": self._silent(heard),
-            "rate": {way: sum(server[way] for server in servers) for way in ("in", "out")},
+            "silent": self._silent(reports),
+            "rate": {direction: sum(server[direction] for server in servers) for direction in ("in", "out")},
             "alarms": self._alarms(servers),
         }
 
-    def _silent(self, heard: Mapping[str, Heard]) -> dict[str, Any]:
-        """Whether no server answers, and whose words are old because it is frozen."""
+    def _silent(self, reports: Mapping[str, Heard]) -> dict[str, Any]:
+        """Return "all", whether no server has a report, and "since", the frozen servers whose report is
+        stale.
+        """
         servers = self.lab.fleet.servers
-        frozen = [name for name, it in servers.items() if it.state == "frozen" and name in heard]
-        return {"all": not heard, "since": frozen[:SERVERS]}
+        frozen = [name for name, server in servers.items() if server.state == "frozen" and name in reports]
+        return {"all": not reports, "since": frozen[:SERVERS]}
 
     # --- servers ----------------------------------------------------------------------------
 
     def _server(self, name: str, report: Heard | None) -> dict[str, Any]:
-        it = self.lab.fleet.servers[name]
-        runs = it.state in ("up", "lame duck")
+        """Return a server's row, and update its message rates from `report`."""
+        server = self.lab.fleet.servers[name]
+        running = server.state in ("up", "lame duck")
         rates = self._rates.setdefault(name, _Rates())
         row: dict[str, Any] = {
             "name": name,
-            "state": it.state,
-            "version": it.version,
-            "meta": runs and self._groups.leader("_meta_") == name,
+            "state": server.state,
+            "version": server.version,
+            "meta": running and self._groups.leader("_meta_") == name,
             "in": 0,
             "out": 0,
         }
-        if report is None or not runs:
+        if report is None or not running:
             rates.forget()
             return row
         varz = report.varz
@@ -138,6 +142,7 @@ class Facts:
         }
 
     def _links(self) -> Rows:
+        """Return the rows of the links between servers."""
         links = list(self.lab.fleet.links.values())
         rows = (
             {
@@ -152,10 +157,11 @@ class Facts:
         )
         return cut(rows, LINKS, len(links))
 
-    # --- what is kept -----------------------------------------------------------------------
+    # --- streams and buckets ----------------------------------------------------------------
 
     def _kept(self) -> tuple[Rows, Rows]:
-        led = _Led(self.lab)
+        """Return the rows of the streams, with their consumers, and the rows of the buckets."""
+        leadership = _Led(self.lab)
         names = sorted(key[0] for key in self._told if len(key) == 1)
         buckets = [key for key in names if is_bucket(key)]
         streams = [key for key in names if not is_bucket(key)]
@@ -164,39 +170,49 @@ class Facts:
             if len(key) == 2:
                 consumers.setdefault(key[0], []).append(self._told[key])
 
-        def stream(key: str) -> dict[str, Any]:
-            told, its = self._told[(key,)], consumers.get(key, [])
-            rows = (consumer_row(one.key[1], one.said, led.of(one)) for one in its)
-            return stream_row(key, told.said, led.of(told), cut(rows, CONSUMERS, len(its)))
+        def build_stream(key: str) -> dict[str, Any]:
+            """Return the row of the stream `key`, with its consumers."""
+            entry, children = self._told[(key,)], consumers.get(key, [])
+            rows = (consumer_row(child.key[1], child.said, leadership.of(child)) for child in children)
+            return stream_row(key, entry.said, leadership.of(entry), cut(rows, CONSUMERS, len(children)))
 
-        def bucket(key: str) -> dict[str, Any]:
-            return bucket_row(key, self._told[(key,)].said, led.of(self._told[(key,)]))
+        def build_bucket(key: str) -> dict[str, Any]:
+            return bucket_row(key, self._told[(key,)].said, leadership.of(self._told[(key,)]))
 
-        return cut(map(stream, streams), STREAMS, len(streams)), cut(
-            map(bucket, buckets), BUCKETS, len(buckets)
+        return cut(map(build_stream, streams), STREAMS, len(streams)), cut(
+            map(build_bucket, buckets), BUCKETS, len(buckets)
         )
 
     def info(self, *key: str) -> Mapping[str, Any] | None:
-        """The stream, or the consumer of a stream, by its leader's last word."""
-        return told.said if (told := self._told.get(key)) else None
+        """Return the leader's last info for (stream,) or (stream, consumer); None if it is unknown."""
+        return entry.said if (entry := self._told.get(key)) else None
 
-    # --- who is there -------------------------------------------------------------------------
+    # --- clients ------------------------------------------------------------------------------
 
-    def _clients(self, heard: Mapping[str, Heard]) -> Rows:
-        hub = self.lab.hub
+    def _clients(self, reports: Mapping[str, Heard]) -> Rows:
+        """Return the rows of the connections in these server reports, sorted by name."""
+        registry = self.lab.hub
         rows = []
-        for server, report in heard.items():
-            for one in report.connections:
-                cid, given = int(one.get("cid", 0)), str(one.get("name") or one.get("mqtt_client", ""))
-                own = hub.is_own(server, cid)
-                rows.append(client_row(hub.name_of(server, cid, given), server, one, own=own))
+        for server, report in reports.items():
+            for connection in report.connections:
+                cid, client_name = (
+                    int(connection.get("cid", 0)),
+                    str(connection.get("name") or connection.get("mqtt_client", "")),
+                )
+                managed = registry.is_own(server, cid)
+                rows.append(
+                    client_row(registry.name_of(server, cid, client_name), server, connection, own=managed)
+                )
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
         return cut(rows, CLIENTS, len(rows))
 
-    # --- what is wrong ------------------------------------------------------------------------
+    # --- alarms -------------------------------------------------------------------------------
 
     def _alarms(self, servers: list[dict[str, Any]]) -> list[dict[str, str]]:
-        """What a person should look at, the worst first: kind, and a name."""
+        """Return up to 20 alarms, worst first: lost quorums, down or frozen servers, recent slow consumers.
+
+        Each has "kind" and "of", a name. This also updates the slow consumer counts.
+        """
         alarms = [{"kind": "quorum", "of": group} for group in self._groups.lost()]
         alarms += [
             {"kind": server["state"], "of": server["name"]}
@@ -216,39 +232,42 @@ class Facts:
 
 
 class _Rates:
-    """Messages a second that the clients of one server sent to it and got from it."""
+    """The messages per second that one server receives from and sends to its clients."""
 
     def __init__(self) -> None:
         self.forget()
 
     def forget(self) -> None:
-        """What comes next has nothing to do with what was."""
+        """Forget the previous report, so that the rates start again from zero."""
         self._at = 0.0
         self._counts: dict[int, tuple[int, int]] = {}
         self._rate = (0, 0)
 
     def since(self, report: Heard) -> tuple[int, int]:
-        """Between the report before and this one; 0 while there is only one."""
+        """Store a report, and return (received, sent) per second since the last; (0, 0) at first."""
         if report.at == self._at:
             return self._rate
         counts = {
-            int(one.get("cid", 0)): (int(one.get("in_msgs", 0)), int(one.get("out_msgs", 0)))
-            for one in report.connections
+            int(connection.get("cid", 0)): (
+                int(connection.get("in_msgs", 0)),
+                int(connection.get("out_msgs", 0)),
+            )
+            for connection in report.connections
         }
-        spent = report.at - self._at
+        elapsed = report.at - self._at
         first, self._at, before, self._counts = not self._at, report.at, self._counts, counts
-        if not first and spent > 0:
-            # Who has come since began at nothing; what those sent who have gone since is not counted.
+        if not first and elapsed > 0:
+            # New connections count from zero; those that have closed since are not counted.
             gained = [
                 sum(max(0, now[i] - before.get(cid, (0, 0))[i]) for cid, now in counts.items())
                 for i in (0, 1)
             ]
-            self._rate = (round(gained[0] / spent), round(gained[1] / spent))
+            self._rate = (round(gained[0] / elapsed), round(gained[1] / elapsed))
         return self._rate
 
 
 class _Groups:
-    """The RAFT groups as the tape tells of them: who leads, and which lost their quorum."""
+    """Tracks the leaders and lost quorums of RAFT groups from a tape."""
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
@@ -258,7 +277,7 @@ class _Groups:
         self._lost: dict[str, None] = {}
 
     def follow(self) -> None:
-        """Read what has happened since."""
+        """Apply the events that were appended since the last call."""
         head = self._tape.head
         for event in self._tape.between(self._read, head):
             if isinstance(event, Leader):
@@ -276,53 +295,59 @@ class _Groups:
         self._read = head
 
     def leader(self, group: str) -> str:
-        """Who leads the group; "" where that is not known."""
+        """Return the name of the group's leader; "" if it is unknown or there is none."""
         return self._leaders.get(group, "")
 
     def lost(self) -> list[str]:
-        """The groups without a quorum, by what they are for."""
+        """Return the groups that have lost their quorum, named by their stream or consumer if known."""
         return [self._of.get(group) or name(group) for group in self._lost]
 
 
 class _Led:
-    """Who leads things at this moment, and with whom."""
+    """Computes the leader and replica status of streams and consumers at one moment."""
 
     def __init__(self, lab: Lab) -> None:
         self._mute = set(lab.monitor.mute())
         self._domain_of = lab.fleet.topology.domain_of
         self._states, self._wires = reachability.states(lab.fleet), reachability.wires(lab.fleet)
-        self._reached: dict[str, set[str]] = {}  # by a leader
+        self._reached: dict[str, set[str]] = {}  # leader -> the servers that it reaches
 
-    def of(self, told: Told) -> dict[str, Any]:
-        """Its leader and domain, how many of its replicas are up to date, and how many its leader reaches
-        (itself among them; inferred: no server says so), and whether that server says nothing now.
+    def of(self, entry: Told) -> dict[str, Any]:
+        """Return a row's fields "leader", "domain", "current", "reach" and "mute" for a stream or consumer.
+
+        "current" counts the up-to-date replicas, and "reach" those that the leader can reach (inferred); both
+        include the leader. "mute" is whether its server is silent now.
         """
-        peers = (told.said.get("cluster") or {}).get("replicas") or []
-        if told.place not in self._reached:
-            self._reached[told.place] = reachability.reached(told.place, self._states, self._wires)
-        there = self._reached[told.place]
+        peers = (entry.said.get("cluster") or {}).get("replicas") or []
+        if entry.place not in self._reached:
+            self._reached[entry.place] = reachability.reached(entry.place, self._states, self._wires)
+        reached = self._reached[entry.place]
         return {
-            "leader": told.place,
-            "domain": self._domain_of(told.place),
+            "leader": entry.place,
+            "domain": self._domain_of(entry.place),
             "current": 1 + sum(bool(peer.get("current")) for peer in peers),
-            "reach": sum(name in there for name in (told.place, *(peer.get("name", "") for peer in peers))),
-            "mute": told.key in self._mute,
+            "reach": sum(
+                name in reached for name in (entry.place, *(peer.get("name", "") for peer in peers))
+            ),
+            "mute": entry.key in self._mute,
         }
 
 
-def stream_row(called: str, info: Mapping[str, Any], led: dict[str, Any], consumers: Rows) -> dict[str, Any]:
-    """A stream, from its info."""
+def stream_row(
+    label: str, info: Mapping[str, Any], leadership: dict[str, Any], consumers: Rows
+) -> dict[str, Any]:
+    """Return the panel's row for a stream, from its info, its leadership fields and its consumer rows."""
     config, state = info.get("config") or {}, info.get("state") or {}
     subjects = [name(s) for s in config.get("subjects") or []]
     return {
-        "name": name(called),
-        "plain": name(info.get("name", called)),
+        "name": name(label),
+        "plain": name(info.get("name", label)),
         "subjects": subjects[:4],
         "more": max(0, len(subjects) - 4),
         "storage": config.get("storage", ""),
         "retention": config.get("retention", ""),
         "replicas": config.get("num_replicas", 1),
-        **led,
+        **leadership,
         "messages": state.get("messages", 0),
         "bytes": state.get("bytes", 0),
         "origin": "mirror" if config.get("mirror") else "sources" if config.get("sources") else "",
@@ -330,56 +355,56 @@ def stream_row(called: str, info: Mapping[str, Any], led: dict[str, Any], consum
     }
 
 
-def consumer_row(called: str, one: Mapping[str, Any], led: dict[str, Any]) -> dict[str, Any]:
-    """A consumer, from its info."""
+def consumer_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]) -> dict[str, Any]:
+    """Return the panel's row for a consumer, from its info and its leadership fields."""
     return {
-        "name": name(called),
-        "push": bool((one.get("config") or {}).get("deliver_subject")),
-        **led,
-        "pending": one.get("num_pending", 0),
-        "ack_pending": one.get("num_ack_pending", 0),
-        "redelivered": one.get("num_redelivered", 0),
-        "waiting": one.get("num_waiting", 0),
-        "paused": bool(one.get("paused")),
+        "name": name(label),
+        "push": bool((info.get("config") or {}).get("deliver_subject")),
+        **leadership,
+        "pending": info.get("num_pending", 0),
+        "ack_pending": info.get("num_ack_pending", 0),
+        "redelivered": info.get("num_redelivered", 0),
+        "waiting": info.get("num_waiting", 0),
+        "paused": bool(info.get("paused")),
     }
 
 
-def bucket_row(called: str, info: Mapping[str, Any], led: dict[str, Any]) -> dict[str, Any]:
-    """A bucket, from the info of its stream."""
+def bucket_row(label: str, info: Mapping[str, Any], leadership: dict[str, Any]) -> dict[str, Any]:
+    """Return the panel's row for a bucket, from its stream's label, info and leadership fields."""
     config, state = info.get("config") or {}, info.get("state") or {}
-    prefix = next(p for p in _BUCKETS if called.startswith(p))
+    prefix = next(p for p in _BUCKETS if label.startswith(p))
     return {
-        "name": name(called.removeprefix(prefix)),
-        "plain": name(str(info.get("name", called)).removeprefix(prefix)),
+        "name": name(label.removeprefix(prefix)),
+        "plain": name(str(info.get("name", label)).removeprefix(prefix)),
         "kind": _BUCKETS[prefix],
         "revisions": state.get("messages", 0),
         "bytes": state.get("bytes", 0),
         "history": config.get("max_msgs_per_subject", 1),
         "storage": config.get("storage", ""),
         "replicas": config.get("num_replicas", 1),
-        **led,
+        **leadership,
     }
 
 
-def client_row(called: str, server: str, one: Mapping[str, Any], *, own: bool) -> dict[str, Any]:
-    """A connection, from its entry in CONNZ."""
+def client_row(label: str, server: str, connection: Mapping[str, Any], *, own: bool) -> dict[str, Any]:
+    """Return the panel's row for a connz entry; `managed` is whether it is one of the lab's clients."""
     return {
-        "name": name(called),
-        "cid": int(one.get("cid", 0)),
+        "name": name(label),
+        "cid": int(connection.get("cid", 0)),
         "server": server,
         "own": own,
-        "lang": name(one.get("lang", ""), 20),
-        "subscriptions": int(one.get("subscriptions", 0)),
-        "in": int(one.get("in_msgs", 0)),
-        "out": int(one.get("out_msgs", 0)),
-        "waiting": int(one.get("pending_bytes", 0)),
+        "lang": name(connection.get("lang", ""), 20),
+        "subscriptions": int(connection.get("subscriptions", 0)),
+        "in": int(connection.get("in_msgs", 0)),
+        "out": int(connection.get("out_msgs", 0)),
+        "waiting": int(connection.get("pending_bytes", 0)),
     }
 
 
 def view_rows(lab: Lab | Attached) -> Rows:
-    """The views that are open."""
+    """Return the panel's rows for the views that are open live."""
     rows = [
-        {"name": view.name, "of": [name(word) for word in view.player.of], "title": title(view.name)}
+        {"name": view.name, "of": [name(value) for value in view.player.of], "title": title(view.name)}
         for view in lab.views
         if view.stages
     ]
@@ -387,20 +412,20 @@ def view_rows(lab: Lab | Attached) -> Rows:
 
 
 def job_rows(lab: Lab | Attached) -> Rows:
-    """What runs in the background."""
+    """Return the panel's rows for the background jobs."""
     jobs = dict(lab.jobs)
     rows = (
-        {"id": number, "verb": h.kind, "name": h.name, "what": name(h.what, 80), "count": h.count}
-        for number, h in jobs.items()
+        {"id": number, "verb": job.kind, "name": job.name, "what": name(job.what, 80), "count": job.count}
+        for number, job in jobs.items()
     )
     return cut(rows, JOBS, len(jobs))
 
 
 def title(view: str) -> str:
-    """What a view calls itself."""
+    """Return the title of the view with this name."""
     return str(getattr(views.load(view), "TITLE", view))
 
 
 def catalogue() -> list[dict[str, str]]:
-    """Every view that there is."""
+    """Return the name and title of every available view; this imports them all."""
     return [{"name": view, "title": title(view)} for view in views.names()]
