@@ -1,1 +1,1 @@
-"""Learning by doing: bets before a run, tasks with a check, and what comes back later. Knows no NATS."""
+"""Bets before a run, tasks with a check, and later recall of what was missed. Independent of NATS."""

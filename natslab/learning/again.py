@@ -1,6 +1,6 @@
-"""A bet that comes back: the same question with other numbers, and the lines that answer it.
+"""Variants of a bet for later recall: the same question with other numbers, and the code that answers it.
 
-Its author writes a raw cell with the tag `again`, which nobody but `%natslab recall` and our own test runs:
+The author writes a raw cell with the tag `again`, which only `%natslab recall` and natslab's tests run:
 
     copies: for n in 3, 4, 7
     {n} clients listen to news. You publish one message. How many copies leave the server?
@@ -13,8 +13,8 @@ Its author writes a raw cell with the tag `again`, which nobody but `%natslab re
     %nats pub news hello
     len(lab.view("routing").state.last.receivers)
 
-The last line is the answer. The reasons of the lesson go on to serve, each for the option at its place; where
-they do not fit, a second `---` and what an `answer` cell would say.
+The last line computes the answer. The lesson's explanations are reused, matched to the options by position.
+If they do not fit, add a second `---` and the body of an `answer` cell.
 """
 
 from __future__ import annotations
@@ -36,95 +36,102 @@ _VALUE = re.compile(r"\{([^{}]+)\}")
 
 @dataclass(frozen=True)
 class Question:
-    """A bet with its numbers, and what belongs to it."""
+    """One variant of a bet, with its answer text, accepted range (`band`) and the code that decides it."""
 
     bet: Bet
-    answer: str  # a sentence and reasons, as in an `answer` cell
+    answer: str  # the body of an `answer` cell: a sentence and explanations
     band: str = ""
-    cell: str = ""  # the lines whose last one is the answer; "" when the lesson itself asks
+    cell: str = ""  # code whose last line computes the answer; "" for the lesson's own question
 
 
 def questions(notebook: dict[str, Any], name: str) -> list[Question]:
-    """A bet as its lesson asks it, then with other numbers.
+    """Return the bet `name` as its lesson asks it, followed by the variants from its `again` cells.
 
-    Raises CommandError when the lesson does not ask it, or an `again` cell of it cannot be read.
+    Raises CommandError if the lesson has no such bet, or if one of those cells is malformed.
     """
     body, answer, band = bet_of(notebook, name)
-    first = Question(bets.read(name, body), answer, band)
-    found = [first]
+    original = Question(bets.read(name, body), answer, band)
+    variants = [original]
     for cell in notebook["cells"]:
         if AGAIN in tags_of(cell) and source_of(cell).partition(":")[0].strip() == name:
-            found += [_with_reasons(one, first) for one in read(source_of(cell))]
-    return found
+            variants += [_with_reasons(variant, original) for variant in read(source_of(cell))]
+    return variants
 
 
 def read(source: str) -> list[Question]:
-    """The questions that an `again` cell describes, one for each of its values. Raises CommandError."""
+    """Return the questions of an `again` cell, one for each of its values. Raises CommandError."""
     head, _, rest = source.partition("\n")
-    found, parts = _HEAD.fullmatch(head.strip()), _LINE.split(rest)
-    if found is None:
+    match, parts = _HEAD.fullmatch(head.strip()), _LINE.split(rest)
+    if match is None:
         raise CommandError(
             f"{head!r} names no bet with its values.", "Begin with a line like: copies: for n in 3, 4, 7"
         )
-    name = found[1]
+    name = match[1]
     if len(parts) not in (2, 3) or not parts[1].strip():
         raise CommandError(
             f"The question {name} that comes back has no lines that answer it.",
             "Write them below the options, behind a line with ---",
         )
     question, code, answer = [*parts, ""][:3]
-    made = []
-    for given, names in _values(name, found[2]):
+    variants = []
+    for assignment, names in _values(name, match[2]):
         bet = bets.read(name, _filled(name, question, names))
-        made.append(Question(bet, _filled(name, answer, names), cell=f"{given}\n{code}"))
-    return made
+        variants.append(Question(bet, _filled(name, answer, names), cell=f"{assignment}\n{code}"))
+    return variants
 
 
 def _values(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
-    """For each round of `for n in 3, 4` its assignment and the names that this makes."""
+    """Return, for each round of a header like `for n in 3, 4`, its assignment as code and its variables.
+
+    Raises CommandError unless it loops over a literal tuple.
+    """
     try:
         node = ast.parse(f"{loop}: pass").body[0]
         values = ast.literal_eval(node.iter) if isinstance(node, ast.For) else None
         if not isinstance(node, ast.For) or not isinstance(values, tuple):
             raise TypeError
-        made = []
+        bindings = []
         for value in values:
-            given, names = f"{ast.unparse(node.target)} = {value!r}", dict[str, Any]()
-            exec(given, names)
-            made.append((given, names))
+            assignment, names = f"{ast.unparse(node.target)} = {value!r}", dict[str, Any]()
+            exec(assignment, names)
+            bindings.append((assignment, names))
     except (SyntaxError, ValueError, TypeError):
         raise CommandError(
             f"The values of {name} cannot be read: {loop}", "Write for example: for n in 3, 4, 7"
         ) from None
-    return made
+    return bindings
 
 
 def _filled(name: str, text: str, names: dict[str, Any]) -> str:
-    """The text with the value of each {expression}."""
+    """Return `text` with each {expression} evaluated in `names`. Raises CommandError, naming the bet."""
 
-    def value(found: re.Match[str]) -> str:
+    def evaluate(match: re.Match[str]) -> str:
+        """Return the value of the matched {expression} as text. Raises CommandError."""
         try:
-            return str(eval(found[1].strip(), names))
+            return str(eval(match[1].strip(), names))
         except Exception as e:
             raise CommandError(
-                f"{found[0]} in the question {name} has no value: {e}.", "Use the names of its first line."
+                f"{match[0]} in the question {name} has no value: {e}.", "Use the names of its first line."
             ) from None
 
-    return _VALUE.sub(value, text)
+    return _VALUE.sub(evaluate, text)
 
 
-def _with_reasons(one: Question, first: Question) -> Question:
-    """With the lesson's reasons, each for the option at the same place, unless it has its own."""
-    if one.answer.strip():
-        return one
-    old, new = first.bet.options, one.bet.options
+def _with_reasons(variant: Question, original: Question) -> Question:
+    """Return `variant` with the original's explanations, matched by position, unless it has its own.
+
+    Raises CommandError if the number of options differs.
+    """
+    if variant.answer.strip():
+        return variant
+    old, new = original.bet.options, variant.bet.options
     if len(old) != len(new):
         raise CommandError(
-            f"The question {one.bet.id} comes back with {len(new)} options, and had {len(old)}.",
+            f"The question {variant.bet.id} comes back with {len(new)} options, and had {len(old)}.",
             "Keep their number and order, or write reasons behind a second ---",
         )
     lines = []
-    for line in first.answer.splitlines():
-        option, colon, why = line.strip().partition(": ")
-        lines.append(f"{new[old.index(option)]}: {why}" if colon and option in old else line)
-    return Question(one.bet, "\n".join(lines), first.band, one.cell)
+    for line in original.answer.splitlines():
+        option, colon, reason = line.strip().partition(": ")
+        lines.append(f"{new[old.index(option)]}: {reason}" if colon and option in old else line)
+    return Question(variant.bet, "\n".join(lines), original.band, variant.cell)

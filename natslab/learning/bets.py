@@ -1,4 +1,4 @@
-"""A bet: the learner says what will happen, and then the broker does. No answer stands in the notebook."""
+"""Bets: the learner predicts what will happen, then the broker decides. The notebook holds no answer."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ Kind = Literal["one", "several", "order", "number"]
 _ITEM = re.compile(r"\s*(?:(?P<tick>[-*] \[ ?\])|(?P<dash>[-*])|(?P<number>\d+[.)]))\s+(?P<text>.*\S)\s*")
 _KINDS: dict[str, Kind] = {"tick": "several", "dash": "one", "number": "order"}
 _SHAPE = "Write the question, then what can be said: a line each, beginning with a dash."
-_REASONS = 2  # sentences for what was said wrongly
+_REASONS = 2  # explanations shown for a wrong guess
 
 
 @dataclass
 class Bet:
-    """A question about a run that comes, what can be said to it, and what was said and seen."""
+    """A question about the next run, its options, and the learner's `guess`.
+
+    `question` is the last sentence of the text, and `setting` what precedes it.
+    """
 
     id: str
     question: str
@@ -28,90 +31,95 @@ class Bet:
     options: list[str] = field(default_factory=list)
     said: list[str] = field(default_factory=list)
 
-    def goes_on(self, before: Bet) -> None:
-        """Take over what was said to the same question, asked a moment ago: a cell soon runs twice."""
-        if (before.text, before.kind, before.options) == (self.text, self.kind, self.options):
-            self.said = before.said
+    def goes_on(self, previous: Bet) -> None:
+        """Copy the guess from `previous` if it asked the same question, as when a cell is run twice."""
+        if (previous.text, previous.kind, previous.options) == (self.text, self.kind, self.options):
+            self.said = previous.said
 
     @property
     def text(self) -> str:
-        """All that was asked, which can be understood without the lesson."""
+        """The setting and the question together, understandable without the lesson."""
         return f"{self.setting} {self.question}".strip()
 
-    def say(self, what: str) -> None:
-        """Choose that, or take it back when it was chosen; a number that is typed is simply that."""
-        if self.options and what not in self.options:
+    def say(self, choice: str) -> None:
+        """Add an option to the guess, or remove it if already chosen; an unknown option is ignored.
+
+        It replaces the previous guess if only one option, or a typed number, is expected.
+        """
+        if self.options and choice not in self.options:
             return
-        if self.options and what in self.said:
-            self.said.remove(what)
+        if self.options and choice in self.said:
+            self.said.remove(choice)
         elif self.kind in ("several", "order"):
-            self.said.append(what)
+            self.said.append(choice)
         else:
-            self.said = [what] if what else []
+            self.said = [choice] if choice else []
 
 
 @dataclass
 class Answer:
-    """What the run showed, held beside what was said."""
+    """A bet with the observed result (`seen`), for comparing the two."""
 
     bet: Bet
     seen: list[str]
-    sentence: str = ""  # about what was seen; {} in it stands for that
-    reasons: dict[str, str] = field(default_factory=dict)  # a sentence for what people say
-    band: tuple[float, float] | None = None  # where chance leaves it
+    sentence: str = ""  # describes the result, which replaces any {} in it
+    reasons: dict[str, str] = field(default_factory=dict)  # an explanation for each option
+    band: tuple[float, float] | None = None  # the accepted range of a random result
 
     @property
     def right(self) -> bool:
-        """Whether what was said is what was seen; False when nothing was said."""
-        said = self.bet.said
+        """Whether the guess matches the result, or is within `band`; False without a guess."""
+        guess = self.bet.said
         if self.band is not None:
             low, high = self.band
-            return len(said) == 1 and low <= _number(said[0]) <= high
+            return len(guess) == 1 and low <= _number(guess[0]) <= high
         if self.bet.kind == "several":
-            return bool(said) and set(said) == set(self.seen)
-        return bool(said) and [plain(s) for s in said] == [plain(s) for s in self.seen]
+            return bool(guess) and set(guess) == set(self.seen)
+        return bool(guess) and [plain(s) for s in guess] == [plain(s) for s in self.seen]
 
     def facts(self) -> str:
-        """What was seen, as a sentence that every run writes the same."""
+        """Return the result as a sentence that is the same in every run; a band replaces a random value."""
         seen = f"{self.band[0]:g} to {self.band[1]:g}" if self.band else listed(self.seen) or "nothing"
         if "{}" in self.sentence:
             return self.sentence.replace("{}", seen)
         return self.sentence or f"It was {seen}."
 
     def verdict(self) -> str:
-        """Both in one line: "You said 1. The server sent 5."; without a bet only what was seen."""
-        said = listed([f'"{one}"' if " " in one and "`" not in one else one for one in self.bet.said])
-        return f"You said {said}. {self.facts()}" if said else self.facts()
+        """Return the guess, if any, and the result: "You said 1. The server sent 5."."""
+        guess = listed(
+            [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.said]
+        )
+        return f"You said {guess}. {self.facts()}" if guess else self.facts()
 
     def why(self) -> list[str]:
-        """The sentences for what was said wrongly; else the one for what is right."""
+        """Return up to two explanations: of the wrong choices or, without any, of the actual result."""
         if self.bet.kind == "several" and self.bet.said and not self.right:
             wrong = [o for o in self.bet.options if (o in self.bet.said) != (o in self.seen)]
-            found = [f"{o}: {self.reasons[o]}" for o in wrong if o in self.reasons]
+            reasons = [f"{o}: {self.reasons[o]}" for o in wrong if o in self.reasons]
         else:
-            about = self.bet.said if self.bet.said and not self.right else self.seen
-            found = [self.reasons[one] for one in about if one in self.reasons]
-        return found[:_REASONS]
+            choices = self.bet.said if self.bet.said and not self.right else self.seen
+            reasons = [self.reasons[choice] for choice in choices if choice in self.reasons]
+        return reasons[:_REASONS]
 
 
 def read(name: str, body: str) -> Bet:
-    """The bet that a cell describes: a question and, a line each, what can be said.
+    """Return the bet in a cell body: a question, then one option per line.
 
-    `- 5` is one to choose, `- [ ] billing` one to tick, `1. sent` one to put in its place; without any, a
-    number is typed. Raises CommandError for a body that is no question.
+    `- 5` is an option to choose, `- [ ] billing` one to tick, and `1. sent` one to put in order; without
+    options a number is typed. Raises CommandError for a malformed body.
     """
-    words: list[str] = []
+    lines: list[str] = []
     options: list[str] = []
     kinds: set[Kind] = set()
     for line in body.splitlines():
-        if found := _ITEM.fullmatch(line):
-            kinds.add(next(kind for group, kind in _KINDS.items() if found[group]))
-            options.append(found["text"])
+        if match := _ITEM.fullmatch(line):
+            kinds.add(next(kind for group, kind in _KINDS.items() if match[group]))
+            options.append(match["text"])
         elif line.strip():
             if options:
                 raise CommandError(f"Behind the options stands {line.strip()!r}.", _SHAPE)
-            words.append(line.strip())
-    if not words:
+            lines.append(line.strip())
+    if not lines:
         raise CommandError(f"The bet {name} has no question.", _SHAPE)
     if len(kinds) > 1:
         raise CommandError(
@@ -120,49 +128,54 @@ def read(name: str, body: str) -> Bet:
         )
     if len(options) == 1 or len(set(options)) < len(options):
         raise CommandError(f"The bet {name} has fewer than two different options.", _SHAPE)
-    setting, question = _parted(" ".join(words))
+    setting, question = _parted(" ".join(lines))
     return Bet(name, question, setting, kinds.pop() if kinds else "number", options)
 
 
 def parted(body: str) -> tuple[list[str], list[str]]:
-    """The lines of the question, and those from the first option on."""
+    """Split a bet's body into the lines of the question and the lines from the first option on."""
     lines = body.splitlines()
-    at = next((i for i, line in enumerate(lines) if _ITEM.fullmatch(line)), len(lines))
-    return lines[:at], lines[at:]
+    index = next((i for i, line in enumerate(lines) if _ITEM.fullmatch(line)), len(lines))
+    return lines[:index], lines[index:]
 
 
 def answer(bet: Bet, seen: list[str], body: str, band: str = "") -> Answer:
-    """The answer that a cell describes: a sentence with {} in it, and a line `1: why` for what people say."""
-    reasons, words = {}, []
+    """Return the `Answer` for a cell body: a sentence with {} for the result, and `option: why` lines.
+
+    `band` is an accepted range such as "40-60". Raises CommandError if that is malformed.
+    """
+    reasons, lines = {}, []
     for line in body.splitlines():
         option, colon, text = line.strip().partition(": ")
         if colon and (option in bet.options or option in seen or re.fullmatch(r"[\d.]+", option)):
             reasons[option] = text.strip()
         elif line.strip():
-            words.append(line.strip())
-    return Answer(bet, seen, " ".join(words), reasons, _band(band) if band else None)
+            lines.append(line.strip())
+    return Answer(bet, seen, " ".join(lines), reasons, _band(band) if band else None)
 
 
 def _parted(text: str) -> tuple[str, str]:
-    """What stands before the last sentence, and that one."""
+    """Return the text before the last sentence, and the last sentence."""
     sentences = re.split(r"(?<=[.?!:])\s+", text)
     return " ".join(sentences[:-1]), sentences[-1]
 
 
 def _band(text: str) -> tuple[float, float]:
-    found = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
-    if found is None or float(found[1]) > float(found[2]):
+    """Return the bounds of a range such as "40-60" or "40..60". Raises CommandError if it is malformed."""
+    match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
+    if match is None or float(match[1]) > float(match[2]):
         raise CommandError(f"{text} is no band of numbers.", "Write from and to: --band 40-60")
-    return float(found[1]), float(found[2])
+    return float(match[1]), float(match[2])
 
 
 def plain(text: str) -> str:
-    """A number however it was typed."""
+    """Return a number in canonical form ("1,000" gives "1000"), and any other text stripped."""
     number = _number(text)
     return f"{number:g}" if number == number else text.strip()
 
 
 def _number(text: str) -> float:
+    """Return `text` as a float, ignoring spaces and commas; NaN if it is not a number."""
     try:
         return float(text.replace(" ", "").replace(",", ""))
     except ValueError:

@@ -15,7 +15,7 @@ from natslab.errors import CommandError
 FILE = "natslab-course.json"  # not hidden: the panel finds a folder by it, and Jupyter serves no dot files
 ADDED = ".natslab-authors"  # the authors' editions of the lessons that a teacher added
 FORMAT = 1
-NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # what the panel lists
+NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # the file names that the panel lists
 
 
 class DamagedError(CommandError):
@@ -23,9 +23,9 @@ class DamagedError(CommandError):
 
 
 def chosen(folder: Path) -> list[str] | None:
-    """The file names of the lessons that were chosen for the folder; None for all.
+    """Return the file names of the lessons that were selected for the folder; None for all lessons.
 
-    Raises DamagedError when its file is damaged, CommandError when it is from a newer natslab.
+    Raises DamagedError if the course file is damaged, and CommandError if a newer natslab wrote it.
     """
     path = folder / FILE
     try:
@@ -53,12 +53,12 @@ def choose(folder: Path, names: Iterable[str] | None, batch: Batch | None = None
 
 
 def added(folder: Path) -> dict[str, Path]:
-    """The authors' editions of the lessons that were added to the folder, by file name."""
+    """Return the paths of the authors' editions that a teacher added to the folder, by file name."""
     return {path.name: path for path in (folder / ADDED).glob("*.ipynb")}
 
 
 def name_of(copy: Path) -> str:
-    """The file name under which a learner's copy was handed out, whatever it is called now."""
+    """Return the file name under which a learner's copy was handed out; its current name if unknown."""
     try:
         name = read_json(copy)["metadata"]["natslab"]["lesson"]
         return str(name) if NAME.fullmatch(name) else copy.name

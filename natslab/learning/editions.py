@@ -1,4 +1,4 @@
-"""Two editions of one lesson: the author's has the solutions and is the test, the learner's has gaps."""
+"""The two editions of a lesson: the author's has the solutions and is the test, the learner's has gaps."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from natslab.learning import grading, marks
 from natslab.learning.notebook_file import source_of as source_of
 from natslab.learning.notebook_file import tags_of as tags_of
 
-#: The marks of nbgrader, which teachers and its tools know.
+#: nbgrader's marks, which teachers and their tools know.
 BEGIN, END = "### BEGIN SOLUTION", "### END SOLUTION"
 GAP = marks.GAP
 SHORT = 66  # characters of a line in JupyterLab at 1000 pixels
@@ -27,7 +27,8 @@ CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
 _AUTHORS = {WRONG, AGAIN}  # learners do not get these
 _ASKED = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
 
-_TELLS = re.compile(r"%%natslab (answer|check|proves)\b")  # what is in it is told when it runs
+# cells whose source reveals what their output shows
+_TELLS = re.compile(r"%%natslab (answer|check|proves)\b")
 
 
 @dataclass(frozen=True)
@@ -36,30 +37,30 @@ class Asked:
 
     kind: Literal["bet", "task"]
     id: str
-    cell: int  # its place among all cells
+    cell: int  # its index among all cells
     about: str  # the question, or the heading above the task
 
 
 def learners(
     notebook: dict[str, Any], annotate: Callable[[dict[str, Any]], dict[str, Any]] | None = None
 ) -> dict[str, Any]:
-    """Return the lesson with gaps for its solutions, without outputs and what only its author needs.
+    """Return a copy of the lesson with gaps for its solutions, without outputs and author-only cells.
 
     `annotate` may add to it once the solutions are gone. Raises CommandError for a bad mark.
     """
-    made = copy.deepcopy(notebook)
-    made.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
-    for number, cell in enumerate(made["cells"], 1):
+    edition = copy.deepcopy(notebook)
+    edition.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
+    for number, cell in enumerate(edition["cells"], 1):
         try:
             if _AUTHORS.isdisjoint(tags_of(cell)):
                 marks.hide(cell)
         except CommandError as e:
             raise CommandError(e.what.replace("A cell", f"Cell {number}", 1), e.hint) from None
-    made["cells"] = [cell for cell in made["cells"] if _AUTHORS.isdisjoint(tags_of(cell))]
+    edition["cells"] = [cell for cell in edition["cells"] if _AUTHORS.isdisjoint(tags_of(cell))]
     if annotate is not None:
-        made = annotate(made)
-    _ask_again(made["cells"])
-    for cell in made["cells"]:
+        edition = annotate(edition)
+    _ask_again(edition["cells"])
+    for cell in edition["cells"]:
         if cell["cell_type"] != "code":
             cell.pop("outputs", None)  # left by a tool that changed the cell's type
             continue
@@ -68,13 +69,13 @@ def learners(
         if CHECK in tags_of(cell) or _TELLS.match(cell["source"]):
             cell["metadata"]["jupyter"] = {**cell["metadata"].get("jupyter", {}), "source_hidden": True}
             if cell["source"].startswith("%%natslab proves"):
-                # A folded cell shows its first line: there it would answer the bet that stands above it.
+                # A collapsed cell shows its first line, which would give away the bet above it.
                 cell["source"] = f"\n{cell['source']}"
-    return made
+    return edition
 
 
 def _in_short_lines(source: str) -> str:
-    """The question of a bet as a small window shows it whole; everything else as it is."""
+    """Return a `predict` cell's source with its question wrapped to MAX_WIDTH; other source unchanged."""
     from natslab.learning import bets
 
     line, _, body = source.partition("\n")
@@ -82,15 +83,15 @@ def _in_short_lines(source: str) -> str:
         return source
     question, options = bets.parted(body)
     for width in range(SHORT, SHORT - 20, -1):
-        short = textwrap.wrap(" ".join(question), width, break_long_words=False, break_on_hyphens=False)
-        made = "\n".join([*short, *options])
-        if bets.parted(made)[1] == options:  # no line begins as an option does: "5. How many"
-            return f"{line}\n{made}"
+        lines = textwrap.wrap(" ".join(question), width, break_long_words=False, break_on_hyphens=False)
+        wrapped = "\n".join([*lines, *options])
+        if bets.parted(wrapped)[1] == options:  # no wrapped line may look like an option: "5. How many"
+            return f"{line}\n{wrapped}"
     return source
 
 
 def _ask_again(cells: list[dict[str, Any]]) -> None:
-    """Let a lesson that asks begin with what was missed in others, once natslab is there."""
+    """Insert a `%natslab recall` cell after `%load_ext`, if the lesson has bets or tasks and is not 00."""
     first = next((i for i, cell in enumerate(cells) if "%load_ext natslab" in source_of(cell)), None)
     if first is None:
         return
@@ -101,66 +102,68 @@ def _ask_again(cells: list[dict[str, Any]]) -> None:
 
 
 def without_solution(source: str) -> str:
-    """The code with a gap in place of each solution. Raises CommandError when the marks do not pair."""
+    """Return the code with a gap in place of each solution. Raises CommandError for unpaired marks."""
     return marks.without_regions(source)
 
 
 def solution_in(source: str) -> str:
-    """The lines between the marks; "" where there are none."""
+    """Return the lines between the solution marks; "" if there are none."""
     return marks.solution_lines(source)
 
 
 def bet_of(notebook: dict[str, Any], name: str) -> tuple[str, str, str]:
-    """What the cells of a bet say: the question, the answer, and the band of what chance decides."""
+    """Return the question body, answer body and `--band` value of the bet `name`; each "" if missing."""
     question = answer = band = ""
     for cell in notebook["cells"]:
         line, _, body = source_of(cell).partition("\n")
         if re.match(rf"%%natslab predict\s+{re.escape(name)}\s*$", line):
             question = body
         elif re.match(rf"%%natslab answer\s.*?\b{re.escape(name)}\b", line):
-            found = re.search(r"--band[ =](\S+)", line)
-            answer, band = body, found[1] if found else ""
+            match = re.search(r"--band[ =](\S+)", line)
+            answer, band = body, match[1] if match else ""
     return question, answer, band
 
 
 def solution_of(notebook: dict[str, Any], task: str) -> str:
-    """The author's solution of a task: the last one above its check."""
-    above = ""
+    """Return the author's solution of a task, which is the last one above its check; "" if there is none."""
+    solution = ""
     for cell in notebook["cells"]:
         source = source_of(cell)
         if cell["cell_type"] == "code":
-            asked = _ASKED.match(source)
-            if asked and asked[1] == "check" and asked[2] == task:
-                return above
+            match = _ASKED.match(source)
+            if match and match[1] == "check" and match[2] == task:
+                return solution
             if marks.is_solution(cell):
-                above = source if marks.is_whole_solution(cell) else solution_in(source)
+                solution = source if marks.is_whole_solution(cell) else solution_in(source)
     return ""
 
 
 def asked(notebook: dict[str, Any]) -> list[Asked]:
-    """The bets and tasks of a lesson, in order."""
+    """Return the bets and tasks of a lesson, in order."""
     from natslab.learning import bets
 
-    found, heading = [], ""
+    exercises, heading = [], ""
     for number, cell in enumerate(notebook["cells"]):
         source = source_of(cell)
         if cell["cell_type"] == "markdown":
-            with contextlib.suppress(CommandError):  # `learners` reports it
+            with contextlib.suppress(CommandError):  # `learner_edition` reports it
                 source = marks.learner_source(cell)  # a mark looks like a heading
             heading = next(iter(re.findall(r"^#+ (.+)$", source, re.MULTILINE)[-1:]), heading)
-        elif one := _ASKED.match(source):
-            bet = one[1] == "predict"
-            about = bets.read(one[2], source.partition("\n")[2]).text if bet else heading
-            found.append(Asked("bet" if bet else "task", one[2], number, about))
-    return found
+        elif match := _ASKED.match(source):
+            is_bet = match[1] == "predict"
+            about = bets.read(match[2], source.partition("\n")[2]).text if is_bet else heading
+            exercises.append(Asked("bet" if is_bet else "task", match[2], number, about))
+    return exercises
 
 
 def mark_for_others(notebook: dict[str, Any]) -> None:
-    """Say in the metadata of cells what other tools ask: nbgrader, which hold a solution and which check one;
-    pages and code hosts, that what only the author needs is nothing to show.
+    """Add cell metadata for other tools, in place.
+
+    nbgrader gets the roles of solutions and checks. Author-only raw cells get a MIME type that exported pages
+    and code hosts do not show.
     """
     for cell in notebook["cells"]:
         if not _AUTHORS.isdisjoint(tags_of(cell)):
             cell["metadata"]["raw_mimetype"] = "text/x-python"
-    checks = {one.cell: one.id for one in asked(notebook) if one.kind == "task"}
+    checks = {exercise.cell: exercise.id for exercise in asked(notebook) if exercise.kind == "task"}
     grading.add_metadata(notebook["cells"], checks)

@@ -46,6 +46,7 @@ def add_metadata(cells: Sequence[dict[str, Any]], checks: Mapping[int, str]) -> 
 
 
 def _roles(cell: dict[str, Any], is_check: bool) -> dict[str, bool]:
+    """Return whether a cell has each nbgrader role (grade, solution, locked, task), by metadata and marks."""
     declared = cell["metadata"].get("nbgrader", {})
     roles = {role: bool(declared.get(role)) for role in _ROLES}
     source = source_of(cell)

@@ -1,4 +1,4 @@
-"""The lessons: where they are, and the copies that a learner writes in."""
+"""Finding the lessons, and managing the copies that a learner works in."""
 
 from __future__ import annotations
 
@@ -18,16 +18,16 @@ from natslab.learning.editions import RECALL, asked, bet_of, learners, source_of
 from natslab.learning.sections import with_minutes
 
 MANIFEST = ".natslab-lessons.json"
-KEPT = "mine"  # what the name of a lesson begins with that was started over
+KEPT = "mine"  # the file name prefix of a learner's work after the lesson is reset
 
 _NEXT = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
 _LINK = re.compile(rf"\[([^\]]+)\]\(({course.NAME.pattern})(?:#[^)]*)?\)")
 
 
 def shipped() -> Path:
-    """The folder of the lessons: in the installed package, or beside it in a checkout."""
-    here = Path(__file__).resolve().parents[1]
-    for folder in (here / "notebooks", here.parent / "notebooks"):
+    """Return the folder of natslab's own lessons, in the package or a checkout. Raises CommandError."""
+    package = Path(__file__).resolve().parents[1]
+    for folder in (package / "notebooks", package.parent / "notebooks"):
         if folder.is_dir():
             return folder
     raise CommandError(
@@ -36,40 +36,44 @@ def shipped() -> Path:
 
 
 def catalogue(folder: Path | None = None) -> dict[str, Path]:
-    """The authors' editions by file name: those shipped, added to the folder, and being written in it."""
-    found = {path.name: path for path in shipped().glob("*.ipynb")}
+    """Return the paths of the authors' editions by file name, sorted.
+
+    These are the shipped lessons and, with `folder`, those added to it or being written in it.
+    """
+    paths = {path.name: path for path in shipped().glob("*.ipynb")}
     if folder is not None:
-        found |= course.added(folder)
+        paths |= course.added(folder)
         for path in folder.glob("[0-9][0-9]-*.ipynb"):
-            if path.name not in found and course.name_of(path) == path.name and _is_authors(path):
-                found[path.name] = path
-    return dict(sorted(found.items()))
+            if path.name not in paths and course.name_of(path) == path.name and _is_authors(path):
+                paths[path.name] = path
+    return dict(sorted(paths.items()))
 
 
 def _is_authors(path: Path) -> bool:
+    """Return whether a notebook has bets or tasks, but not the recall cell of a learner's copy."""
     with contextlib.suppress(OSError, ValueError, KeyError, TypeError, CommandError):
-        book = notebook_file.read(path)
-        return bool(asked(book)) and not any(source_of(cell) == RECALL for cell in book["cells"])
+        notebook = notebook_file.read(path)
+        return bool(asked(notebook)) and not any(source_of(cell) == RECALL for cell in notebook["cells"])
     return False
 
 
 def selection(folder: Path, problems: list[str] | None = None) -> list[str] | None:
-    """The lessons chosen for a folder, as `course.chosen`.
+    """Return the file names of the lessons selected for a folder; None for all.
 
-    If that record is damaged, returns the lessons that are in the folder and adds a sentence to `problems`.
+    If the course file is damaged, infers them from the folder's files and adds a sentence to `problems`.
     """
     try:
         return course.chosen(folder)
     except course.DamagedError as e:
         if problems is not None:
             problems.append(f"{e.what} {e.hint}")
-        known = catalogue(folder)
-        present = [name for name in known if (folder / name).exists()]
-        return present if 0 < len(present) < len(known) else None
+        lessons = catalogue(folder)
+        present = [name for name in lessons if (folder / name).exists()]
+        return present if 0 < len(present) < len(lessons) else None
 
 
 def listed(folder: Path, problems: list[str] | None = None) -> list[str]:
-    """The file names of a folder's lessons: those chosen for it, and others that somebody works in."""
+    """Return the file names of a folder's lessons: those selected for it, and others with a copy there."""
     chosen = selection(folder, problems)
     return [
         name for name in catalogue(folder) if chosen is None or name in chosen or (folder / name).exists()
@@ -77,33 +81,39 @@ def listed(folder: Path, problems: list[str] | None = None) -> list[str]:
 
 
 def matching(number: str, names: list[str]) -> list[str]:
-    """The file names that "1", "01" or "01-pub" means. Raises CommandError when there is none."""
+    """Return the `names` that a number or prefix such as "1", "01" or "01-pub" matches.
+
+    Raises CommandError if there are none.
+    """
     if f"{number}.ipynb" in names:
         return [f"{number}.ipynb"]
     digits, _, rest = number.partition("-")
-    found = [name for name in names if digits and name.startswith(f"{digits.zfill(2)}-{rest}")]
-    if not found:
+    matches = [name for name in names if digits and name.startswith(f"{digits.zfill(2)}-{rest}")]
+    if not matches:
         raise CommandError(
             f"There is no lesson {number or 'without a number'}.",
             available(dict.fromkeys(name[:2] for name in names), 99),
         )
-    return found
+    return matches
 
 
 def named(number: str, folder: Path | None = None) -> str:
-    """The file name of the lesson with that number or, where two share one, more of its name.
+    """Return the file name of the one lesson that a number or prefix matches, in `folder` if given.
 
-    Raises CommandError when there is none, or more than one.
+    Raises CommandError if there is none, or more than one.
     """
-    found = matching(number, listed(folder) if folder else list(catalogue()))
-    if len(found) > 1:
-        stems = " or ".join(name.removesuffix(".ipynb") for name in found)
+    matches = matching(number, listed(folder) if folder else list(catalogue()))
+    if len(matches) > 1:
+        stems = " or ".join(name.removesuffix(".ipynb") for name in matches)
         raise CommandError(f"More than one lesson begins with {number}.", f"Say which: {stems}")
-    return found[0]
+    return matches[0]
 
 
 def find(notebook: Path) -> Path:
-    """The notebook of that path, or the lesson of that name. Raises CommandError with their names."""
+    """Return the absolute path of a notebook, or of the shipped lesson with that file name.
+
+    Raises CommandError, listing the lessons, if there is neither.
+    """
     for candidate in (notebook.expanduser(), _lesson(notebook)):
         if candidate is not None and candidate.is_file():
             return candidate.absolute()
@@ -111,6 +121,7 @@ def find(notebook: Path) -> Path:
 
 
 def _lesson(notebook: Path) -> Path | None:
+    """Return a bare file name's path in the shipped folder; None for other paths, or without that folder."""
     try:
         return shipped() / notebook.name if notebook.name == str(notebook) else None
     except CommandError:
@@ -118,6 +129,7 @@ def _lesson(notebook: Path) -> Path | None:
 
 
 def _lessons_hint() -> str:
+    """Return an error hint that lists the shipped lessons."""
     try:
         names = sorted(p.name for p in shipped().glob("*.ipynb"))
     except CommandError:
@@ -126,7 +138,7 @@ def _lessons_hint() -> str:
 
 
 def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
-    """The author's edition of a lesson, with its solutions; None when there is no such lesson."""
+    """Return the author's edition of a lesson, with its solutions; None if it is unknown or unreadable."""
     try:
         return notebook_file.read(catalogue(folder)[name])
     except (KeyError, OSError, ValueError, CommandError):
@@ -134,20 +146,20 @@ def authors(name: str, folder: Path | None = None) -> dict[str, Any] | None:
 
 
 def asking(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
-    """The lesson of that number that asks for the bet; one without cells when there is none any more."""
+    """Return the author's edition of the lesson `number` that has `bet`; a notebook without cells if none."""
     for name in catalogue(folder):
-        book = authors(name, folder) if name[:2] == number else None
-        if book is not None and bet_of(book, bet)[0]:
-            return book
+        notebook = authors(name, folder) if name[:2] == number else None
+        if notebook is not None and bet_of(notebook, bet)[0]:
+            return notebook
     return {"cells": []}
 
 
 def lay_out(source: Path, folder: Path, problems: list[str] | None = None) -> list[str]:
-    """Copy the lessons into the person's folder, in the learner's edition; returns those that were kept.
+    """Copy the learner's editions of the lessons in `source` into `folder`; return the names left untouched.
 
-    A lesson that the person has changed, or runs with stored results, is never written over. One
-    that is as it was copied is brought up to date, or taken away when it is not chosen for the folder.
-    Damaged files are skipped and described in `problems`. After a CommandError no file has changed.
+    A copy that the user has changed or run is never overwritten; those are returned. An unchanged copy is
+    updated, or removed if it is not selected for the folder. Damaged files are skipped and described in
+    `problems`. After a CommandError no file has changed.
     """
     problems = [] if problems is None else problems
     try:
@@ -169,9 +181,10 @@ def stage_copies(
     added: Mapping[str, bytes],
     problems: list[str],
 ) -> list[str]:
-    """Put the changes of `lay_out` into `batch`, and return the lessons that are kept. Raises OSError.
+    """Put the changes of `lay_out` into `batch`, and return the names of the copies that the user changed.
 
-    `added` has the authors' editions, by file name, that the same batch adds to the folder.
+    `chosen` are the selected lessons (None: all). `added` has the authors' editions, by file name, that the
+    same batch adds to the folder. Raises OSError.
     """
     copied = _copied(folder, problems)
     kept = []
@@ -186,7 +199,7 @@ def stage_copies(
         except CommandError as e:
             problems.append(f"{e.what} {e.hint}")
             continue
-        # A copy that was cut off holds nothing that a whole one lacks.
+        # A truncated copy holds nothing that a complete one lacks.
         if content is not None and not (fresh and fresh.startswith(content) and _is_damaged(content)):
             digest = _digest(content)
             if fresh is not None and digest == _digest(fresh):
@@ -210,9 +223,10 @@ def stage_copies(
 
 
 def start_over(target: Path) -> Path | None:
-    """Put the lesson back as it came; returns where what was written is kept, None when nothing was.
+    """Replace a learner's copy with a fresh one; return the path of the old work's backup, or None if
+    unchanged.
 
-    Raises CommandError when there is no such lesson, or it cannot be written.
+    Raises CommandError if there is no such lesson, or if it cannot be written.
     """
     lesson = catalogue(target.parent).get(course.name_of(target))
     if lesson is None:
@@ -222,29 +236,31 @@ def start_over(target: Path) -> Path | None:
             f"{target.name} is the author's edition.", "Work in a copy of your own: natslab lab"
         )
     fresh = _fresh(lesson, selection(target.parent))
-    kept = None
+    backup = None
     try:
         with writing_together() as batch:
             if target.exists() and (content := _content(target)) != fresh:
-                kept = _free(target)
-                batch.write(kept, content)
+                backup = _free(target)
+                batch.write(backup, content)
             batch.write(target, fresh)
             _note(batch, target.parent, {**_copied(target.parent, []), target.name: _digest(fresh)})
     except OSError as e:
         raise CommandError(
             f"{target} cannot be written: {e.strerror}.", "Check the free disk space and permissions."
         ) from None
-    return kept
+    return backup
 
 
 def _free(target: Path) -> Path:
+    """Return the first unused path `mine-N-<name>` beside `target`."""
     number = 1
-    while (kept := target.with_name(f"{KEPT}-{number}-{target.name}")).exists():
+    while (backup := target.with_name(f"{KEPT}-{number}-{target.name}")).exists():
         number += 1
-    return kept
+    return backup
 
 
 def _content(path: Path) -> bytes:
+    """Return a file's bytes. Raises CommandError if it is unreadable or too large."""
     try:
         return read_bytes(path)
     except (OSError, LimitError) as e:
@@ -253,6 +269,7 @@ def _content(path: Path) -> bytes:
 
 
 def _is_damaged(content: bytes) -> bool:
+    """Return whether `content` cannot be parsed as a notebook."""
     try:
         notebook_file.parse(content)
     except ValueError:
@@ -261,7 +278,10 @@ def _is_damaged(content: bytes) -> bool:
 
 
 def _copied(folder: Path, problems: list[str]) -> dict[str, str]:
-    """The digest of each lesson as it was copied, from the manifest."""
+    """Return each lesson's digest at the time it was copied; {} if the manifest is missing or damaged.
+
+    Damage is described in `problems`.
+    """
     try:
         return dict(read_json(folder / MANIFEST, MB).items())
     except FileNotFoundError:
@@ -274,13 +294,14 @@ def _copied(folder: Path, problems: list[str]) -> dict[str, str]:
 
 
 def _note(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
+    """Add the folder's manifest, with these digests by file name, to `batch`."""
     batch.write(folder / MANIFEST, json.dumps(copied, indent=1, sort_keys=True))
 
 
 def _digest(content: bytes) -> str:
-    """Of the cells alone: JupyterLab writes a notebook in its own way as soon as it is open for a while.
+    """Return the SHA-256 of a notebook's cells and outputs; of the raw bytes if it cannot be parsed.
 
-    Earlier releases noted the digest of the file.
+    The rest is ignored because JupyterLab rewrites an open notebook. Earlier releases hashed the whole file.
     """
     try:
         cells = [
@@ -293,18 +314,19 @@ def _digest(content: bytes) -> str:
 
 
 def _next(name: str, chosen: list[str], link: str) -> str:
-    """The link at the end of a lesson, to the next of those that were chosen."""
-    then = min((one for one in chosen if one > name), default=None)
-    if then is None:
+    """Return the "Next" link of the lesson `name`, pointing to the next chosen lesson, or a closing line."""
+    following = min((lesson for lesson in chosen if lesson > name), default=None)
+    if following is None:
         return "**This was the last lesson of your course.**"
-    title = then.removesuffix(".ipynb").replace("-", " ")
-    return link if f"({then})" in link else f"**Next:** [{title}]({then})"
+    title = following.removesuffix(".ipynb").replace("-", " ")
+    return link if f"({following})" in link else f"**Next:** [{title}]({following})"
 
 
 def _fresh(lesson: Path, chosen: list[str] | None, content: bytes | None = None) -> bytes:
-    """The learner's edition of the author's file `lesson`, or of `content` in its place.
+    """Return the file content of the learner's edition of the author's file `lesson`, or of `content`.
 
-    Raises CommandError if it is damaged: a copy as it is would give away its solutions.
+    Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
+    plain copy would give away its solutions.
     """
     content = _content(lesson) if content is None else content
     try:
@@ -315,9 +337,9 @@ def _fresh(lesson: Path, chosen: list[str] | None, content: bytes | None = None)
             f"{lesson} is damaged and was not handed out: {reason}",
             "Add it again: natslab lessons DIR --add FILE",
         ) from None
-    ours = notebook.setdefault("metadata", {}).setdefault("natslab", {})
-    ours["lesson"] = lesson.name  # it stays this lesson under another name
-    ours.pop("ran", None)  # how far its author came
+    metadata = notebook.setdefault("metadata", {}).setdefault("natslab", {})
+    metadata["lesson"] = lesson.name  # identifies the lesson after a rename
+    metadata.pop("ran", None)  # the author's progress
     for cell in notebook["cells"]:
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(

@@ -36,27 +36,28 @@ _ATTACHMENT = re.compile(r"attachment:((?:[^()\"'<>\n]|\([^()\n]*\))+)")
 
 
 def has_region(source: str, kind: str) -> bool:
-    """Whether a region of that kind (SOLUTION, HIDDEN_TESTS or MARK_SCHEME) begins in the text."""
+    """Return whether a region of this kind (SOLUTION, HIDDEN_TESTS or MARK_SCHEME) begins in the text."""
     return f"BEGIN {kind}" in source
 
 
 def is_solution(cell: dict[str, Any]) -> bool:
-    """Whether the cell has a solution region, or its metadata declares it a solution."""
+    """Return whether the cell has a solution region, or its metadata declares it a solution."""
     declared = cell.get("metadata", {}).get("nbgrader", {}).get("solution")
     return bool(declared) or _has_solution_region(cell)
 
 
 def is_whole_solution(cell: dict[str, Any]) -> bool:
-    """Whether all of the cell is a solution: its metadata says so, and no marks narrow it down."""
+    """Return whether all of the cell is a solution: its metadata declares it, and it has no marks."""
     return is_solution(cell) and not _has_solution_region(cell)
 
 
 def _has_solution_region(cell: dict[str, Any]) -> bool:
+    """Return whether the cell has a BEGIN SOLUTION mark that is not merely quoted in prose."""
     return has_region(source_of(cell), SOLUTION) and not _only_quotes_marks(cell)
 
 
 def _only_quotes_marks(cell: dict[str, Any]) -> bool:
-    """Whether a text cell only talks about marks: they form no region, and are code spans in sentences."""
+    """Return whether a text cell only mentions marks, as code spans in sentences that form no region."""
     if cell["cell_type"] != "markdown":
         return False
     source = source_of(cell)
@@ -72,7 +73,7 @@ def _only_quotes_marks(cell: dict[str, Any]) -> bool:
 
 
 def has_unknown_mark(cell: dict[str, Any]) -> bool:
-    """Whether a cell seems to hold a solution that is marked in a way that nbgrader, and so natslab, ignores.
+    """Return whether a cell seems to mark a solution in a way that nbgrader, and so natslab, ignores.
 
     Raises CommandError as `learner_source` does.
     """
@@ -81,7 +82,7 @@ def has_unknown_mark(cell: dict[str, Any]) -> bool:
 
 
 def is_marked(cell: dict[str, Any]) -> bool:
-    """Whether the cell has anything to hide from learners, or a mark that is in error."""
+    """Return whether the cell has anything to hide from learners, or a faulty mark."""
     try:
         return learner_source(cell) != source_of(cell)
     except CommandError:
@@ -89,7 +90,7 @@ def is_marked(cell: dict[str, Any]) -> bool:
 
 
 def learner_source(cell: dict[str, Any]) -> str:
-    """The text of a cell as learners get it. Raises CommandError for unpaired or misspelled marks."""
+    """Return the text of a cell as learners get it. Raises CommandError for unpaired or misspelled marks."""
     source = source_of(cell)
     gap = GAP if cell["cell_type"] == "code" else TEXT_GAP
     if is_whole_solution(cell):
@@ -98,7 +99,7 @@ def learner_source(cell: dict[str, Any]) -> str:
 
 
 def without_regions(source: str, gap: str = GAP) -> str:
-    """Replace each solution with `gap`, and remove hidden tests and mark schemes.
+    """Return `source` with each solution replaced by `gap`, and without hidden tests and mark schemes.
 
     Raises CommandError for unpaired or misspelled marks.
     """
@@ -121,14 +122,14 @@ def without_regions(source: str, gap: str = GAP) -> str:
 
 
 def solution_lines(source: str) -> str:
-    """The lines inside all solution regions of a text. Raises CommandError for unpaired marks."""
+    """Return the lines inside all solution regions of a text. Raises CommandError for unpaired marks."""
     marks = (f"BEGIN {SOLUTION}", f"END {SOLUTION}")
     inside = (line for line, is_inside in _lines(source, SOLUTION) if is_inside)
     return "\n".join(line for line in inside if not any(mark in line for mark in marks)).rstrip("\n")
 
 
 def _lines(source: str, kind: str) -> Iterator[tuple[str, bool]]:
-    """Yield each line, and whether it belongs to a region of that kind; the marks do."""
+    """Yield each line, and whether it is in a region of this kind, marks included. Raises CommandError."""
     begin, end = f"BEGIN {kind}", f"END {kind}"
     inside = False
     for line in source.split("\n"):
@@ -145,9 +146,10 @@ def _lines(source: str, kind: str) -> Iterator[tuple[str, bool]]:
         raise _unpaired(begin, end)
 
 
-def _unpaired(mark: str, other: str) -> CommandError:
+def _unpaired(mark: str, counterpart: str) -> CommandError:
+    """Return the CommandError for a mark that lacks its counterpart."""
     return CommandError(
-        f"A cell has '### {mark}' without '### {other}'.", "Write both, each on a line of its own."
+        f"A cell has '### {mark}' without '### {counterpart}'.", "Write both, each on a line of its own."
     )
 
 

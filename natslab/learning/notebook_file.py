@@ -40,6 +40,7 @@ def check_shape(notebook: Any) -> None:
 
 
 def _has_metadata(owner: dict[str, Any], *sections: str) -> bool:
+    """Return whether the metadata and any of its `sections` are dicts; add empty metadata if missing."""
     if "metadata" not in owner:
         owner["metadata"] = type(owner)()  # nbformat's subclass of dict, where it is used
     metadata = owner["metadata"]
@@ -47,16 +48,17 @@ def _has_metadata(owner: dict[str, Any], *sections: str) -> bool:
 
 
 def _is_text(value: object) -> bool:
+    """Return whether `value` is a string or a list of strings."""
     return isinstance(value, str) or (isinstance(value, list) and all(isinstance(v, str) for v in value))
 
 
 def source_of(cell: dict[str, Any]) -> str:
-    """The text of a cell, which files have as one string or as lines."""
+    """Return the text of a cell, which a file may store as one string or as a list of lines."""
     source = cell.get("source", "")
     return source if isinstance(source, str) else "".join(source)
 
 
 def tags_of(cell: dict[str, Any]) -> list[str]:
-    """The tags of a cell."""
+    """Return the tags of a cell; [] if it has none."""
     tags = cell.get("metadata", {}).get("tags", [])
     return tags if isinstance(tags, list) else []

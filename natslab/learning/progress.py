@@ -1,7 +1,4 @@
-"""Progress: bets made and tasks done, in one small file beside the lessons that is only ever added to.
-
-Its format stands in docs/formats.md.
-"""
+"""A learner's progress: bets and tasks, in an append-only file beside the lessons (see docs/formats.md)."""
 
 from __future__ import annotations
 
@@ -40,41 +37,44 @@ Standing = Literal["sure", "shaky", "new"]
 
 @dataclass
 class Note:
-    """One line of the file: a bet that was answered, or a check of a task."""
+    """One line of the progress file: an answered bet, or a check of a task.
 
-    lesson: str  # the two digits that its name begins with
+    `said` is the learner's guess, and `t` the Unix time. The field names are the file's keys.
+    """
+
+    lesson: str  # the lesson's two-digit number
     kind: Literal["bet", "task"]
     id: str
     right: bool
-    about: str = ""  # the question, or what the task is
+    about: str = ""  # the question, or the task's heading
     said: str = ""
-    seen: str = ""  # by a bet: the sentence about it; by a task: "solution" when it was looked up before
-    values: list[str] = field(default_factory=list)  # of a bet: what its lesson saw, each by itself
+    seen: str = ""  # for a bet the result's sentence; for a task "solution" if that was looked up first
+    values: list[str] = field(default_factory=list)  # for a bet, the individual values of the result
     t: float = 0.0
 
 
 def current_notebook() -> Path:
-    """The file that this kernel runs, as Jupyter tells it; an empty path anywhere else."""
+    """Return the path of this kernel's notebook, as Jupyter reports it; an empty path elsewhere."""
     return Path(os.environ.get("JPY_SESSION_NAME", ""))
 
 
 def current_lesson() -> Path | None:
-    """The lesson that this kernel runs, by the name it came with; None anywhere else, so also in a test."""
+    """Return the path of this kernel's lesson under its original name; None elsewhere, as in a test."""
     notebook = current_notebook()
     path = notebook.parent / course.name_of(notebook)
     return path if re.match(r"\d\d-.+\.ipynb$", path.name) else None
 
 
-def add(folder: Path, note: Note) -> str:
-    """Write it down; returns a sentence when that is not possible, so that nobody's run ends for it."""
+def add(folder: Path, record: Note) -> str:
+    """Append a record to the folder's progress file; return "", or a warning instead of raising an error."""
     path = folder / FILE
-    facts = {k: v for k, v in vars(note).items() if v not in ("", [])} | {
-        "t": round(note.t or time.time(), 3)
+    fields = {k: v for k, v in vars(record).items() if v not in ("", [])} | {
+        "t": round(record.t or time.time(), 3)
     }
     try:
         read(folder)
         header = json.dumps({"kind": "progress", "format": FORMAT})
-        append_line(path, json.dumps(facts, ensure_ascii=False), header)
+        append_line(path, json.dumps(fields, ensure_ascii=False), header)
     except CommandError as e:
         return f"Your progress is not kept: {e}"
     except OSError as e:
@@ -83,10 +83,10 @@ def add(folder: Path, note: Note) -> str:
 
 
 def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
-    """Return the notes in a folder's progress file, oldest first.
+    """Return the records in a folder's progress file, oldest first; [] if there is no file.
 
-    Damaged lines are skipped and described in `problems`. Raises CommandError when the file cannot be read,
-    or a newer natslab wrote it.
+    Damaged lines are skipped and described in `problems`. Raises CommandError if the file cannot be read, or
+    a newer natslab wrote it.
     """
     path = folder / FILE
     try:
@@ -99,7 +99,7 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
         ) from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", "Take it away, or bring back a copy.") from None
-    notes = []
+    records = []
     damaged: list[int] = []
     for number, fields in _records(text):
         if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
@@ -108,8 +108,8 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
                     f"{path} was written by a newer natslab (format {fields['format']}).",
                     "Bring natslab up to date: pip install --upgrade natslab",
                 )
-        elif (note := _note(fields)) is not None:
-            notes.append(note)
+        elif (record := _note(fields)) is not None:
+            records.append(record)
         elif len(damaged) < MAX_DAMAGED_LINES:
             damaged.append(number)
         else:
@@ -117,7 +117,7 @@ def read(folder: Path, problems: list[str] | None = None) -> list[Note]:
     if damaged and problems is not None:
         rest = ", and all that follows" if len(damaged) == MAX_DAMAGED_LINES else ""
         problems.append(f"{path} is damaged; skipped: {describe_lines(sorted(set(damaged)))}{rest}.")
-    return notes
+    return records
 
 
 def _records(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
@@ -145,29 +145,30 @@ def _records(text: str) -> Iterator[tuple[int, dict[str, Any]]]:
         number += text.count("\n", start.start(), position)
 
 
-def _note(facts: dict[str, Any]) -> Note | None:
-    if facts.get("kind") not in ("bet", "task") or not all(
-        isinstance(facts.get(k), str) for k in ("lesson", "id")
+def _note(fields: dict[str, Any]) -> Note | None:
+    """Return the record for a JSON object, ignoring unknown keys; None if it is not a valid one."""
+    if fields.get("kind") not in ("bet", "task") or not all(
+        isinstance(fields.get(k), str) for k in ("lesson", "id")
     ):
         return None
-    known = {k: v for k, v in facts.items() if k in Note.__dataclass_fields__}
+    values = {k: v for k, v in fields.items() if k in Note.__dataclass_fields__}
     try:
-        return msgspec.convert({"right": False, **known}, Note)
+        return msgspec.convert({"right": False, **values}, Note)
     except msgspec.ValidationError:
         return None
 
 
-def standings(notes: list[Note]) -> dict[tuple[str, str, str], tuple[Standing, Note]]:
-    """How each question and task stands, by lesson, kind and id; what is not there is new.
+def standings(records: list[Note]) -> dict[tuple[str, str, str], tuple[Standing, Note]]:
+    """Return ("sure" or "shaky", the deciding record) by (lesson, kind, id); anything missing is "new".
 
-    Sure is what was right when it was last asked, or solved without looking up the solution.
+    A bet is sure if its last answer was right, and a task if it was solved without looking up the solution.
     """
-    found: dict[tuple[str, str, str], tuple[Standing, Note]] = {}
-    for note in notes:
-        key = note.lesson, note.kind, note.id
-        before = found.get(key)
-        if note.kind == "task" and before is not None and before[1].right:
-            continue  # done once is done
-        sure = note.right and not (note.kind == "task" and note.seen == "solution")
-        found[key] = ("sure" if sure else "shaky", note)
-    return found
+    results: dict[tuple[str, str, str], tuple[Standing, Note]] = {}
+    for record in records:
+        key = record.lesson, record.kind, record.id
+        before = results.get(key)
+        if record.kind == "task" and before is not None and before[1].right:
+            continue  # a solved task stays solved
+        sure = record.right and not (record.kind == "task" and record.seen == "solution")
+        results[key] = ("sure" if sure else "shaky", record)
+    return results

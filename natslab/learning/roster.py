@@ -1,4 +1,4 @@
-"""The roster: how far each of several learners is, from the notebooks and progress files in their folders."""
+"""The progress of several learners, read from the notebooks and progress files in their folders."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ from natslab._util.text import natural
 from natslab.errors import CommandError
 from natslab.learning import editions, notebook_file, progress
 
-_BREAK = 20 * 60  # seconds between two answers from which on somebody was away
+_BREAK = 20 * 60  # seconds between two answers that count as a break
 
 
 @dataclass
 class Work:
-    """What one learner did in one lesson. Cells go by id, so a renamed notebook and its copies are one."""
+    """One learner's work in one lesson. Cells are identified by id, so renamed copies count as one notebook.
+
+    `cells` are the ids of all code cells, and `ran` of those that were run.
+    """
 
     cells: set[str] = field(default_factory=set)
     ran: set[str] = field(default_factory=set)
@@ -27,23 +30,25 @@ class Work:
     notes: list[progress.Note] = field(default_factory=list)
 
     def counting(self, kind: str, id: str) -> progress.Note | None:
-        """Of a bet the first answer, given before the server's; of a task the first success, or last try."""
-        notes = [note for note in self.notes if (note.kind, note.id) == (kind, id)]
-        return next((note for note in notes if kind == "bet" or note.right), notes[-1] if notes else None)
+        """Return a bet's first answer, or a task's first success or else last try; None if there is none."""
+        records = [record for record in self.notes if (record.kind, record.id) == (kind, id)]
+        return next(
+            (record for record in records if kind == "bet" or record.right), records[-1] if records else None
+        )
 
     @property
     def minutes(self) -> float | None:
-        """From the first bet or check to the last, without breaks; None when there are not two."""
-        times = sorted(note.t for key in self.asked if (note := self.counting(*key)))
+        """The minutes from the first bet or check to the last, without breaks; None with fewer than two."""
+        times = sorted(record.t for key in self.asked if (record := self.counting(*key)))
         gaps = [later - earlier for earlier, later in pairwise(times)]
         return sum(gap for gap in gaps if gap < _BREAK) / 60 if gaps else None
 
 
 @dataclass
 class Roster:
-    """`learners`: name -> number of a lesson -> work.
+    """The work of all learners; `learners` maps name -> lesson number -> work.
 
-    `unread` has a sentence on each file left out, `partly_read` on each of which only some lines were.
+    `unread` has a sentence for each file that was left out, and `partly_read` for each with skipped lines.
     """
 
     learners: dict[str, dict[str, Work]] = field(default_factory=dict)
@@ -52,70 +57,81 @@ class Roster:
 
     @property
     def begun(self) -> list[str]:
-        """The lessons in which anybody has done anything."""
+        """The sorted numbers of the lessons in which any learner has run a cell or given an answer."""
         works = (pair for lessons in self.learners.values() for pair in lessons.items())
         return sorted({lesson for lesson, work in works if work.ran or work.notes})
 
     def of(self, lesson: str) -> dict[str, Work]:
-        """Everybody's work in that lesson."""
+        """Return each learner's work in a lesson by name; it is empty for those who have not begun."""
         return {name: lessons.get(lesson, Work()) for name, lessons in self.learners.items()}
 
     def asked(self, lesson: str, kind: str) -> list[str]:
-        """The ids of its bets, or of its tasks."""
+        """Return the ids of a lesson's bets or tasks, as `kind` selects, in lesson order."""
         works = sorted(self.of(lesson).values(), key=lambda work: -len(work.asked))
-        return list(dict.fromkeys(id for work in works for of, id in work.asked if of == kind))
+        return list(
+            dict.fromkeys(id for work in works for exercise_kind, id in work.asked if exercise_kind == kind)
+        )
 
     def split(self) -> list[list[progress.Note]]:
-        """The answers to each bet that somebody missed; first the bet on which most pairs disagree."""
+        """Return the learners' answers to each bet that anyone missed, the most divisive bet first."""
 
-        def pairs(notes: list[progress.Note]) -> int:
+        def disagreement(records: list[progress.Note]) -> int:
+            """Return the number of ordered pairs of learners whose answers differ."""
             return sum(
-                n * (len(notes) - n) for n in Counter(note.right or note.said for note in notes).values()
+                n * (len(records) - n)
+                for n in Counter(record.right or record.said for record in records).values()
             )
 
         bets = [
-            [note for work in self.of(lesson).values() if (note := work.counting("bet", id))]
+            [record for work in self.of(lesson).values() if (record := work.counting("bet", id))]
             for lesson in self.begun
             for id in self.asked(lesson, "bet")
         ]
-        return sorted((notes for notes in bets if not all(n.right for n in notes)), key=pairs, reverse=True)
+        return sorted(
+            (records for records in bets if not all(n.right for n in records)), key=disagreement, reverse=True
+        )
 
 
 def read(folders: Sequence[Path]) -> Roster:
-    """Of learners' folders, or of folders that hold those. Raises CommandError when there is none."""
-    roster, found = Roster(), set()
+    """Return the roster of these learners' folders, or of the learners' folders inside them.
+
+    Raises CommandError if there are none.
+    """
+    roster, all_homes = Roster(), set()
     for folder in folders:
         if not (homes := _homes(folder.expanduser(), 2)):
-            what = "has no lessons that you may read" if os.path.isdir(folder) else "is no folder"
-            roster.unread.append(f"{folder} {what}.")
-        found |= {home.resolve() for home in homes}
-    if not found:
+            problem = "has no lessons that you may read" if os.path.isdir(folder) else "is no folder"
+            roster.unread.append(f"{folder} {problem}.")
+        all_homes |= {home.resolve() for home in homes}
+    if not all_homes:
         raise CommandError(roster.unread[0], "Name the learners' folders: natslab progress class/*")
-    for home in sorted(found, key=lambda home: natural(str(home))):
-        roster.learners[_name(home, found)] = _works(home, roster.unread, roster.partly_read)
+    for home in sorted(all_homes, key=lambda home: natural(str(home))):
+        roster.learners[_name(home, all_homes)] = _works(home, roster.unread, roster.partly_read)
     return roster
 
 
 def _homes(folder: Path, depth: int) -> list[Path]:
+    """Return the learners' folders in `folder`, up to `depth` levels down: those with progress or lessons."""
     try:
-        inside = [one for one in folder.iterdir() if not one.name.startswith(".")]
+        entries = [entry for entry in folder.iterdir() if not entry.name.startswith(".")]
     except OSError:
         return []
-    below = [home for one in inside for home in _homes(one, depth - 1)] if depth else []
-    if folder / progress.FILE in inside:
+    below = [home for entry in entries for home in _homes(entry, depth - 1)] if depth else []
+    if folder / progress.FILE in entries:
         return [folder, *(home for home in below if (home / progress.FILE).exists())]
-    return below or ([folder] if any(re.match(r"\d\d-.*\.ipynb$", one.name) for one in inside) else [])
+    return below or ([folder] if any(re.match(r"\d\d-.*\.ipynb$", entry.name) for entry in entries) else [])
 
 
 def _name(home: Path, homes: set[Path]) -> str:
-    """What tells its path from the others': ann, of /home/ann/natslab-lessons."""
+    """Return the part of a folder's path that distinguishes it: "ann" for /home/ann/natslab-lessons."""
     if len(homes) == 1:
         return home.name
-    own = home.relative_to(os.path.commonpath(list(homes)))
-    return str(own.parent if all(one.name == home.name for one in homes) else own)
+    relative = home.relative_to(os.path.commonpath(list(homes)))
+    return str(relative.parent if all(path.name == home.name for path in homes) else relative)
 
 
 def _works(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, Work]:
+    """Return a learner's work by lesson number; describe bad files in `unread` and `partly_read`."""
     works: dict[str, Work] = {}
     for path in sorted(home.glob("*.ipynb")):
         try:
@@ -124,23 +140,26 @@ def _works(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, W
             unread.append(f"{path} cannot be read as a lesson.")
     try:
         damage: list[str] = []
-        notes = progress.read(home, damage)
-        (partly_read if notes else unread).extend(damage)
-        for note in notes:
-            work = works.setdefault(note.lesson, Work())
-            work.notes.append(note)
-            work.asked[note.kind, note.id] = None
+        records = progress.read(home, damage)
+        (partly_read if records else unread).extend(damage)
+        for record in records:
+            work = works.setdefault(record.lesson, Work())
+            work.notes.append(record)
+            work.asked[record.kind, record.id] = None
     except CommandError as e:
         unread.append(e.what)
     return works
 
 
 def _add_notebook(path: Path, works: dict[str, Work]) -> None:
-    book = notebook_file.read(path)
-    cells = [c for c in book["cells"] if c["cell_type"] == "code" and re.match(r"\d\d-", c.get("id", ""))]
+    """Add a notebook's code cells, run cells, bets and tasks to its lesson's entry in `works`."""
+    notebook = notebook_file.read(path)
+    cells = [c for c in notebook["cells"] if c["cell_type"] == "code" and re.match(r"\d\d-", c.get("id", ""))]
     if cells:
         work = works.setdefault(cells[0]["id"][:2], Work())
-        noted = book["metadata"].get("natslab", {}).get("ran", [])  # by the workbench; outputs may be cleared
+        recorded = (
+            notebook["metadata"].get("natslab", {}).get("ran", [])
+        )  # by the workbench; outputs may be cleared
         work.cells |= {cell["id"] for cell in cells}
-        work.ran |= {cell["id"] for cell in cells if cell.get("execution_count") or cell["id"] in noted}
-        work.asked |= dict.fromkeys((one.kind, one.id) for one in editions.asked(book))
+        work.ran |= {cell["id"] for cell in cells if cell.get("execution_count") or cell["id"] in recorded}
+        work.asked |= dict.fromkeys((exercise.kind, exercise.id) for exercise in editions.asked(notebook))

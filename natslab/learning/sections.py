@@ -12,9 +12,9 @@ from typing import Any
 
 from natslab.learning.editions import CHECK, source_of, tags_of, without_solution
 
-SKIPPABLE = "skippable"  # the tag of a heading's cell; of several headings there it means the last
+SKIPPABLE = "skippable"  # the tag of a heading's cell; with several headings it applies to the last
 
-#: Seconds. Only RUN comes from a clock; the others are assumptions about people.
+#: Seconds. Only RUN_TIME is measured; the others are assumptions about readers.
 WORD, WORD_OF_CODE = 60 / 180, 60 / 100
 RUN, OUTPUT, PICTURE, BET, TASK = 1, 5, 20, 30, 180
 
@@ -26,52 +26,52 @@ _LABEL = re.compile(r"\n\n\*About \d+ min\b.*\*\n")
 
 @dataclass
 class Section:
-    """From a heading of the first or second level to the next; the first also has what stands above it."""
+    """A lesson's part from a heading of level 1 or 2 to the next; the first includes what precedes it."""
 
     title: str = ""
-    heading: tuple[int, int] = (0, 0)  # its cell, and where in that it ends
+    heading: tuple[int, int] = (0, 0)  # the index of its cell, and the offset at which it ends there
     skippable: bool = False
-    code: list[int] = field(default_factory=list)  # the places of its code cells among all cells
+    code: list[int] = field(default_factory=list)  # the indexes of its code cells
     seconds: float = 0
 
     @property
     def minutes(self) -> int:
-        """Rounded, and one at least."""
+        """The estimated minutes, rounded, and at least one."""
         return max(1, round(self.seconds / 60))
 
 
 def sections(notebook: dict[str, Any]) -> list[Section]:
-    """The sections of a lesson, in order; none where it has no heading."""
-    found = [Section()]
+    """Return the sections of a lesson in order, with their estimated times; [] if it has no heading."""
+    parts = [Section()]
     for number, cell in enumerate(notebook["cells"]):
         if cell["cell_type"] == "code":
-            found[-1].code.append(number)
-            found[-1].seconds += _seconds(cell)
+            parts[-1].code.append(number)
+            parts[-1].seconds += _seconds(cell)
         elif cell["cell_type"] == "markdown":
-            text, read = _unlabelled(cell), 0
-            for heading in (one for one in _HEADING.finditer(text) if one["title"]):
-                found[-1].seconds += WORD * _words(text[read : heading.start()])
-                if found[-1].title:
-                    found.append(Section())
-                read = heading.end()
-                found[-1].title, found[-1].heading = heading["title"].strip(), (number, read)
-            found[-1].seconds += WORD * _words(text[read:])
-            found[-1].skippable |= SKIPPABLE in tags_of(cell)
-    return found if found[0].title else []
+            text, offset = _unlabelled(cell), 0
+            for heading in (match for match in _HEADING.finditer(text) if match["title"]):
+                parts[-1].seconds += WORD * _words(text[offset : heading.start()])
+                if parts[-1].title:
+                    parts.append(Section())
+                offset = heading.end()
+                parts[-1].title, parts[-1].heading = heading["title"].strip(), (number, offset)
+            parts[-1].seconds += WORD * _words(text[offset:])
+            parts[-1].skippable |= SKIPPABLE in tags_of(cell)
+    return parts if parts[0].title else []
 
 
 def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
-    """The lesson with the minutes below each heading, and below the first those of the whole."""
-    found, cells = sections(notebook), copy.deepcopy(notebook["cells"])
-    whole = sum(one.minutes for one in found)
-    shortest = sum(one.minutes for one in found if not one.skippable)
-    for number in {one.heading[0] for one in found}:
+    """Return a copy of the lesson with a time estimate below each heading; the first also has the total."""
+    parts, cells = sections(notebook), copy.deepcopy(notebook["cells"])
+    total = sum(part.minutes for part in parts)
+    shortest = sum(part.minutes for part in parts if not part.skippable)
+    for number in {part.heading[0] for part in parts}:
         cells[number]["source"] = _unlabelled(cells[number])
-    for section in reversed(found):  # so that the places of earlier headings in a cell still hold
+    for section in reversed(parts):  # so that the offsets of earlier headings in a cell stay valid
         line = f"About {section.minutes} min" + (" · can be skipped" if section.skippable else "")
-        if section is found[0] and len(found) > 1:
-            line += f" to begin · the whole lesson {whole} min"
-            line += f", {shortest} without what can be skipped" if shortest < whole else ""
+        if section is parts[0] and len(parts) > 1:
+            line += f" to begin · the whole lesson {total} min"
+            line += f", {shortest} without what can be skipped" if shortest < total else ""
         number, end = section.heading
         text = cells[number]["source"]
         cells[number]["source"] = f"{text[:end]}\n\n*{line}*\n{text[end:]}"
@@ -79,18 +79,19 @@ def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
 
 
 def _unlabelled(cell: dict[str, Any]) -> str:
-    """A teacher's lesson may have begun as a learner's copy."""
+    """Return a cell's text without time estimates, which a lesson begun from a learner's copy would have."""
     return _LABEL.sub("", source_of(cell))
 
 
 def _seconds(cell: dict[str, Any]) -> float:
+    """Return the estimated seconds that a learner needs for a code cell, including its run and output."""
     source = without_solution(source_of(cell)).strip()
     if source.startswith("%%natslab predict"):
         work = BET + WORD * _words(source)
     elif source.startswith("%%natslab check"):
         work = TASK
     elif source.startswith(("%%natslab answer", "%%natslab proves")) or CHECK in tags_of(cell):
-        work = 0  # folded: only its output is read
+        work = 0  # collapsed: only its output is read
     else:
         pictures = re.findall(r"^%natslab (?:picture|view)\b", source, re.MULTILINE)
         work = WORD_OF_CODE * _words(source) + PICTURE * len(pictures)
@@ -98,4 +99,5 @@ def _seconds(cell: dict[str, Any]) -> float:
 
 
 def _words(text: str) -> int:
+    """Return the number of words in `text` that contain a letter or digit."""
     return sum(any(map(str.isalnum, word)) for word in text.split())

@@ -1,4 +1,4 @@
-"""The summary sheet: what lessons say under "At the terminal", on one page to print."""
+"""The summary sheet: the lessons' "At the terminal" tables on one printable page."""
 
 from __future__ import annotations
 
@@ -30,9 +30,10 @@ code { font: .92em ui-monospace, monospace; overflow-wrap: anywhere }
 
 
 def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = None) -> int:
-    """Write it as HTML or Markdown, by its suffix; how many lessons had a table. Raises CommandError.
+    """Write the lessons' terminal tables to `output`, an .html or .md file; return how many lessons had one.
 
-    Damaged notebooks are skipped and described in `problems`.
+    Damaged notebooks are skipped and described in `problems`. Raises CommandError if there is no table, or if
+    the file cannot be written.
     """
     if output.suffix.lower() not in (".html", ".md"):
         raise CommandError(f"{output} is neither HTML nor Markdown.", "Name another: -o summary.html")
@@ -63,6 +64,7 @@ def write(lessons: Sequence[Path], output: Path, problems: list[str] | None = No
 
 
 def _part(lesson: Path) -> str:
+    """Return a lesson's title and terminal tables as Markdown; "" if it has none. Raises CommandError."""
     try:
         cells = notebook_file.read(lesson)["cells"]
         text = "".join(
