@@ -1,1 +1,1 @@
-"""For who writes lessons and hands them out: `natslab new`, `store` and `lessons`."""
+"""Tools for writing, testing and distributing lessons: `natslab new`, `store`, `test` and `lessons`."""

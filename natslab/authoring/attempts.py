@@ -1,4 +1,4 @@
-"""Every task of a lesson, as learners meet it: the gap, what people get wrong, and the solution."""
+"""Trying each task of a lesson as learners would: with the gap, the wrong solutions, and the solution."""
 
 from __future__ import annotations
 
@@ -7,9 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
-from natslab.authoring import execute as books
-from natslab.authoring import nbval_marks
-from natslab.authoring.outputs import execute
+from natslab.authoring import execute, nbval_marks, outputs
 from natslab.learning import editions, marks
 from natslab.learning.tasks import SIGNS
 
@@ -18,7 +16,7 @@ Kind = Literal["gap", "wrong solution", "solution"]
 
 @dataclass
 class Attempt:
-    """One way to fill a task's cell, and the check that ran after it."""
+    """One way of filling a task's cell, and the `check` cell that ran after it."""
 
     task: str
     kind: Kind
@@ -26,13 +24,13 @@ class Attempt:
 
     @property
     def verdict(self) -> str:
-        """What the check said."""
-        said = [output.data.get("text/plain", "") for output in self.check.outputs if "data" in output]
-        return "".join(said[-1:])
+        """The text of the check's last result output; "" if it has none."""
+        texts = [output.data.get("text/plain", "") for output in self.check.outputs if "data" in output]
+        return "".join(texts[-1:])
 
     @property
     def fault(self) -> str:
-        """Why the author has to look at it; "" when the check said what it should."""
+        """A message for the author if the check rejects the solution or accepts something else, or ""."""
         done = self.verdict.startswith(SIGNS["done"])
         if self.kind == "solution":
             return "" if done else "The check refuses the solution. Did a wrong one leave something behind?"
@@ -42,16 +40,16 @@ class Attempt:
 
 
 def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
-    """Run the lesson once, and each task in it with its gap, its wrong solutions and its solution.
+    """Run the lesson once, trying each task with its gap, wrong solutions and solution; return the attempts.
 
-    Raises CommandError when a cell fails, or its marks are unpaired or misspelled.
+    Raises CommandError if a cell fails, or has unpaired or misspelled marks.
     """
-    book = books.read(path)
-    editions.learners(book)
-    checks = {one.cell: one.id for one in editions.asked(book) if one.kind == "task"}
+    notebook = execute.read(path)
+    editions.learners(notebook)
+    checks = {exercise.cell: exercise.id for exercise in editions.asked(notebook) if exercise.kind == "task"}
     cells: list[Any] = []
     attempts, wrong, start = [], [], None
-    for number, cell in enumerate(book.cells):
+    for number, cell in enumerate(notebook.cells):
         if editions.WRONG in editions.tags_of(cell):
             wrong.append(cell.source)
         elif number in checks and start is not None and not nbval_marks.is_skipped(cell):
@@ -64,9 +62,9 @@ def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
                 filled, *rest, check = copy.deepcopy([solution, *between, cell])
                 filled.source = source
                 check.source = marks.without_regions(check.source)  # learners get no hidden tests
-                # These may need what the solution makes; a gap may even leave a block empty.
-                for one in {"gap": [filled, *rest], "wrong solution": rest, "solution": []}[kind]:
-                    one.metadata.tags = [*editions.tags_of(one), nbval_marks.RAISES]
+                # These cells may need what the solution defines; a gap may even leave a block empty.
+                for tolerant in {"gap": [filled, *rest], "wrong solution": rest, "solution": []}[kind]:
+                    tolerant.metadata.tags = [*editions.tags_of(tolerant), nbval_marks.RAISES]
                 cells += [filled, *rest, check]
                 attempts.append(Attempt(checks[number], kind, check))
             wrong, start = [], None
@@ -75,6 +73,6 @@ def attempted(path: Path, timeout: int = 60) -> list[Attempt]:
                 start = len(cells)
             cells.append(cell)
     if attempts:
-        book.cells = cells
-        execute(path.name, book, timeout)
+        notebook.cells = cells
+        outputs.execute(path.name, notebook, timeout)
     return attempts

@@ -1,4 +1,4 @@
-"""A notebook from outside: run it in a kernel of its own, and write it as one HTML page."""
+"""Run a notebook in a new kernel, and write it as one HTML page."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from natslab.errors import CommandError
 from natslab.learning import notebook_file
 from natslab.playback import html_page as pages
 
-# Stills fit the page, and have its theme whatever the reader's system prefers.
+# Static images fit the page and use its theme, whatever the reader's system prefers.
 _STILLS = ".jp-RenderedSVG svg, .jp-RenderedSVG img { max-width: 100%%; height: auto; color-scheme: %s }"
 _SCRIPT = re.compile(r"<script\b[^>]*>.*?</script\s*>", re.DOTALL | re.IGNORECASE)
 _FOREIGN = re.compile(r'<script[^>]*\bsrc="https?:[^"]*"[^>]*>\s*</script>')
@@ -34,7 +34,7 @@ _PLACE = re.compile(r'<div class="[^"]*"([^>]*)>\s*(<div class="natslab-place")'
 
 @dataclass
 class Done:
-    """What came of running a notebook."""
+    """The result of a run: the number of cells, the duration, and the number of replayable pictures."""
 
     cells: int
     took: float  # seconds
@@ -42,7 +42,7 @@ class Done:
 
 
 def read(path: Path) -> Any:
-    """The notebook in a file. Raises CommandError that says why it is none."""
+    """Return the notebook in a file as an nbformat node. Raises CommandError that explains what is wrong."""
     import nbformat
 
     try:
@@ -67,54 +67,58 @@ def read(path: Path) -> Any:
     except ValueError as e:
         raise CommandError(f"{path} is not a notebook: {e}.", "Name a file that ends in .ipynb.") from None
     try:
-        book = nbformat.reads(text, as_version=4)  # type: ignore[no-untyped-call]
-        notebook_file.check_shape(book)
+        notebook = nbformat.reads(text, as_version=4)  # type: ignore[no-untyped-call]
+        notebook_file.check_shape(notebook)
     except Exception:
         raise CommandError(f"{path} is not a notebook.", "Name a file that ends in .ipynb.") from None
-    return book
+    return notebook
 
 
 def run(path: Path, output: Path, timeout: int, *, scrub: bool = False, theme: str = "light") -> Done:
-    """Run the notebook from top to bottom and write it with its outputs to `output`.
+    """Run the notebook from top to bottom, write it with its outputs to `output`, and return statistics.
 
     Parameters
     ----------
-    timeout: seconds that a cell may take.
-    scrub: whether its pictures become stages that can be scrubbed.
+    timeout: the seconds that a cell may take.
+    scrub: whether its pictures get a timeline on which they can be replayed.
+    theme: "light" or "dark".
 
-    Raises CommandError when it is no notebook, or when a cell failed; the page is written all the same.
+    Raises CommandError if the file is not a notebook, or if a cell failed; then the page is still written.
     """
     from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
-    book = read(path)
-    begun = time.monotonic()
+    notebook = read(path)
+    started = time.monotonic()
     failed: CommandError | None = None
-    at = _Place(sum(cell.cell_type == "code" for cell in book.cells))
-    with _noting(scrub) as note, nbval_marks.for_nbclient(book, (nbval_marks.RAISES,)):
+    progress = _Place(sum(cell.cell_type == "code" for cell in notebook.cells))
+    with _noting(scrub) as scenes_file, nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)):
         try:
-            at.run(_execute(book, path.parent, timeout, at, scrub))
+            progress.run(_execute(notebook, path.parent, timeout, progress, scrub))
         except CellExecutionError as e:
-            said = " ".join(f"{e.ename}: {e.evalue}".split())
-            failed = CommandError(f"{path.name}: {at} failed: {said}", f"The page has it: {output}")
+            reason = " ".join(f"{e.ename}: {e.evalue}".split())
+            failed = CommandError(f"{path.name}: {progress} failed: {reason}", f"The page has it: {output}")
         except CellTimeoutError:
             failed = CommandError(
-                f"{path.name}: {at} took longer than {timeout} s.", "Give it more: --timeout 300"
+                f"{path.name}: {progress} took longer than {timeout} s.", "Give it more: --timeout 300"
             )
         except DeadKernelError:
             failed = CommandError(f"{path.name}: the kernel died.", "Run it in JupyterLab to see why.")
-        told = json.loads(note.read_bytes() or b'{"carried": {}}')
-    carried: dict[str, Any] = told["carried"]
-    if carried:
-        _end(book, told["ends"])
-    pictures = _place(book, carried)
-    _write(output, scrubbed(book, path.stem, carried, theme) if carried else page(book, path.stem, theme))
+        scenes = json.loads(scenes_file.read_bytes() or b'{"carried": {}}')
+    elements: dict[str, Any] = scenes["carried"]
+    if elements:
+        _end(notebook, scenes["ends"])
+    pictures = _place(notebook, elements)
+    _write(
+        output,
+        scrubbed(notebook, path.stem, elements, theme) if elements else page(notebook, path.stem, theme),
+    )
     if failed is not None:
         raise failed
-    return Done(len(book.cells), time.monotonic() - begun, pictures)
+    return Done(len(notebook.cells), time.monotonic() - started, pictures)
 
 
 class _Place(frontend.Progress):
-    """The code cell that runs, told to a person who waits for it."""
+    """Counts the code cells as they run, and shows the current one as progress."""
 
     def __init__(self, of: int) -> None:
         super().__init__()
@@ -125,116 +129,120 @@ class _Place(frontend.Progress):
         return f"code cell {self._number}"
 
     def next(self) -> None:
-        """One further."""
+        """Count the next code cell, and update the progress message."""
         self._number += 1
         self.update(f"for {self} of {self._of}")
 
 
-async def _execute(book: Any, folder: Path, timeout: int, at: _Place, scrub: bool) -> None:
-    """Run the cells in a kernel of their own, which at the end draws what can be scrubbed."""
+async def _execute(notebook: Any, folder: Path, timeout: int, progress: _Place, scrub: bool) -> None:
+    """Run the notebook's cells in a new kernel, storing their outputs; with `scrub`, it writes its scenes."""
     import nbformat
     from nbclient import NotebookClient
 
     client = NotebookClient(
-        book, timeout=timeout, kernel_name="python3", store_widget_state=False,
+        notebook, timeout=timeout, kernel_name="python3", store_widget_state=False,
         config=kernels.kernel_config(),
         resources={"metadata": {"path": str(folder)}}, extra_arguments=["--IPKernelApp.log_level=40"],
     )  # fmt: skip
 
-    async def aside(call: str) -> None:
-        code = f"__import__('natslab.playback.html_page', fromlist=['{call}']).{call}()"
-        book.cells.append(nbformat.v4.new_code_cell(code))  # type: ignore[no-untyped-call]
+    async def call_in_kernel(function: str) -> None:
+        """Call the function of `html_page` with this name in the kernel, leaving no cell behind."""
+        code = f"__import__('natslab.playback.html_page', fromlist=['{function}']).{function}()"
+        notebook.cells.append(nbformat.v4.new_code_cell(code))  # type: ignore[no-untyped-call]
         try:
-            await client.async_execute_cell(book.cells[-1], len(book.cells) - 1, store_history=False)
+            await client.async_execute_cell(notebook.cells[-1], len(notebook.cells) - 1, store_history=False)
         finally:
-            del book.cells[-1]
+            del notebook.cells[-1]
 
     async with client.async_setup_kernel():
         try:
-            for i, cell in enumerate(list(book.cells)):
+            for i, cell in enumerate(list(notebook.cells)):
                 if cell.cell_type == "code":
-                    at.next()
+                    progress.next()
                 elif scrub and cell.cell_type == "markdown" and _HEADING.search(cell.source):
-                    await aside("turn")
+                    await call_in_kernel("turn")
                 await client.async_execute_cell(cell, i)
         finally:
             task = asyncio.current_task()
             if task is not None and task.cancelling():
                 client.shutdown_kernel = "immediate"
-                raise asyncio.CancelledError  # nbclient says that the kernel died
+                raise asyncio.CancelledError  # nbclient would report a dead kernel
             if scrub:
-                at.update("for the pictures")
+                progress.update("for the pictures")
                 client.timeout = max(timeout, 300)
-                await aside("write")
+                await call_in_kernel("write")
 
 
-def _end(book: Any, ends: list[int]) -> None:
-    """A live view shows what it had shown when the next section began, or its lab went down."""
-    for cell in book.cells:
+def _end(notebook: Any, ends: list[int]) -> None:
+    """Set the last event of each live view's output: where its section ended, or its lab went down."""
+    for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            wanted = out.get("data", {}).get(pages.PLACE, {})
-            if "live" in wanted:
-                wanted["to"] = ends[wanted.pop("live")]
+            reference = out.get("data", {}).get(pages.PLACE, {})
+            if "live" in reference:
+                reference["to"] = ends[reference.pop("live")]
 
 
 @contextmanager
-def _noting(scenes: bool) -> Iterator[Path]:
-    """A file into which a kernel that starts now writes the scenes of what it shows, if they are wanted."""
+def _noting(enabled: bool) -> Iterator[Path]:
+    """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it."""
     before = os.environ.get(pages.NOTE)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
-        note = Path(folder) / "scenes.json"
-        note.touch()
-        os.environ[pages.NOTE] = str(note) if scenes else ""
+        path = Path(folder) / "scenes.json"
+        path.touch()
+        os.environ[pages.NOTE] = str(path) if enabled else ""
         try:
-            yield note
+            yield path
         finally:
             os.environ.pop(pages.NOTE)
             if before is not None:
                 os.environ[pages.NOTE] = before
 
 
-def _place(book: Any, carried: dict[str, Any]) -> int:
-    """Put a stage where a picture was; without its scenes it stays what it was. Returns how many."""
+def _place(notebook: Any, elements: dict[str, Any]) -> int:
+    """Replace each picture output whose scenes are in `elements` with a placeholder; return how many."""
     count = 0
-    for cell in book.cells:
+    for cell in notebook.cells:
         for out in cell.get("outputs", []):
-            wanted = out.get("data", {}).pop(pages.PLACE, None)
-            if wanted and wanted["reel"] in carried:
-                out.data = {"text/html": pages.place(**wanted)}
+            reference = out.get("data", {}).pop(pages.PLACE, None)
+            if reference and reference["reel"] in elements:
+                out.data = {"text/html": pages.place(**reference)}
                 count += 1
     return count
 
 
-def page(book: Any, title: str, theme: str = "light") -> str:
-    """The notebook as one HTML page that needs nothing from elsewhere: stills instead of widgets."""
-    return _FOREIGN.sub("", _html(book, title, theme))
+def page(notebook: Any, title: str, theme: str = "light") -> str:
+    """Return the notebook as a self-contained HTML page, with static images instead of widgets."""
+    return _FOREIGN.sub("", _html(notebook, title, theme))
 
 
-def scrubbed(book: Any, title: str, carried: dict[str, Any], theme: str = "light") -> str:
-    """The same with stages that can be scrubbed; no script but theirs may run."""
-    body = _SCRIPT.sub("", _html(book, title, theme))
+def scrubbed(notebook: Any, title: str, elements: dict[str, Any], theme: str = "light") -> str:
+    """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else."""
+    body = _SCRIPT.sub("", _html(notebook, title, theme))
     body = _PLACE.sub(r'<div class="jp-OutputArea-output"\1>\2', body)
     head = f"{pages.policy()}<style>{pages.stylesheet()}</style>"
-    body = re.sub(r"<head[^>]*>", lambda found: f"{found[0]}{head}", body, count=1)
+    body = re.sub(r"<head[^>]*>", lambda match: f"{match[0]}{head}", body, count=1)
     before, _, after = body.rpartition("</body>")
-    return f"{before}{pages.data(carried)}\n<script>{pages.script()}</script>\n</body>{after}"
+    return f"{before}{pages.data(elements)}\n<script>{pages.script()}</script>\n</body>{after}"
 
 
-def _html(book: Any, title: str, theme: str) -> str:
+def _html(notebook: Any, title: str, theme: str) -> str:
+    """Return the notebook as HTML without remote styles; mark cells with a card to hide their source."""
     from nbconvert import HTMLExporter
     from traitlets.config import Config
 
-    for cell in book.cells:
-        if cell.get("outputs") and _CARD.match(cell.source):  # the card says it, and folds the answer
+    for cell in notebook.cells:
+        # the card shows the text, and hides the answer
+        if cell.get("outputs") and _CARD.match(cell.source):
             cell.metadata["transient"] = {"remove_source": True}
     priority = ["image/svg+xml", "image/png", "text/html", "text/markdown", "image/jpeg", "text/plain"]
     config = Config({"NbConvertBase": {"display_data_priority": priority}})
     exporter = HTMLExporter(config=config, theme=theme)  # type: ignore[no-untyped-call]
-    body, _ = exporter.from_notebook_node(book, resources={"metadata": {"name": title}})
+    body, _ = exporter.from_notebook_node(notebook, resources={"metadata": {"name": title}})
     return _ELSEWHERE.sub("", body).replace("</head>", f"<style>{_STILLS % theme}</style></head>", 1)
 
 
 def _write(path: Path, text: str) -> None:
+    """Write `text` to `path` atomically. Raises CommandError."""
     try:
         with rewriting(path) as out:
             out.write(text.encode(errors="replace"))

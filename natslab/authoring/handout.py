@@ -1,4 +1,4 @@
-"""Handing out: a folder of learners' copies, of the lessons that a teacher chose and added."""
+"""`natslab lessons`: a folder of learners' copies of the lessons that a teacher selected and added."""
 
 from __future__ import annotations
 
@@ -21,27 +21,28 @@ def hand_out(
     reset: Sequence[str],
     problems: list[str] | None = None,
 ) -> list[str]:
-    """Do what `natslab lessons` says; returns the lines that tell what came of it.
+    """Write learners' copies into `folder`, and return the lines of a report.
 
-    Damaged files in the folder are skipped and described in `problems`.
-    Raises CommandError; for wrong input, before anything is written.
+    `only` selects lessons, `add` are the teacher's own notebooks, and `reset` names copies to start over.
+    Damaged files in the folder are skipped and described in `problems`. Raises CommandError; for bad input,
+    before anything is written.
     """
     problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():
         raise CommandError(f"{folder} holds the authors' editions.", "Name another folder.")
-    own = _own(folder, add)
-    known = sorted({*lessons.catalogue(folder), *own})
+    custom = _own(folder, add)
+    names = sorted({*lessons.catalogue(folder), *custom})
     damage: list[str] = []
     chosen = lessons.selection(folder, damage)
     if only:
-        chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, known)]
+        chosen = None if "all" in only else [n for word in only for n in lessons.matching(word, names)]
     if chosen is not None:
-        chosen += own
-    again = [folder / _to_reset(folder, word) for word in reset]
-    added = {name: json.dumps(book, indent=1).encode() for name, book in own.items()}
+        chosen += custom
+    to_reset = [folder / _to_reset(folder, word) for word in reset]
+    added = {name: json.dumps(notebook, indent=1).encode() for name, notebook in custom.items()}
     before = set(folder.glob("*.ipynb"))
     try:
-        (folder / course.ADDED if own else folder).mkdir(parents=True, exist_ok=True)
+        (folder / course.ADDED if custom else folder).mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:
             for name, content in added.items():
                 batch.write(folder / course.ADDED / name, content)
@@ -54,25 +55,25 @@ def hand_out(
             f"The lessons cannot be copied to {folder}: {e.strerror}.", "Name another folder."
         ) from None
     lines = []
-    for path in again:
-        kept = lessons.start_over(path)
-        lines.append(f"Reset: {path.name}" + (f"; what was written is in {kept.name}" if kept else ""))
-    if again:  # a lesson that was reset is no longer damaged, nor somebody's work
+    for path in to_reset:
+        backup = lessons.start_over(path)
+        lines.append(f"Reset: {path.name}" + (f"; what was written is in {backup.name}" if backup else ""))
+    if to_reset:  # a lesson that was reset is no longer damaged or changed
         skipped = [problem for problem in skipped if lessons.MANIFEST in problem]
         kept_names = lessons.lay_out(lessons.shipped(), folder, skipped)
     problems += dict.fromkeys(skipped if only else damage + skipped)
     lines += [f"Kept as it was left: {name}" for name in kept_names]
-    lines += [f"{name}: {notice}" for name, book in own.items() for notice in _notices(book)]
-    if any(marks.is_marked(cell) for book in own.values() for cell in book.cells):
+    lines += [f"{name}: {notice}" for name, notebook in custom.items() for notice in _notices(notebook)]
+    if any(marks.is_marked(cell) for notebook in custom.values() for cell in notebook.cells):
         lines.append(f"The copies have no solutions; yours are in {folder / course.ADDED}, readable by all.")
-    if gone := before - set(folder.glob("*.ipynb")):
-        lines.append(f"Took away {count_of(len(gone), 'untouched lesson')}; --only all brings all back.")
+    if removed := before - set(folder.glob("*.ipynb")):
+        lines.append(f"Took away {count_of(len(removed), 'untouched lesson')}; --only all brings all back.")
     return [*lines, f"{folder} has {count_of(len(lessons.listed(folder)), 'lesson')}."]
 
 
-def _notices(book: Any) -> Iterator[str]:
+def _notices(notebook: Any) -> Iterator[str]:
     """Yield a sentence for each cell that learners get in a way that its author may not expect."""
-    for number, cell in enumerate(book.cells, 1):
+    for number, cell in enumerate(notebook.cells, 1):
         if not {editions.WRONG, editions.AGAIN}.isdisjoint(editions.tags_of(cell)):
             continue
         if marks.is_whole_solution(cell):
@@ -85,7 +86,7 @@ def _notices(book: Any) -> Iterator[str]:
 
 
 def _to_reset(folder: Path, word: str) -> str:
-    """The file that is meant: by the name that a learner gave it, or by the lesson's number."""
+    """Return the file name that a `--reset` value means: a copy's current name, or a lesson's number."""
     name = Path(word).name.removesuffix(".ipynb") + ".ipynb"
     if (folder / name).is_file() and course.name_of(folder / name) in lessons.catalogue(folder):
         return name
@@ -93,23 +94,23 @@ def _to_reset(folder: Path, word: str) -> str:
 
 
 def _own(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
-    """The lessons to add, by file name."""
-    books: dict[str, Any] = {}
+    """Read and validate the teacher's own lessons, and return them by file name. Raises CommandError."""
+    notebooks: dict[str, Any] = {}
     others = lessons.catalogue(folder)
     for path in paths:
-        if path.name in books:
+        if path.name in notebooks:
             raise CommandError(f"Two lessons are called {path.name}.", "Rename one of them.")
-        books[path.name] = rules.read(path)
+        notebooks[path.name] = rules.read(path)
         rules.check_name(path.name)
         if path.resolve() == (folder / path.name).resolve():
             raise CommandError(
                 f"{path} lies where its learner's copy has to go.", "Hand out to another folder."
             )
-        if "lesson" in books[path.name].metadata.get("natslab", {}):
+        if "lesson" in notebooks[path.name].metadata.get("natslab", {}):
             raise CommandError(
                 f"{path} is a learner's copy.",
                 "Add the notebook that has the solutions; if this is it, run natslab store on it first.",
             )
-        rules.check_distinct(path.name, books[path.name], others)
+        rules.check_distinct(path.name, notebooks[path.name], others)
         others[path.name] = path
-    return books
+    return notebooks

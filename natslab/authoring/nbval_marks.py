@@ -13,22 +13,22 @@ _NBVAL = {SKIP: "NBVAL_SKIP", RAISES: "NBVAL_RAISES_EXCEPTION"}
 
 
 def _has_marker(cell: Any, marker: str) -> bool:
-    """Whether a cell has one of nbval's markers, as a comment on a line of its own or as a tag."""
+    """Return whether a cell has one of nbval's markers, as a comment on its own line or as a tag."""
     lines = (line.strip() for line in cell.source.splitlines())
     comments = [line.lstrip("#").strip() for line in lines if line.startswith("#")]
     return marker in comments or marker.lower().replace("_", "-") in tags_of(cell)
 
 
 def is_skipped(cell: Any) -> bool:
-    """Whether a cell is marked for nbval or nbclient to skip."""
+    """Return whether a cell is marked for nbval or nbclient to skip."""
     return SKIP in tags_of(cell) or _has_marker(cell, _NBVAL[SKIP])
 
 
 @contextmanager
-def for_nbclient(book: Any, tags: tuple[str, ...] = (SKIP, RAISES)) -> Iterator[None]:
+def for_nbclient(notebook: Any, tags: tuple[str, ...] = (SKIP, RAISES)) -> Iterator[None]:
     """Within the block, code cells with nbval's markers also have the corresponding `tags` of nbclient."""
     originals = []
-    for cell in book.cells:
+    for cell in notebook.cells:
         if cell.cell_type == "code" and (added := [tag for tag in tags if _has_marker(cell, _NBVAL[tag])]):
             originals.append((cell, cell.metadata.get("tags")))
             cell.metadata.tags = [*tags_of(cell), *added]
@@ -42,8 +42,8 @@ def for_nbclient(book: Any, tags: tuple[str, ...] = (SKIP, RAISES)) -> Iterator[
                 cell.metadata.tags = original
 
 
-def for_nbval(book: Any) -> None:
+def for_nbval(notebook: Any) -> None:
     """Tag the cells that nbclient skips so that nbval skips them too."""
-    for cell in book.cells:
+    for cell in notebook.cells:
         if SKIP in tags_of(cell) and not _has_marker(cell, _NBVAL[SKIP]):
             cell.metadata.tags = [*tags_of(cell), "nbval-skip"]

@@ -1,4 +1,4 @@
-"""Notebooks as tests: nbval compares their outputs with what they store."""
+"""Notebooks as tests: nbval compares their outputs with the stored ones."""
 
 from __future__ import annotations
 
@@ -14,8 +14,7 @@ from xml.etree import ElementTree
 import click
 
 from natslab._util.files import rewriting, write_atomic
-from natslab.authoring import execute as books
-from natslab.authoring import kernels, nbval_marks
+from natslab.authoring import execute, kernels, nbval_marks
 from natslab.authoring.attempts import attempted
 from natslab.errors import CommandError
 from natslab.learning import marks
@@ -30,7 +29,10 @@ def run(
     verbose: bool,
     retry: bool = False,
 ) -> int:
-    """Test these, or all lessons, as `natslab test` says; returns what it exits with."""
+    """Test the notebooks (by default all lessons) with nbval, print the results, and return the exit code.
+
+    The tasks of lessons that are not shipped are tried too. The options are those of `natslab test`.
+    """
     source = shipped()
     chosen = [find(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
     if not chosen:
@@ -43,16 +45,17 @@ def run(
             if target.exists():
                 raise CommandError(f"Two notebooks are called {path.name}.", "Test them one after the other.")
             try:
-                book = notebooks_by_name[path.name] = books.read(path)
+                notebook = notebooks_by_name[path.name] = execute.read(path)
             except CommandError as e:
                 unreadable.append(_report(target, [("file", "it cannot be tested", f"{e.what} {e.hint}")]))
                 continue
-            nbval_marks.for_nbval(book)
-            write_atomic(target, json.dumps(book))  # nbval reads only UTF-8 without a byte order mark
+            nbval_marks.for_nbval(notebook)
+            write_atomic(target, json.dumps(notebook))  # nbval reads only UTF-8 without a byte order mark
         names = list(notebooks_by_name)
         command = [sys.executable, "-m", "pytest", "-v" if verbose else "-q"]
         command += ["-p", "no:cacheprovider", "-p", "no:xdist"]
-        command.append("--continue-on-collection-errors")  # of one that is broken
+        # one broken notebook must not stop the others
+        command.append("--continue-on-collection-errors")
         command += ["-p", "natslab.cli.quick_nbval"]
         command += ["-p", kernels.__name__]
         # Otherwise pytest compiles natslab again, into files that `pip uninstall` leaves behind.
@@ -67,7 +70,7 @@ def run(
         lax = [n for n in names if n not in strict]
         runs = [[*command, "--nbval", *strict]] if strict else []
         runs += [[*command, "--nbval-lax", *lax]] if lax else []
-        if jobs > 1:  # each by itself: nbval's cells cannot be shared out among workers
+        if jobs > 1:  # one run per notebook: nbval's cells cannot be spread over workers
             runs = [[*command, "--nbval" if n in strict else "--nbval-lax", n] for n in names]
         if junit is not None:
             runs = [[*run[:-1], f"--junitxml=results-{i}.xml", run[-1]] for i, run in enumerate(runs)]
@@ -75,8 +78,8 @@ def run(
         if retry and (failed := [run for run, code in zip(runs, codes, strict=True) if code]):
             click.echo("What failed runs once more, alone.")
             codes = _side_by_side(failed, 1, folder)
-        for name, book in notebooks_by_name.items():
-            if not (source / name).exists() and any(map(marks.is_marked, book.cells)):
+        for name, notebook in notebooks_by_name.items():
+            if not (source / name).exists() and any(map(marks.is_marked, notebook.cells)):
                 codes.append(_tasks(Path(folder) / name, timeout))
         if junit is not None:
             _joined(sorted(Path(folder).glob("results-*.xml")), junit)
@@ -84,11 +87,11 @@ def run(
 
 
 def _tasks(lesson: Path, timeout: int) -> int:
-    """Try the tasks of a lesson, tell of each attempt, and leave the results beside it. The exit code."""
+    """Try a lesson's tasks, print the results and write them beside it as JUnit XML; return the exit code."""
     try:
         results = [
-            (f"task {one.task}, {one.kind}", one.verdict.partition("\n")[0], one.fault)
-            for one in attempted(lesson, timeout)
+            (f"task {attempt.task}, {attempt.kind}", attempt.verdict.partition("\n")[0], attempt.fault)
+            for attempt in attempted(lesson, timeout)
         ]
     except CommandError as e:
         results = [("tasks", "they cannot be tried", f"{e.what} {e.hint}")]
@@ -96,11 +99,13 @@ def _tasks(lesson: Path, timeout: int) -> int:
 
 
 def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
-    """Print results (name, verdict, fault) and write them beside the lesson as JUnit XML. The exit code."""
+    """Print results (name, verdict, fault), write them beside the lesson as JUnit XML; return 1 if any
+    failed.
+    """
     failures = sum(bool(fault) for _, _, fault in results)
-    whole = ElementTree.Element("testsuites")
+    root = ElementTree.Element("testsuites")
     suite = ElementTree.SubElement(
-        whole, "testsuite", name=lesson.name, tests=str(len(results)), failures=str(failures)
+        root, "testsuite", name=lesson.name, tests=str(len(results)), failures=str(failures)
     )
     for name, verdict, fault in results:
         click.echo(f"{lesson.name}, {name}: {verdict}")
@@ -108,33 +113,34 @@ def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:
         if fault:
             click.echo(f"FAILED: {fault}")
             ElementTree.SubElement(case, "failure", message=fault)
-    write_atomic(lesson.with_name(f"results-tasks-{lesson.stem}.xml"), ElementTree.tostring(whole))
+    write_atomic(lesson.with_name(f"results-tasks-{lesson.stem}.xml"), ElementTree.tostring(root))
     return 1 if failures else 0
 
 
 def _joined(results: list[Path], junit: Path) -> None:
-    """Write the results of several runs as one."""
-    whole = ElementTree.Element("testsuites")
+    """Merge the JUnit XML files `results` into the file `junit`. Raises CommandError."""
+    root = ElementTree.Element("testsuites")
     for path in results:
-        whole.extend(ElementTree.parse(path).getroot())
+        root.extend(ElementTree.parse(path).getroot())
     try:
         with rewriting(junit) as out:
-            ElementTree.ElementTree(whole).write(out, encoding="utf-8", xml_declaration=True)
+            ElementTree.ElementTree(root).write(out, encoding="utf-8", xml_declaration=True)
     except OSError as e:
         raise CommandError(f"{junit} cannot be written: {e.strerror}.", "Name another file.") from None
 
 
 def _side_by_side(runs: list[list[str]], jobs: int, folder: str) -> list[int]:
-    """Run these commands, so many at a time; what each says appears in one piece. Their exit codes."""
+    """Run the commands in `folder`, `jobs` at a time, with unmixed output; return their exit codes."""
 
     def run(command: list[str]) -> int:
+        """Run one command and return its exit code; with several jobs, print its output when it ends."""
         if jobs == 1:
             return subprocess.run(command, cwd=folder).returncode
-        done = subprocess.run(
+        process = subprocess.run(
             command, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
         )
-        click.echo(f"{command[-1]}\n{done.stdout}")
-        return done.returncode
+        click.echo(f"{command[-1]}\n{process.stdout}")
+        return process.returncode
 
     with ThreadPoolExecutor(jobs) as pool:
         return list(pool.map(run, runs))

@@ -1,4 +1,4 @@
-"""Stored outputs: a lesson runs in a fresh kernel, and keeps what later runs are compared with."""
+"""`natslab store`: run a lesson in a new kernel, and save the outputs that later runs are compared with."""
 
 from __future__ import annotations
 
@@ -19,75 +19,81 @@ KERNEL = {
 _LIVE = ("application/vnd.jupyter.widget-view+json", view.MIME, card.MIME)
 
 
-def execute(name: str, book: Any, timeout: int) -> None:
-    """Run the cells in an empty folder, as a test does. Raises CommandError with the cell that failed."""
+def execute(name: str, notebook: Any, timeout: int) -> None:
+    """Run the notebook in a new kernel and an empty folder, storing the outputs in its cells.
+
+    Raises CommandError that names the notebook `name` and the cell that failed.
+    """
     from nbclient import NotebookClient
     from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
-    at = name
+    location = name
 
-    def begins(cell: Any, cell_index: int) -> None:
-        nonlocal at
+    def on_cell_start(cell: Any, cell_index: int) -> None:
+        """Remember the cell's first line, for error messages."""
+        nonlocal location
         lines = [
             line
             for line in cell.source.splitlines()
             if line.strip() and not marks.has_region(line, marks.SOLUTION)
         ]
-        at = f"{name}: the cell `{''.join(lines[:1])}`"
+        location = f"{name}: the cell `{''.join(lines[:1])}`"
 
     hint = "Run it in JupyterLab, from a restarted kernel, to see why."
-    with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(book):
+    with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(notebook):
         try:
             NotebookClient(
-                book, timeout=timeout, kernel_name="python3", store_widget_state=False,
-                resources={"metadata": {"path": folder}}, on_cell_execute=begins,
+                notebook, timeout=timeout, kernel_name="python3", store_widget_state=False,
+                resources={"metadata": {"path": folder}}, on_cell_execute=on_cell_start,
                 extra_arguments=["--IPKernelApp.log_level=40"], config=kernels.kernel_config(),
             ).execute()  # fmt: skip
         except CellExecutionError as e:
-            raise CommandError(f"{at} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
+            raise CommandError(f"{location} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
         except CellTimeoutError:
-            raise CommandError(f"{at} took longer than {timeout} s.", "Give it more: --timeout 300") from None
+            raise CommandError(
+                f"{location} took longer than {timeout} s.", "Give it more: --timeout 300"
+            ) from None
         except DeadKernelError:
-            raise CommandError(f"{at} ended with its kernel.", hint) from None
+            raise CommandError(f"{location} ended with its kernel.", hint) from None
 
 
 def executed(path: Path, timeout: int = 60) -> Any:
-    """The lesson with the outputs of a run in a fresh kernel, without what differs from run to run."""
-    book = rules.read(path)
-    execute(path.name, book, timeout)
-    book.metadata.update(KERNEL)
-    book.metadata.pop("widgets", None)
-    for of_a_learner in ("ran", "lesson"):
-        book.metadata.get("natslab", {}).pop(of_a_learner, None)
-    editions.mark_for_others(book)
-    for cell in book.cells:
+    """Run the lesson in a new kernel, and return it with its outputs but without what varies between runs."""
+    notebook = rules.read(path)
+    execute(path.name, notebook, timeout)
+    notebook.metadata.update(KERNEL)
+    notebook.metadata.pop("widgets", None)
+    for key in ("ran", "lesson"):
+        notebook.metadata.get("natslab", {}).pop(key, None)
+    editions.mark_for_others(notebook)
+    for cell in notebook.cells:
         cell.metadata.pop("execution", None)
         for output in cell.get("outputs", []):
             for kind in _LIVE:
                 output.get("data", {}).pop(kind, None)
             if output.output_type == "error":
-                # What a notebook shows of our errors; without the colours of a traceback.
+                # Keep natslab's two-line message, without the coloured traceback lines.
                 plain = [line for line in output.traceback if "\x1b" not in line]
                 output.traceback = plain or output.traceback
-    return book
+    return notebook
 
 
 def store(path: Path, timeout: int) -> None:
-    """Write the lesson back with its outputs. After a CommandError the file is as it was."""
-    before = path.stat().st_mtime_ns if path.is_file() else None
-    book = executed(path, timeout)
-    if not path.is_file() or path.stat().st_mtime_ns != before:
+    """Run the lesson and write it back with its outputs. After a CommandError the file is unchanged."""
+    mtime = path.stat().st_mtime_ns if path.is_file() else None
+    notebook = executed(path, timeout)
+    if not path.is_file() or path.stat().st_mtime_ns != mtime:
         raise CommandError(f"{path} was changed while it ran, and stays so.", "Store it again.")
-    write(path, book)
+    write(path, notebook)
 
 
-def write(path: Path, book: Any) -> None:
-    """Write a notebook whole or not at all. Raises CommandError."""
+def write(path: Path, notebook: Any) -> None:
+    """Write a notebook to `path` atomically. Raises CommandError."""
     import nbformat
 
     try:
         with rewriting(path) as out:
-            out.write(f"{nbformat.writes(book)}\n".encode())  # type: ignore[no-untyped-call]
+            out.write(f"{nbformat.writes(notebook)}\n".encode())  # type: ignore[no-untyped-call]
     except OSError as e:
         raise CommandError(
             f"{path} cannot be written: {e.strerror}.", "Name a folder that is there, and yours."

@@ -1,4 +1,4 @@
-"""What makes a notebook a lesson: its name, the ids and tags of its cells, distinct bets and tasks."""
+"""The rules for a lesson: its file name, its cells' ids and tags, and distinct names of bets and tasks."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from natslab.authoring import execute as books
+from natslab.authoring import execute
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons
 
 
 def check_name(name: str) -> None:
-    """Raises CommandError unless a lesson of one's own can have this file name."""
+    """Raise CommandError unless `name` is a valid lesson file name that no shipped lesson has."""
     if not course.NAME.fullmatch(name):
         raise CommandError(
             f"{name} is no name for a lesson.",
@@ -25,42 +25,48 @@ def check_name(name: str) -> None:
 
 
 def read(path: Path) -> Any:
-    """The author's edition in a file, with the ids and tags that cells added in Jupyter lack.
+    """Return the author's edition in a file, adding the ids and tags that cells created in Jupyter lack.
 
-    Raises CommandError when no learner's edition can be made of it.
+    Raises CommandError if no learner's edition can be made from it, or if two bets or tasks share a name.
     """
-    book = books.read(path)
+    notebook = execute.read(path)
     try:
-        editions.learners(book)
+        editions.learners(notebook)
     except CommandError as e:
         raise CommandError(f"{path.name}: {e.what}", e.hint) from None
-    for (kind, name), times in Counter((one.kind, one.id) for one in editions.asked(book)).items():
+    for (kind, name), times in Counter(
+        (exercise.kind, exercise.id) for exercise in editions.asked(notebook)
+    ).items():
         if times > 1:
             raise CommandError(f"{path.name} has {times} {kind}s called {name}.", "Give each its own name.")
     number = path.name[:3] if course.NAME.fullmatch(path.name) else ""
-    book.nbformat_minor = max(book.nbformat_minor, 5)  # the first with ids
-    for cell in book.cells:
+    notebook.nbformat_minor = max(notebook.nbformat_minor, 5)  # the first version with cell ids
+    for cell in notebook.cells:
         if not cell.setdefault("id", secrets.token_hex(4)).startswith(number):
             cell.id = f"{number}{cell.id}"[:64]  # the panel counts cells by it
         tags = editions.tags_of(cell)
         if cell.source.startswith("%%natslab proves") and editions.CHECK not in tags:
             cell.metadata.tags = [*tags, editions.CHECK]
-    return book
+    return notebook
 
 
-def check_distinct(name: str, book: Any, others: Mapping[str, Path]) -> None:
-    """Raises CommandError when progress, which goes by a lesson's number, would mix it up with another."""
-    mine = {(one.kind, one.id) for one in editions.asked(book)}
-    for other, path in others.items():
-        if other == name or other[:2] != name[:2]:
+def check_distinct(name: str, notebook: Any, others: Mapping[str, Path]) -> None:
+    """Raise CommandError if one of `others` has the same number and a bet or task of the same name.
+
+    Progress is recorded by lesson number, so the two would be mixed up.
+    """
+    keys = {(exercise.kind, exercise.id) for exercise in editions.asked(notebook)}
+    for other_name, path in others.items():
+        if other_name == name or other_name[:2] != name[:2]:
             continue
         try:
-            asked = editions.asked(books.read(path))
+            exercises = editions.asked(execute.read(path))
         except CommandError:
             continue  # it is reported when the copies are made
-        for one in asked:
-            if (one.kind, one.id) in mine:
+        for exercise in exercises:
+            if (exercise.kind, exercise.id) in keys:
                 raise CommandError(
-                    f"{name} and {other} have the same number, and both a {one.kind} called {one.id}.",
-                    f"Give your {one.kind} another name, or your lesson another number.",
+                    f"{name} and {other_name} have the same number, "
+                    f"and both a {exercise.kind} called {exercise.id}.",
+                    f"Give your {exercise.kind} another name, or your lesson another number.",
                 )

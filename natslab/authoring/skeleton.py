@@ -1,4 +1,4 @@
-"""The skeleton of a lesson: one of each kind of cell, and a test that passes as it is."""
+"""The template of a new lesson: one cell of each kind, which passes its test unchanged."""
 
 from __future__ import annotations
 
@@ -50,19 +50,19 @@ _CELLS = [
 
 
 def new(name: Path) -> Path:
-    """Write the skeleton; returns its file. Raises CommandError when the name is bad, or taken."""
+    """Write a lesson from the template; return its path. Raises CommandError for a bad or used name."""
     import nbformat
 
     path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
     rules.check_name(path.name)
     if path.exists():
         raise CommandError(f"{path} is there already.", "Go on with it, or choose another name.")
-    number, _, words = path.stem.partition("-")
-    values = {"name": words, "title": words.replace("-", " ").capitalize()}
+    number, _, slug = path.stem.partition("-")
+    values = {"name": slug, "title": slug.replace("-", " ").capitalize()}
     v4: Any = nbformat.v4
-    made = {"markdown": v4.new_markdown_cell, "code": v4.new_code_cell, "raw": v4.new_raw_cell}
+    factories = {"markdown": v4.new_markdown_cell, "code": v4.new_code_cell, "raw": v4.new_raw_cell}
     cells = [
-        made[kind](Template(text).substitute(values), id=f"{number}-{part}", metadata={"tags": tags})
+        factories[kind](Template(text).substitute(values), id=f"{number}-{part}", metadata={"tags": tags})
         for part, kind, tags, text in _CELLS
     ]
     outputs.write(path, v4.new_notebook(cells=cells, metadata=outputs.KERNEL))

@@ -1,4 +1,4 @@
-"""`natslab lessons`, `natslab new` and `natslab store`. Each loads its part only when it runs."""
+"""The commands `natslab lessons`, `new` and `store`. Each imports its implementation only when it runs."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: t
     """Write learners' copies of the lessons into a folder, never over somebody's work."""
     from natslab.authoring.handout import hand_out
 
-    words = [word.strip() for listed in only for word in listed.strip(", ").split(",")]
+    numbers = [number.strip() for value in only for number in value.strip(", ").split(",")]
     problems: list[str] = []
-    for line in hand_out(folder.expanduser(), words, [path.expanduser() for path in add], reset, problems):
+    for line in hand_out(folder.expanduser(), numbers, [path.expanduser() for path in add], reset, problems):
         click.echo(line)
     fail_with(problems)
 
@@ -36,9 +36,9 @@ def new(name: Path) -> None:
 
     path = skeleton.new(name.expanduser())
     click.echo(f"Wrote {path}, with a bet and a task.")
-    for other in catalogue():
-        if other[:2] == path.name[:2]:
-            click.echo(f"{other} has this number too: where a folder has both, call yours {path.stem}.")
+    for lesson in catalogue():
+        if lesson[:2] == path.name[:2]:
+            click.echo(f"{lesson} has this number too: where a folder has both, call yours {path.stem}.")
     click.echo(f"Change it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
 
 
