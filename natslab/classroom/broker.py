@@ -7,12 +7,12 @@ from natslab.classroom.ticket import Ticket
 from natslab.servers.config.quoting import quote
 
 USER = "owner"
-# Pings find a network that went away without a word; the deadline keeps it from holding up the others.
+# Pings detect a silently lost network; the deadline keeps it from stalling the other members.
 _COMMON = 'ping_interval: "5s"\nwrite_deadline: "2s"\nmax_payload: 4MB'
 
 
 def hub(ticket: Ticket) -> str:
-    """The teacher's configuration: the login of the class may report and listen, and only as a leafnode."""
+    """Return the hub's configuration: learners may only report and listen, and only through a leafnode."""
     return f"""{_COMMON}
 listen: "127.0.0.1:{ticket.teacher_port}"
 leafnodes {{ listen: "127.0.0.1:{ticket.port}", no_advertise: true }}
@@ -25,7 +25,7 @@ accounts {{ CLASS {{ users: [
 
 
 def leaf(ticket: Ticket, port: int, password: str) -> str:
-    """A learner's configuration."""
+    """Return the configuration of a learner's leafnode, which listens on `port` and connects to the hub."""
     url = f"nats-leaf://learner:{ticket.code}@{ticket.host}:{ticket.port}"
     return f"""{_COMMON}
 listen: "127.0.0.1:{port}"

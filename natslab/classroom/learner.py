@@ -1,4 +1,4 @@
-"""A kernel of a learner: it reports name and votes, and takes the teacher's picture and faults."""
+"""A learner's kernel in a class: it reports name and votes, and receives the teacher's scene and faults."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ _REFUSED, _NOBODY = "Authorization Violation", "Error trying to connect"  # in t
 
 
 class Learner(Member):
-    """`act` runs the line of a fault."""
+    """A learner's membership in a class; `run_command` runs the command of a pushed fault."""
 
-    def __init__(self, path: Path, own: Ticket, act: Callable[[str], object]) -> None:
-        super().__init__(path, own)
-        self.pushed = ""  # the line of the last fault that was done here
-        self._act = act
+    def __init__(self, path: Path, own_ticket: Ticket, run_command: Callable[[str], object]) -> None:
+        super().__init__(path, own_ticket)
+        self.pushed = ""  # the command of the last fault that was injected here
+        self._act = run_command
         self._session = current_session()
         self._kernel = secrets.token_hex(8)
         self._votes: dict[tuple[str, str], Vote] = {}
@@ -53,20 +53,22 @@ class Learner(Member):
 
     @property
     def connected(self) -> bool:
-        """Whether the teacher was heard lately."""
+        """Whether a message from the teacher arrived within the last `protocol.SILENCE` seconds."""
         return time.monotonic() - self._heard_at < protocol.SILENCE
 
     @property
     def scene(self) -> Scene | None:
-        """What the teacher shows now."""
+        """The scene that the teacher is showing; None if there is none, or it is stale."""
         return self._scene if time.monotonic() - self._scene_at < protocol.SILENCE else None
 
     def vote(self, bet: Bet) -> None:
-        """Report what is said to that bet; from any thread."""
+        """Record the learner's guess on a bet, to be sent with the next report; callable from any thread."""
         self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.said), time.time())
 
     async def connect(self) -> None:
-        """Start the leafnode, which finds the hub again by itself. Raises ServerError."""
+        """Start the leafnode, which reconnects to the hub by itself; connect and subscribe. Raises
+        ServerError.
+        """
         port, password = free_port(), secrets.token_hex(16)
         if not await self._broker.start(broker.leaf(self.ticket, port, password)):
             raise ServerError("The leafnode for the class did not start.", "Run the line again.")
@@ -74,6 +76,7 @@ class Learner(Member):
         await self._subscribe(FROM_TEACHER, Broadcast, self._heard)
 
     async def _admitted(self) -> None:
+        """Connect, and wait for the teacher. Raises LabError if the code is wrong or no hub answers."""
         await self.connect()
 
         def logged(text: str) -> bool:
@@ -91,6 +94,7 @@ class Learner(Member):
         )
 
     def _heard(self, message: Broadcast) -> None:
+        """Handle the teacher's message: store a scene, schedule a fault, or on Closed delete the ticket."""
         self._heard_at = time.monotonic()
         if isinstance(message, Picture):
             self._scene, self._scene_at = message.scene, self._heard_at
@@ -100,35 +104,43 @@ class Learner(Member):
             self.path.unlink(missing_ok=True)
 
     async def _take(self, fault: Fault) -> None:
+        """Inject a fault in a thread, after any earlier ones, and store its outcome for the next report."""
         async with self._in_order:
             self._outcome = await asyncio.to_thread(self._inject, fault)
 
     def _inject(self, fault: Fault) -> Outcome:
+        """Run a fault's command on the learner's lab, and return the outcome; no text without a lab."""
         if self._session.lab is None:
             return Outcome(fault.id, "")
         try:
-            line = fault.line()
+            command = fault.line()
             with self._session.pinned(None):  # the lab, even if the learner's commands go to an attached NATS
-                self._act(line)
+                self._act(command)
         except NatslabError as e:
             return Outcome(fault.id, e.what)
-        self.pushed = line
+        self.pushed = command
         return Outcome(fault.id, "done", done=True)
 
     def _report(self, left: bool = False) -> Report:
-        own, votes = self.ticket, list(self._votes.values())
-        return Report(own.secret, self._kernel, own.name, own.issued, votes, self._outcome, left)
+        """Return this kernel's current report; `left` announces that the learner is leaving."""
+        own_ticket, votes = self.ticket, list(self._votes.values())
+        return Report(
+            own_ticket.secret, self._kernel, own_ticket.name, own_ticket.issued, votes, self._outcome, left
+        )
 
     async def _tick(self, heartbeat: bool) -> None:
+        """Send the report if it has changed, or if a heartbeat is due."""
         before, self._reported = self._reported, self._report()
         if heartbeat or self._reported != before:
             await self._send(FROM_LEARNERS, self._reported)
 
     async def _disconnect(self) -> None:
-        kept = ticket.read(self.path)
-        if self.connected and (kept is None or kept.secret != self.ticket.secret):
+        """Report leaving if the learner gave up the ticket, then disconnect and stop the leafnode."""
+        stored = ticket.read(self.path)
+        if self.connected and (stored is None or stored.secret != self.ticket.secret):
             with contextlib.suppress(*UNREACHABLE):
                 await self._send(FROM_LEARNERS, self._report(left=True))
                 await self.client.flush(2)
-                await asyncio.sleep(0.5)  # for the leafnode to pass it on; if it is lost, we are "away"
+                # time for the leafnode to forward it; if lost, we count as away
+                await asyncio.sleep(0.5)
         await super()._disconnect()

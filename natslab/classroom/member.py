@@ -23,35 +23,35 @@ from natslab.classroom.ticket import Ticket
 from natslab.loop import loop
 from natslab.servers.process.standalone import StandaloneServer
 
-TICK = 0.25  # seconds between two pictures, and two updates of a card
+TICK = 0.25  # seconds between two scenes, and between two updates of a card
 UNREACHABLE = (OSError, nats.errors.Error)
 
 
 class Member(ABC):
-    """One kernel in a class, for as long as the file at `path` holds its ticket. Lives on natslab's loop."""
+    """One kernel in a class, for as long as the file `path` holds its ticket. Runs on natslab's loop."""
 
-    def __init__(self, path: Path, own: Ticket) -> None:
-        self.path, self.ticket = path, own
+    def __init__(self, path: Path, own_ticket: Ticket) -> None:
+        self.path, self.ticket = path, own_ticket
         self.over = False
         self.ticks: Listeners[[]] = Listeners()
         self.client = Client()
         self._broker = StandaloneServer()
-        redaction.keep(own.code)
+        redaction.keep(own_ticket.code)
 
     @abstractmethod
     async def connect(self) -> None:
-        """Start the server if need be, connect and subscribe."""
+        """Start the server if needed, connect to it and subscribe."""
 
     @abstractmethod
     async def _tick(self, heartbeat: bool) -> None:
-        """Send what has changed; at a heartbeat also what has not."""
+        """Send the state that has changed; if `heartbeat` is true, also the rest."""
 
     async def _admitted(self) -> None:
-        """Connect for the first time. Raises NatslabError where the ticket is no good."""
+        """Connect for the first time. Raises NatslabError if the ticket is not accepted."""
         await self.connect()
 
     async def enter(self) -> None:
-        """Try a new ticket, and keep it if it is good. Raises NatslabError; then nothing is left."""
+        """Join with a new ticket, save it, and start `attend`. On a NatslabError nothing is left running."""
         try:
             await self._admitted()
             ticket.write(self.path, self.ticket)
@@ -61,12 +61,15 @@ class Member(ABC):
         loop().spawn(self.attend())
 
     async def attend(self) -> None:
-        """Stay connected until the ticket is gone: so one line ends it for all notebooks of a folder."""
+        """Send updates and reconnect as needed until the ticket file is gone or replaced; then disconnect.
+
+        One command thus ends the class for all notebooks of a folder.
+        """
         due = 0.0
         while self.valid():
             if heartbeat := time.monotonic() >= due:
                 due = time.monotonic() + protocol.HEARTBEAT
-            # No cell waits here that could show an error; the cards show the state, and we try again.
+            # No cell could show an error here; the cards show the state, and the next heartbeat retries.
             with contextlib.suppress(Exception):
                 if heartbeat and not self.client.is_connected:
                     await self.connect()
@@ -78,52 +81,57 @@ class Member(ABC):
         self.ticks.notify()
 
     def valid(self) -> bool:
-        """Whether the file still has this ticket; a name that was corrected there is taken over."""
-        kept = ticket.read(self.path)
-        if kept is None or msgspec.structs.replace(kept, name=self.ticket.name) != self.ticket:
+        """Return whether the file still has this member's ticket, and adopt a name that was changed there."""
+        stored = ticket.read(self.path)
+        if stored is None or msgspec.structs.replace(stored, name=self.ticket.name) != self.ticket:
             return False
-        self.ticket = kept
+        self.ticket = stored
         return True
 
     async def end(self) -> None:
-        """Give up the ticket, and wait until this kernel has left."""
+        """Delete the ticket file, and wait up to ten seconds until this kernel has disconnected."""
         self.path.unlink(missing_ok=True)
         await until(lambda: self.over, 10)
 
     async def _dial(self, port: int, password: str) -> None:
-        async def quiet(error: Exception) -> None:
-            """nats-py would log it into some cell."""
+        """Connect a new client to the local server on `port`, and store it as `client`."""
+
+        async def ignore_error(error: Exception) -> None:
+            """Ignore the error, which nats-py would otherwise log into an arbitrary cell."""
 
         client = Client()
         await client.connect(
-            f"nats://127.0.0.1:{port}", user=USER, password=password, error_cb=quiet, no_echo=True,
+            f"nats://127.0.0.1:{port}", user=USER, password=password, error_cb=ignore_error, no_echo=True,
             allow_reconnect=False, max_reconnect_attempts=1, reconnect_time_wait=0, connect_timeout=5,
         )  # fmt: skip
         self.client = client
 
-    async def _subscribe(self, subject: str, kind: Any, heard: Callable[[Any], None]) -> None:
+    async def _subscribe(self, subject: str, kind: Any, callback: Callable[[Any], None]) -> None:
+        """Subscribe to `subject`, and call `callback` with each message that decodes as the type `kind`."""
         decoder = msgspec.json.Decoder(kind)
 
         async def decode(message: Msg) -> None:
             with contextlib.suppress(msgspec.DecodeError, UnicodeError, RecursionError):
-                heard(decoder.decode(message.data))
+                callback(decoder.decode(message.data))
 
         await self.client.subscribe(subject, cb=decode)
 
     async def _send(self, subject: str, message: msgspec.Struct) -> None:
+        """Publish `message` as JSON; do nothing while disconnected."""
         if self.client.is_connected:
             await self.client.publish(subject, msgspec.json.encode(message))
 
     async def _disconnect(self) -> None:
+        """Close the client and stop this kernel's server."""
         if self.client.is_connected:
             with contextlib.suppress(*UNREACHABLE):
                 await self.client.close()
         await self._broker.stop()
 
 
-async def until(holds: Callable[[], object], seconds: float) -> bool:
-    """Wait until it holds, but no longer than that; says whether it does."""
-    end = time.monotonic() + seconds
-    while not holds() and time.monotonic() < end:
+async def until(condition: Callable[[], object], seconds: float) -> bool:
+    """Wait at most `seconds` until `condition()` is true, and return whether it is."""
+    deadline = time.monotonic() + seconds
+    while not condition() and time.monotonic() < deadline:
         await asyncio.sleep(0.03)
-    return bool(holds())
+    return bool(condition())

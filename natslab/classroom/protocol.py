@@ -1,4 +1,4 @@
-"""All that crosses between teacher and learners: typed JSON on two subjects."""
+"""The messages between teacher and learners: typed JSON on two subjects."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ FROM_TEACHER = "class.teacher"
 FROM_LEARNERS = "class.learners"
 
 HEARTBEAT = 1.0  # seconds
-SILENCE = 5.0  # seconds without one, after which somebody is away
+SILENCE = 5.0  # seconds without a heartbeat after which a member counts as away
 LONGEST_NAME = 40
 
 FAULTS = ("kill", "freeze", "thaw", "restart", "cut", "hold", "delay", "heal")
@@ -23,29 +23,32 @@ _FAULT_WORD = re.compile(r"--isolate|--for|\w[\w(),.-]{0,199}")
 
 
 class Heartbeat(msgspec.Struct, tag="heartbeat"):
-    """The teacher is there."""
+    """The teacher's sign of life."""
 
 
 class Closed(msgspec.Struct, tag="closed"):
-    """The class is over."""
+    """The teacher's announcement that the class is over."""
 
 
 class Picture(msgspec.Struct, tag="picture"):
-    """What the teacher shows, if anything. Of several kernels, the one that began last goes on."""
+    """The scene that the teacher shows, or None. Of several kernels, the latest `since` wins."""
 
     since: float
     scene: Scene | None
 
 
 class Fault(msgspec.Struct, tag="fault"):
-    """A fault for the lab of each learner. It is sent once: who is away does not get it later."""
+    """A fault command (`verb`) with its arguments (`words`), for each learner's lab.
+
+    It is sent once, so a disconnected learner never gets it.
+    """
 
     id: str
     verb: str
     words: list[str]
 
     def line(self) -> str:
-        """The line that causes it. Raises CommandError for anything else than a fault; both ends ask."""
+        """Return the command that causes the fault. Raises CommandError for others; both ends check."""
         if self.verb not in FAULTS:
             raise CommandError(f"{self.verb!r} cannot be pushed.", f"The faults are {listed(FAULTS)}.")
         for word in self.words:
@@ -60,16 +63,16 @@ Broadcast: TypeAlias = Heartbeat | Closed | Picture | Fault
 
 
 class Vote(msgspec.Struct):
-    """What a learner says to a bet. Lessons reuse names of bets, so the question is part of its key."""
+    """A learner's guess (`said`) on a bet. Lessons reuse bet names, so the question is part of its key."""
 
     bet: str
     question: str
     said: list[str]
-    at: float  # by the learner's clock: of two notebooks, the later vote counts
+    at: float  # by the learner's clock; of two notebooks, the later vote counts
 
 
 class Outcome(msgspec.Struct):
-    """What became of a pushed fault in one kernel."""
+    """The result of a pushed fault in one kernel: `done`, or an error in `text`."""
 
     fault: str
     text: str  # "" without a lab
@@ -77,7 +80,7 @@ class Outcome(msgspec.Struct):
 
 
 class Report(msgspec.Struct):
-    """The heartbeat of one kernel of a learner."""
+    """The heartbeat of one kernel of a learner, with its votes and the outcome of the last fault."""
 
     learner: str
     kernel: str

@@ -1,4 +1,4 @@
-"""The roster: who is in the class and how they voted, folded from their reports. Only in memory."""
+"""The class roster: the learners and their votes, built from their reports and kept only in memory."""
 
 from __future__ import annotations
 
@@ -10,32 +10,33 @@ from natslab.classroom import protocol
 from natslab.classroom.protocol import Outcome, Report, Vote
 from natslab.learning.bets import Bet, plain
 
-_BARS = 8  # of answers that are typed or put in order
+_BARS = 8  # for answers that are typed or put in order
 
 
 @dataclass
 class Person:
-    """One learner, with however many kernels."""
+    """One learner, who may have several kernels."""
 
     name: str
     joined: float
-    kernels: dict[str, tuple[float, Outcome | None]] = field(default_factory=dict)  # when each was heard
+    # by kernel id: the time of its last report, and its outcome
+    kernels: dict[str, tuple[float, Outcome | None]] = field(default_factory=dict)
     votes: dict[tuple[str, str], Vote] = field(default_factory=dict)
 
     def outcomes(self) -> list[Outcome | None]:
-        """The newest outcome of each kernel that is there."""
+        """Return the latest fault outcome, or None, of each kernel that has reported recently."""
         since = time.monotonic() - protocol.SILENCE
-        return [outcome for heard, outcome in list(self.kernels.values()) if heard > since]
+        return [outcome for reported_at, outcome in list(self.kernels.values()) if reported_at > since]
 
     @property
     def here(self) -> bool:
-        """Whether one of the kernels was heard lately."""
+        """Whether any of the learner's kernels has reported recently."""
         return bool(self.outcomes())
 
 
 @dataclass
 class Tally:
-    """The votes of one bet: so many of so many people have voted, and the count of each answer."""
+    """The votes on one bet: `voted` of `total` learners have voted, with `counts` for each answer."""
 
     voted: int
     of: int
@@ -43,13 +44,13 @@ class Tally:
 
 
 class Roster:
-    """Written on natslab's loop, read from any thread."""
+    """The learners of a class. It is written on natslab's loop, and may be read from any thread."""
 
     def __init__(self) -> None:
         self._people: dict[str, Person] = {}
 
     def fold(self, report: Report) -> None:
-        """Take in a report. Who leaves takes name and votes along, and so cannot vote twice by returning."""
+        """Update a learner from a report. One who leaves is removed with all votes, so cannot vote twice."""
         if report.left:
             self._people.pop(report.learner, None)
             return
@@ -62,9 +63,9 @@ class Roster:
                 person.votes[key] = vote
 
     def people(self) -> dict[str, Person]:
-        """By name, in the order of joining; the second of one name is "NAME (2)"."""
+        """Return the learners by name, in the order of joining; a duplicate name becomes "NAME (2)"."""
         named: dict[str, Person] = {}
-        for person in sorted(self._people.values(), key=lambda one: one.joined):
+        for person in sorted(self._people.values(), key=lambda learner: learner.joined):
             name, number = person.name, 1
             while name in named:
                 number += 1
@@ -73,7 +74,7 @@ class Roster:
         return named
 
     def tally(self, bet: Bet) -> Tally:
-        """Count the votes; those of who is away still count."""
+        """Return the tally of a bet. An absent learner counts only if they have voted."""
         counts: Counter[str] = Counter()
         voted = undecided = 0
         for person in list(self._people.values()):
@@ -85,22 +86,23 @@ class Roster:
                 undecided += 1
         if bet.kind in ("one", "several"):
             return Tally(voted, voted + undecided, {option: counts[option] for option in bet.options})
-        most = dict(counts.most_common(_BARS))
-        if rest := voted - sum(most.values()):
-            most["something else"] = rest
-        return Tally(voted, voted + undecided, most)
+        top = dict(counts.most_common(_BARS))
+        if rest := voted - sum(top.values()):
+            top["something else"] = rest
+        return Tally(voted, voted + undecided, top)
 
 
-def _answers(bet: Bet, said: list[str]) -> set[str]:
-    """The bars that a vote adds to. These go to a projector: only options and numbers get there."""
+def _answers(bet: Bet, guess: list[str]) -> set[str]:
+    """Return the labels of the bars that a guess adds to; only options and numbers reach the projector."""
     if bet.kind == "number":
-        return {plain(one) if _is_number(plain(one)) else "not a number" for one in said[:1]}
+        return {plain(value) if _is_number(plain(value)) else "not a number" for value in guess[:1]}
     if bet.kind == "order":
-        return {" → ".join(said)} if sorted(said) == sorted(bet.options) else set()
-    return set(said if bet.kind == "several" else said[:1]) & set(bet.options)
+        return {" → ".join(guess)} if sorted(guess) == sorted(bet.options) else set()
+    return set(guess if bet.kind == "several" else guess[:1]) & set(bet.options)
 
 
 def _is_number(text: str) -> bool:
+    """Return whether `text` parses as a float."""
     try:
         float(text)
     except ValueError:

@@ -1,4 +1,4 @@
-"""A kernel of the teacher: it hears the reports, shows a picture and pushes faults."""
+"""A teacher's kernel in a class: it receives the reports, shows a scene and pushes faults."""
 
 from __future__ import annotations
 
@@ -25,21 +25,21 @@ from natslab.classroom.ticket import Ticket
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError
 
-_OUTCOMES = 20.0  # seconds; a whole room may restart servers on one host
+_OUTCOMES = 20.0  # seconds; a whole class may be restarting servers on one host
 
 
 class Teacher(Member):
-    """Whichever kernel of the teacher gets the port runs the hub; when that ends, another takes over."""
+    """A teacher's membership in a class. One kernel runs the hub; when it ends, another takes over."""
 
-    def __init__(self, path: Path, own: Ticket) -> None:
-        super().__init__(path, own)
+    def __init__(self, path: Path, own_ticket: Ticket) -> None:
+        super().__init__(path, own_ticket)
         self.roster = Roster()
-        self._complete = 0.0  # from when on everybody has had time to reconnect and report
+        self._complete = 0.0  # when all learners have had time to reconnect and report
         self._draw: Callable[[], Scene | None] | None = None
         self._shown = Picture(0.0, None)
 
     async def connect(self) -> None:
-        """Run the hub, or use the one that runs. Raises LabError."""
+        """Start the hub unless another kernel runs it, then connect and subscribe. Raises LabError."""
         await self._broker.start(broker.hub(self.ticket))
         try:
             await self._dial(self.ticket.teacher_port, self.ticket.secret)
@@ -53,10 +53,12 @@ class Teacher(Member):
         await self._subscribe(FROM_TEACHER, Broadcast, self._heard)
 
     def _heard(self, message: Broadcast) -> None:
+        """Stop showing this kernel's scene if another of the teacher's kernels began showing one later."""
         if isinstance(message, Picture) and message.since > self._shown.since:
             self._draw = None
 
     async def _tick(self, heartbeat: bool) -> None:
+        """Send a heartbeat if one is due, and the shown scene if it has changed or with each heartbeat."""
         if heartbeat:
             await self._send(FROM_TEACHER, Heartbeat())
         if self._draw is not None:
@@ -65,14 +67,15 @@ class Teacher(Member):
                 await self._send(FROM_TEACHER, self._shown)
 
     async def show(self, draw: Callable[[], Scene | None]) -> None:
-        """From now on send what `draw` gives."""
+        """Broadcast the scene that `draw` returns to the learners from now on."""
         self._draw, self._shown = draw, Picture(time.time(), None)
 
     def _ready(self) -> bool:
+        """Return whether the client has been connected long enough for all learners to report."""
         return self.client.is_connected and time.monotonic() > self._complete
 
     async def people(self) -> dict[str, Person]:
-        """The roster, once a kernel that has just begun has heard everybody. Raises LabError."""
+        """Return the learners by name, once all could report. Raises LabError if the hub is down."""
         if not await until(self._ready, 15):
             raise LabError(
                 f"The hub of the class does not come up on port {self.ticket.port}.",
@@ -81,23 +84,29 @@ class Teacher(Member):
         return self.roster.people()
 
     async def push(self, fault: Fault) -> dict[str, list[Outcome]]:
-        """Send a fault; returns what the kernels of each learner made of it."""
+        """Send a fault to all learners, wait up to 20 s, and return each one's outcomes by name."""
         people = await self.people()
 
         def outcomes(person: Person) -> list[Outcome]:
-            return [one for one in person.outcomes() if one is not None and one.fault == fault.id]
+            """Return the outcomes of this fault that the learner's kernels have reported so far."""
+            return [
+                outcome for outcome in person.outcomes() if outcome is not None and outcome.fault == fault.id
+            ]
 
         await self._send(FROM_TEACHER, fault)
-        await until(lambda: all(outcomes(one) == one.outcomes() for one in people.values()), _OUTCOMES)
+        await until(
+            lambda: all(outcomes(learner) == learner.outcomes() for learner in people.values()), _OUTCOMES
+        )
         return {name: outcomes(person) for name, person in people.items()}
 
     async def end(self) -> None:
-        """Send everybody home, then end the hub."""
+        """Announce that the class is over, wait briefly for the learners to leave, then stop the hub."""
         await until(self._ready, 5)
         await self._send(FROM_TEACHER, Closed())
         await until(lambda: not any(person.here for person in self.roster.people().values()), 2)
         await super().end()
 
     async def _disconnect(self) -> None:
+        """Close the client, stop the hub, and clear the roster and the shown scene."""
         await super()._disconnect()
         self.roster, self._draw = Roster(), None

@@ -1,6 +1,6 @@
-"""The ticket: a private file by which every kernel of a folder finds its class again.
+"""The ticket: a private file through which every kernel of a folder finds its class again.
 
-It is not in that folder, because folders of lessons are handed out and handed in.
+It is stored outside that folder, because lesson folders are handed out and handed in.
 """
 
 from __future__ import annotations
@@ -20,29 +20,29 @@ LIFETIME = 12 * 3600  # seconds
 
 
 class Ticket(msgspec.Struct, frozen=True):
-    """Where the hub takes leafnodes, the login of the class, and who this is."""
+    """The hub's leafnode address, the class's password (`code`), and this member's identity."""
 
     host: str
     port: int
     code: str
-    secret: str  # the teacher's password, or what tells a learner from another of the same name
+    secret: str  # the teacher's password, or a learner's unique id
     issued: float
     name: str = ""  # of a learner
     teacher_port: int = 0  # the hub's port for clients; only the teacher has it
 
 
 def place() -> Path:
-    """Where the ticket of the working folder is kept."""
+    """Return the path of the working directory's ticket, in the user's XDG data folder."""
     home = xdg_home("DATA").absolute()
     return home / "natslab" / "classes" / f"{hashlib.sha256(os.getcwdb()).hexdigest()[:16]}.json"
 
 
 def read(path: Path) -> Ticket | None:
-    """The ticket, if there is a valid one; one that has expired is removed."""
+    """Return the ticket in a file; None if it is missing or invalid. An expired one is deleted."""
     try:
-        found = msgspec.json.decode(path.read_bytes(), type=Ticket)
-        if time.time() - found.issued < LIFETIME:
-            return found
+        ticket = msgspec.json.decode(path.read_bytes(), type=Ticket)
+        if time.time() - ticket.issued < LIFETIME:
+            return ticket
         path.unlink()
     except (OSError, ValueError, msgspec.DecodeError, RecursionError):
         pass
@@ -50,7 +50,7 @@ def read(path: Path) -> Ticket | None:
 
 
 def write(path: Path, ticket: Ticket) -> None:
-    """Keep it where only this user can read it. Raises LabError."""
+    """Write the ticket to a file that only this user can read. Raises LabError."""
     try:
         path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         with rewriting(path, 0o600) as out:
