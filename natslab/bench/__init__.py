@@ -1,5 +1,5 @@
-"""Measuring a server: processes that speak NATS in raw frames, as fast as its sockets go.
+"""Benchmarks: worker processes that write and read raw NATS frames as fast as the sockets allow.
 
-What those processes use is the standard library alone, because each run starts them anew; only
-`processes`, which starts them, belongs to the kernel.
+The workers use only the standard library, because each run starts them again. Only `processes`, which starts
+them, runs in the kernel.
 """

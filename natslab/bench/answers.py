@@ -1,4 +1,4 @@
-"""What a server answers: acks of streams, and the statuses that stand in headers."""
+"""Parsing of the server's replies: stream acks, and statuses in headers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from natslab._util.files import load_json
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import Message, RawClient, Trouble
 
-#: What a stream says of a message that it has newly stored.
+#: The PubAck of a newly stored message.
 _SAID = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'
 ACK = re.compile(_SAID)
 _NUMBER = re.compile(rb"\.(\d+) 9 ")
@@ -17,79 +17,82 @@ _LOOK = "The codes are explained by %nats errors lookup CODE."
 
 
 def status(message: Message) -> bytes:
-    """The status in its headers, or nothing. Raises Trouble when it says that nobody is there, or failed."""
+    """Return the status code in a message's headers, such as b"404"; b"" if it has none.
+
+    Raises BenchError for "no responders" (503) and for a service error.
+    """
     headers = message.headers
     if not headers or (headers[8:9] != b" " and b"-Error:" not in headers):
         return b""
     first, *lines = headers.split(b"\r\n")
-    said = first[9:12]
-    if said == b"503":
+    code = first[9:12]
+    if code == b"503":
         raise Trouble(
             "Nobody answers there (no responders).", "Is there a stream or a service on that subject?"
         )
     failed = next((line for line in lines if line.lower().startswith(b"nats-service-error:")), b"")
     if failed:
-        words = failed.partition(b":")[2].decode(errors="replace").strip()
-        raise Trouble(f"The service answers that it failed: {words}.", "Look at the service.")
-    return said
+        reason = failed.partition(b":")[2].decode(errors="replace").strip()
+        raise Trouble(f"The service answers that it failed: {reason}.", "Look at the service.")
+    return code
 
 
 def acknowledged(message: Message, meter: Meter) -> None:
-    """Check the answer of a stream to one message."""
+    """Check the PubAck of one message like `parse_ack`, but without parsing an ordinary one."""
     if not ACK.fullmatch(message.data):
         judged(message, meter)
 
 
 def judged(message: Message, meter: Meter) -> int:
-    """The same, of an answer that says more: a duplicate is counted, a refusal raised.
+    """Return how many messages a PubAck covers (more than one for a batch); count a duplicate in `meter`.
 
-    Returns how many messages it is about: those of a batch together.
+    Raises BenchError if the stream refused the message, or if the reply is not from a stream.
     """
     status(message)
     try:
-        said = load_json(message.data)
-        if "error" not in said and not said["stream"]:
+        ack = load_json(message.data)
+        if "error" not in ack and not ack["stream"]:
             raise KeyError
     except (ValueError, KeyError, TypeError):
         raise Trouble(
             "What answered is no stream.", "A subscriber answers there; use another subject."
         ) from None
-    if error := said.get("error"):
-        what = str(error.get("description", "no reason given")).rstrip(".")
-        raise Trouble(f"The stream refused a message: {what} (error {error.get('err_code', '?')}).", _LOOK)
-    if said.get("duplicate"):
+    if error := ack.get("error"):
+        reason = str(error.get("description", "no reason given")).rstrip(".")
+        raise Trouble(f"The stream refused a message: {reason} (error {error.get('err_code', '?')}).", _LOOK)
+    if ack.get("duplicate"):
         meter.again += 1
-    return int(said.get("count", 1))
+    return int(ack.get("count", 1))
 
 
 def flow(message: Message, meter: Meter) -> tuple[int, int]:
-    """A flow ack of a fast batch: how many messages are acked, and after how many more the next ack comes.
+    """Return a fast batch's acked sequence, and the messages until the next ack; 0 once the batch has ended.
 
-    That is 0 when the batch has ended. Raises Trouble for a gap or a refusal.
+    Raises BenchError for a gap or a refusal.
     """
     with contextlib.suppress(ValueError, KeyError, TypeError):
-        said = load_json(message.data)
-        if said["type"] == "ack":
-            return said["seq"], said["msgs"]
-        if said["type"] == "gap":
+        ack = load_json(message.data)
+        if ack["type"] == "ack":
+            return ack["seq"], ack["msgs"]
+        if ack["type"] == "gap":
             raise Trouble(
-                f"The stream missed messages before number {said['seq']:,} of the batch.",
+                f"The stream missed messages before number {ack['seq']:,} of the batch.",
                 "Give a smaller --batch or --max-outstanding-acks.",
             )
     return judged(message, meter), 0
 
 
 class Acks:
-    """The acks of messages that want them at `inbox`.1, `inbox`.2, …, read many at a time."""
+    """Reads the PubAcks sent to `inbox`.1, `inbox`.2, ..., many at a time."""
 
     def __init__(self, client: RawClient, inbox: str, meter: Meter) -> None:
         self._client = client
         self._meter = meter
-        one = rb"MSG %b\.\d+ 9 \d+\r\n%b\r\n" % (re.escape(inbox.encode()), _SAID)
-        self._run = re.compile(b"(?:%b)+" % one)
+        frame = rb"MSG %b\.\d+ 9 \d+\r\n%b\r\n" % (re.escape(inbox.encode()), _SAID)
+        self._run = re.compile(b"(?:%b)+" % frame)
 
     def take(self, seconds: float | None = None) -> list[int]:
-        """Wait for acks, and return the numbers of their messages. Raises Silence.
+        """Wait for acks, and return the numbers of their messages. Raises ReadTimeout or BenchError.
 
         With `seconds`, wait no longer than that; the list may then be empty.
         """

@@ -1,7 +1,7 @@
-"""Requests one after the other, each sent when the answer to the one before is there.
+"""Closed-loop benchmarks: each request is sent when the reply to the previous one has arrived.
 
-What is done between an answer and the next request counts several times: the processor has done other things
-meanwhile, and everything is new to it (measured).
+Code between a reply and the next request costs several times its usual time, because the processor's caches
+are cold after the wait (measured).
 """
 
 from __future__ import annotations
@@ -15,9 +15,9 @@ from natslab.bench.messages import Pace, Subjects, Tell, around, headers_of
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import Message, RawClient, Trouble, now
 
-#: The request with that number, as `around` gives it.
+#: Returns the request with this number, in the two parts of `frame_parts`.
 Request = Callable[[int], tuple[bytes, bytes]]
-#: Looks at the answer to the request with that number, and raises Trouble when it is none.
+#: Checks the reply to the request with this number, and raises BenchError if it is a failure.
 Check = Callable[[int, Message], object]
 
 
@@ -25,51 +25,52 @@ def ask(
     client: RawClient,
     job: dict[str, Any],
     meter: Meter,
-    tell: Tell,
+    report: Tell,
     request: Request,
     check: Check,
     *,
-    alike: bool = False,
+    identical: bool = False,
     acks: bool = False,
 ) -> None:
-    """Measure how long each takes; with a clock, from when it was to be sent.
+    """Send the job's requests one at a time, check each reply, and record the latencies in `meter`.
 
-    `alike`: all requests are one. `acks`: streams answer, which is checked before `check` is asked.
+    At a fixed rate, a latency counts from when the request was due. `identical`: all requests are the same.
+    `acks`: replies are PubAcks, and an ordinary one skips `check`.
     """
     first, inbox = job["first"], client.inbox().encode()
-    before, behind = request(first)
-    waits: list[int] = []  # of the answers in this window
-    size, end = 0, 0
+    head, tail = request(first)
+    latencies: list[int] = []  # latencies in the current window
+    size, window_end = 0, 0
     meter.began = now()
     pace = Pace(job)
     for n in range(job["msgs"]):
-        if not alike:
-            before, behind = request(first + n)
+        if not identical:
+            head, tail = request(first + n)
         reply = b"%b.%d" % (inbox, n)
         if pace.free:
             sent = now()
         else:
             pace.due(1)
             sent = pace.moment(n)
-        client.send(before + reply + behind)
-        answer = client.read()
+        client.send(head + reply + tail)
+        response = client.read()
         at = now()
-        if answer.subject != reply:
+        if response.subject != reply:
             raise Trouble("An answer came that is not to the last request.", "Try again.")
-        if not (acks and ACK.fullmatch(answer.data)):
-            check(first + n, answer)
-        if at >= end:
-            if waits:
-                meter.answered(end - 1, waits, size)
-                tell()
-            waits, size, end = [], 0, (at // WINDOW + 1) * WINDOW
-        waits.append(at - sent)
-        size += len(answer.data)
-    meter.answered(at, waits, size)
+        if not (acks and ACK.fullmatch(response.data)):
+            check(first + n, response)
+        if at >= window_end:
+            if latencies:
+                meter.answered(window_end - 1, latencies, size)
+                report()
+            latencies, size, window_end = [], 0, (at // WINDOW + 1) * WINDOW
+        latencies.append(at - sent)
+        size += len(response.data)
+    meter.answered(at, latencies, size)
 
 
-def store(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js pub sync`: publish to a stream, and wait for its ack."""
+def store(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js pub sync`: publish to a stream, waiting for each ack, and record the results in `meter`."""
     data: bytes = job["payload"]
     subjects = Subjects(job)
     client.fits(headers_of(job, job["first"]), data)
@@ -77,60 +78,65 @@ def store(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> N
     def request(n: int) -> tuple[bytes, bytes]:
         return around(subjects.of(n), headers_of(job, n), data)
 
-    alike = not (subjects.many or job["dedup"])
-    ask(client, job, meter, tell, request, lambda _, answer: judged(answer, meter), alike=alike, acks=True)
+    identical = not (subjects.many or job["dedup"])
+    ask(
+        client, job, meter, report, request, lambda _, ack: judged(ack, meter), identical=identical, acks=True
+    )
     meter.bytes = meter.count * len(data)
 
 
-def request(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`service request`."""
+def request(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `service request`: send requests one at a time, and record the results in `meter`."""
     data: bytes = job["payload"]
     headers = headers_of(job)
     client.fits(headers, data)
-    whole = around(job["subject"], headers, data)
-    ask(client, job, meter, tell, lambda _: whole, lambda _, answer: status(answer), alike=True)
+    parts = around(job["subject"], headers, data)
+    ask(client, job, meter, report, lambda _: parts, lambda _, reply: status(reply), identical=True)
     meter.bytes = meter.count * len(data)
 
 
 def _key(job: dict[str, Any], n: int) -> int:
+    """Return the key for operation `n`: `n` itself, or a random number if the job randomises keys."""
     return random.randrange(job["randomize"]) if job["randomize"] else n
 
 
-def put(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`kv put`: keys are numbers."""
+def put(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `kv put`: write numbered keys one at a time, and record the results in `meter`."""
     data: bytes = job["payload"]
-    lead = f"$KV.{job['bucket']}."
+    prefix = f"$KV.{job['bucket']}."
     if job["api"] != "$JS.API":  # a bucket's own subjects reach neither another domain nor another account
-        lead = f"{job['api']}.{lead}"
+        prefix = f"{job['api']}.{prefix}"
     client.fits(b"", data)
 
     def request(n: int) -> tuple[bytes, bytes]:
-        return around(f"{lead}{_key(job, n)}", b"", data)
+        return around(f"{prefix}{_key(job, n)}", b"", data)
 
-    ask(client, job, meter, tell, request, lambda _, answer: judged(answer, meter), acks=True)
+    ask(client, job, meter, report, request, lambda _, ack: judged(ack, meter), acks=True)
     meter.bytes = meter.count * len(data)
 
 
-def get(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`kv get`: the last value of a key, straight from the stream."""
-    lead = f"{job['api']}.DIRECT.GET.KV_{job['bucket']}.$KV.{job['bucket']}."
+def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `kv get`: read numbered keys one at a time by direct get, and record the results in `meter`."""
+    prefix = f"{job['api']}.DIRECT.GET.KV_{job['bucket']}.$KV.{job['bucket']}."
 
-    def check(n: int, answer: Message) -> None:
-        if status(answer) == b"404":
+    def check(n: int, reply: Message) -> None:
+        """Raise BenchError if the reply is an error, or reports a missing key."""
+        if status(reply) == b"404":
             raise Trouble(
                 f"The bucket {job['bucket']} has no key {n}.",
                 "Put as many first, with the same flags: %nats bench kv put",
             )
 
-    ask(client, job, meter, tell, lambda n: around(f"{lead}{_key(job, n)}", b"", b""), check)
+    ask(client, job, meter, report, lambda n: around(f"{prefix}{_key(job, n)}", b"", b""), check)
 
 
-def read(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js get sync`: each message of a stream by its sequence."""
-    to = f"{job['api']}.DIRECT.GET.{job['stream']}"
+def read(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js get sync`: read a stream's messages one at a time by sequence, recording into `meter`."""
+    subject = f"{job['api']}.DIRECT.GET.{job['stream']}"
 
-    def check(n: int, answer: Message) -> None:
-        if status(answer) == b"404" or b"Nats-Sequence: %d\r\n" % n not in answer.headers:
+    def check(n: int, reply: Message) -> None:
+        """Raise BenchError unless the reply is message `n` of the stream."""
+        if status(reply) == b"404" or b"Nats-Sequence: %d\r\n" % n not in reply.headers:
             raise Trouble(f"The stream {job['stream']} has no message {n}.", "Give fewer --msgs.")
 
-    ask(client, job, meter, tell, lambda n: around(to, b"", b'{"seq":%d}' % n), check)
+    ask(client, job, meter, report, lambda n: around(subject, b"", b'{"seq":%d}' % n), check)

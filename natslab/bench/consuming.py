@@ -1,4 +1,4 @@
-"""Reading a stream: batches that are fetched, a flow that is kept up, and batches without a consumer."""
+"""Benchmarks that read a stream: fetched batches, continuous consumption, and direct get batches."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ from natslab.bench.raw_client import Message, RawClient, Silence, Trouble, now
 
 
 class Reader:
-    """The messages of a consumer: asked for, counted, acked."""
+    """Requests, counts and acks the messages of a pull consumer."""
 
-    def __init__(self, client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
+    def __init__(self, client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
         self._client = client
         self._meter = meter
-        self._tell = tell
+        self._tell = report
         self._next = f"{job['api']}.CONSUMER.MSG.NEXT.{job['stream']}.{job['consumer']}"
         self._inbox = client.inbox()
         self._patience = int(job["patience"] * 1e9)
@@ -27,21 +27,21 @@ class Reader:
         self._double: bool = job["doubleack"]
         self._sleep: float = job["sleep"]
         self._ordered: bool = job["ordered"]
-        self._quick = not (self._sleep or self._double)  # many messages at a time
+        self._quick = not (self._sleep or self._double)  # handle many messages at a time
         self._waiting: list[bytes] = []  # acks that are still to be sent
         self._kept: deque[Message] = deque()  # arrived, and not yet processed
         self._last = now()
-        self.asked = 0  # messages that are on their way
+        self.asked = 0  # requested, but not received yet
 
     def ask(self, count: int) -> None:
-        """Ask for so many more; acks go before."""
+        """Send any unsent acks, followed by a pull request for `count` more messages."""
         body = json.dumps({"batch": count, "expires": self._patience}).encode()
         self._client.send(b"".join([*self._waiting, frame(self._next, f"{self._inbox}.next", b"", body)]))
         self._waiting.clear()
         self.asked += count
 
     def prefetch(self) -> bool:
-        """Wait for all that was asked for, and keep it for `take`; returns whether all of it arrived."""
+        """Wait for all outstanding messages and queue them for `process`; return whether all arrived."""
         for _ in range(self.asked):
             try:
                 self._kept.append(self._client.read())
@@ -52,19 +52,19 @@ class Reader:
         return True
 
     def take(self) -> int:
-        """Wait for messages, and deal with all that are here; returns how many.
+        """Wait for messages, then count and ack all that have arrived; return how many there were.
 
-        With pauses or double acks it takes only one, so that each is timed.
-        Raises Silence when there are none for too long.
+        With pauses or double acks it handles only one, so that each is timed. Raises ReadTimeout if none
+        arrive.
         """
-        came = size = 0
+        count = size = 0
         message: Message | None = self._kept.popleft() if self._kept else self._client.read()
         while message is not None:
             if message.reply:
-                came += 1
+                count += 1
                 size += len(message.data)
                 if self._ordered:
-                    self._check(message.reply, self._meter.count + came)
+                    self._check(message.reply, self._meter.count + count)
                 if self._sleep:
                     time.sleep(self._sleep)
                 if self._acks:
@@ -72,77 +72,84 @@ class Reader:
                 if not self._quick:
                     break
                 replies = self._client.alike(message)
-                came += len(replies)
+                count += len(replies)
                 size += len(replies) * len(message.data)
                 if self._acks and replies:
                     self._waiting.append(b"PUB %b 4\r\n+ACK\r\n" % b" 4\r\n+ACK\r\nPUB ".join(replies))
                 elif self._ordered and replies:
-                    self._check(replies[-1], self._meter.count + came)
+                    self._check(replies[-1], self._meter.count + count)
             else:
                 self._told(message)
             message = self._kept.popleft() if self._kept else self._client.next()
-        if came:
+        if count:
             at = self._last = now()
             if not self._meter.began:
-                self._meter.began, self._meter.early = at, came
-            self.asked -= came
-            if self._meter.add(at, came, size):
+                self._meter.began, self._meter.early = at, count
+            self.asked -= count
+            if self._meter.add(at, count, size):
                 self._tell()
-        return came
+        return count
 
     def _told(self, message: Message) -> None:
-        """A status: nothing was there for as long as was asked for, or it cannot go on."""
-        said = status(message)
-        if said in (b"404", b"408"):
+        """Handle a status message: an expired pull clears `outstanding`, and a heartbeat is ignored.
+
+        Raises ReadTimeout if no message has come for long, and BenchError for any other status.
+        """
+        code = status(message)
+        if code in (b"404", b"408"):
             if now() - self._last > self._patience / 2:
                 raise Silence
             self.asked = 0
-        elif said != b"100":  # a heartbeat
-            words = message.headers[13:].partition(b"\r\n")[0].decode(errors="replace")
-            raise Trouble(f"The consumer hands out nothing more: {words}.", "%js consumer report shows it.")
+        elif code != b"100":  # a heartbeat
+            reason = message.headers[13:].partition(b"\r\n")[0].decode(errors="replace")
+            raise Trouble(f"The consumer hands out nothing more: {reason}.", "%js consumer report shows it.")
 
     def _check(self, reply: bytes, number: int) -> None:
+        """Raise BenchError unless the consumer sequence in the ack subject `reply` is `number`."""
         if int(reply.rsplit(b".", 3)[1]) != number:
             raise Trouble("A message of the stream got lost on its way.", "%js consumer report shows more.")
 
     def _ack(self, reply: bytes) -> None:
+        """Ack a message: queued normally, at once with pauses, and awaiting the confirmation with double
+        acks.
+        """
         if not self._double:
             send = self._client.send if self._sleep else self._waiting.append
             send(b"PUB %b 4\r\n+ACK\r\n" % reply)
             return
-        back = f"{self._inbox}.ack".encode()
-        self._client.send(b"PUB %b %b 4\r\n+ACK\r\n" % (reply, back))
-        while (answer := self._client.read()).subject != back:
-            self._kept.append(answer)
+        inbox = f"{self._inbox}.ack".encode()
+        self._client.send(b"PUB %b %b 4\r\n+ACK\r\n" % (reply, inbox))
+        while (message := self._client.read()).subject != inbox:
+            self._kept.append(message)
 
     def settle(self) -> None:
-        """Send the acks that are left, and wait until the server has them."""
+        """Send the remaining acks, and wait until the server has read them."""
         self._client.send(b"".join(self._waiting))
         self._waiting.clear()
         self._client.sync()
 
 
-def fetch(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js fetch`: ask for a batch, and for the next when all of it is there."""
-    reader, left = Reader(client, job, meter, tell), job["msgs"]
+def fetch(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js fetch`: pull each batch once the previous one is complete, recording into `meter`."""
+    reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
             reader.ask(min(job["batch"], left))
-            asked = now()
-            if job["sleep"] and reader.prefetch():  # the pauses are no part of the time that it takes
-                meter.wait(now() - asked)
+            sent_at = now()
+            if job["sleep"] and reader.prefetch():  # the pauses do not count as latency
+                meter.wait(now() - sent_at)
             while reader.asked:
                 left -= reader.take()
             if not job["sleep"]:
-                meter.wait(now() - asked)
+                meter.wait(now() - sent_at)
     except Silence:
         pass
     reader.settle()
 
 
-def consume(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js consume` and `ordered`: ask for more while half a batch is still on its way."""
-    reader, left = Reader(client, job, meter, tell), job["msgs"]
+def consume(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js consume` or `ordered`: pull more while half a batch is outstanding, recording into `meter`."""
+    reader, left = Reader(client, job, meter, report), job["msgs"]
     try:
         while left:
             if reader.asked <= job["batch"] // 2 and left > reader.asked:
@@ -153,29 +160,29 @@ def consume(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) ->
     reader.settle()
 
 
-def get(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js get batch`: batches straight from the stream, without a consumer (ADR-31)."""
+def get(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js get batch`: read batches by direct get, without a consumer (ADR-31), recording into `meter`."""
     inbox, left, sequence = client.inbox(), job["msgs"], 1
-    to = f"{job['api']}.DIRECT.GET.{job['stream']}"
+    subject = f"{job['api']}.DIRECT.GET.{job['stream']}"
     meter.began = now()
     while left:
         batch = min(job["batch"], left)
         body = {"seq": sequence, "batch": batch, "next_by_subj": job["filter"]}
         if job["sleep"]:
             time.sleep(job["sleep"])
-        asked = now()
-        client.send(frame(to, f"{inbox}.get", b"", json.dumps(body).encode()))
-        came = size = 0
-        while not (said := status(message := client.read())):
-            alike = client.alike(message)
-            came += 1 + len(alike)
-            size += (1 + len(alike)) * len(message.data)
-            last = alike[-1] if alike else message.headers
-        if said != b"204" or not came:
+        sent_at = now()
+        client.send(frame(subject, f"{inbox}.get", b"", json.dumps(body).encode()))
+        count = size = 0
+        while not (code := status(message := client.read())):
+            similar = client.alike(message)
+            count += 1 + len(similar)
+            size += (1 + len(similar)) * len(message.data)
+            last = similar[-1] if similar else message.headers
+        if code != b"204" or not count:
             return
         sequence = int(last.partition(b"Nats-Sequence: ")[2].partition(b"\r\n")[0]) + 1
         at = now()
-        meter.wait(at - asked)
-        if meter.add(at, came, size):
-            tell()
-        left -= came
+        meter.wait(at - sent_at)
+        if meter.add(at, count, size):
+            report()
+        left -= count

@@ -1,4 +1,4 @@
-"""Core NATS: publish, subscribe."""
+"""The core NATS benchmarks: publish and subscribe."""
 
 from __future__ import annotations
 
@@ -8,51 +8,51 @@ from natslab.bench.messages import Pace, Subjects, Tell, frame, headers_of
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import RawClient, Silence, now
 
-CHUNK = 128 * 1024  # bytes that are handed over at once
+CHUNK = 128 * 1024  # bytes per write
 
 
-def publish(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """Publish so many messages, and wait until the server has read the last."""
+def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `pub`: publish the job's messages, wait until the server has them, and record into `meter`."""
     data: bytes = job["payload"]
     subjects = Subjects(job)
     headers = headers_of(job)
     client.fits(headers, data)
     first, left = job["first"], job["msgs"]
-    one = frame(subjects.of(0), "", headers, data)
-    at_once = max(1, CHUNK // len(one))
-    whole = b"" if subjects.many else one * min(at_once, left)
+    message = frame(subjects.of(0), "", headers, data)
+    per_chunk = max(1, CHUNK // len(message))
+    chunk = b"" if subjects.many else message * min(per_chunk, left)
     meter.began = now()
     pace = Pace(job)
     while left:
-        some = pace.due(min(at_once, left))
+        count = pace.due(min(per_chunk, left))
         if subjects.many:
-            numbers = range(first, first + some)
+            numbers = range(first, first + count)
             client.send(b"".join([frame(subjects.of(n), "", headers, data) for n in numbers]))
         else:
-            client.send(whole if some == at_once else one * some)
-        first, left = first + some, left - some
-        if meter.add(now(), some, some * len(data)):
-            tell()
+            client.send(chunk if count == per_chunk else message * count)
+        first, left = first + count, left - count
+        if meter.add(now(), count, count * len(data)):
+            report()
     client.sync()
     meter.ended = now()
 
 
 def subscribe(client: RawClient, job: dict[str, Any]) -> None:
-    """Before the run: the server knows it when this returns."""
+    """Subscribe to the job's subject before the run, and wait until the server has the subscription."""
     subject = job["subject"] + (".*" if job.get("multisubject") else "")
     client.send(f"SUB {subject} 1\r\n".encode())
     client.sync()
 
 
-def receive(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """Count messages from the first one on, until all are there or none came for a while."""
+def receive(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `sub`: count messages into `meter`, from the first until all have arrived or they stop coming."""
     left = job["msgs"]
     client.patience(1.0)
     while left:
         try:
             count, size = client.count(left)
         except Silence:
-            tell()  # ends this process when nobody listens any more
+            report()  # ends this process if its parent is gone
             if meter.count and now() - meter.ended > job["patience"] * 1e9:
                 return
             continue
@@ -61,4 +61,4 @@ def receive(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) ->
             meter.began, meter.early = at, count
         left -= count
         if meter.add(at, count, size):
-            tell()
+            report()

@@ -1,4 +1,4 @@
-"""How long a message is on its way: one client sends at a steady rate, another one receives."""
+"""One-way latency: one client publishes at a steady rate, and another receives."""
 
 from __future__ import annotations
 
@@ -7,48 +7,49 @@ import time
 
 from natslab.bench.raw_client import RawClient, Silence, Trouble
 
-_STAMP = 8  # bytes of each message that say when it was sent
+_STAMP = 8  # bytes of each payload that hold its send time
 _TRY, _TRIES = 0.05, 100  # seconds
 
 
 def measure(
     sender: RawClient, receiver: RawClient, size: int, rate: int, count: int, stopped: threading.Event
 ) -> list[int]:
-    """Nanoseconds of each message from its publish to its arrival, in order of arrival.
+    """Publish `count` messages of `size` bytes at `rate` per second; return their latencies in nanoseconds.
 
-    Fewer than `count` when it was stopped, or when nothing came for as long as a read may take.
+    They are in order of arrival, and fewer if `stopped` is set or a read times out.
     """
     subject = f"{receiver.inbox()}.x"
     receiver.sync()
     _reached(sender, receiver, subject)
-    took: list[int] = []
+    latencies: list[int] = []
 
     def receive() -> None:
+        """Append the latency of each message that arrives; set `stopped` on a timeout."""
         try:
-            while len(took) < count and not stopped.is_set():
+            while len(latencies) < count and not stopped.is_set():
                 stamp = receiver.read().data[:_STAMP]
-                if stamp:  # else one that tried the way
-                    took.append(time.monotonic_ns() - int.from_bytes(stamp, "little"))
+                if stamp:  # an empty message is a late probe
+                    latencies.append(time.monotonic_ns() - int.from_bytes(stamp, "little"))
         except Silence:
             stopped.set()
 
-    listening = threading.Thread(target=receive, daemon=True)
-    listening.start()
+    listener = threading.Thread(target=receive, daemon=True)
+    listener.start()
     head, rest = f"PUB {subject} {size}\r\n".encode(), bytes(size - _STAMP) + b"\r\n"
-    begun = time.monotonic()
+    started = time.monotonic()
     for number in range(count):
-        ahead = begun + number / rate - time.monotonic()
+        ahead = started + number / rate - time.monotonic()
         if ahead > 0:
             time.sleep(ahead)
         if stopped.is_set():
             break
         sender.send(head + time.monotonic_ns().to_bytes(_STAMP, "little") + rest)
-    listening.join()
-    return took
+    listener.join()
+    return latencies
 
 
 def _reached(sender: RawClient, receiver: RawClient, subject: str) -> None:
-    """Wait until a message gets there: servers tell each other of a new subscription a moment later."""
+    """Publish probes until one arrives, as subscriptions take a moment to propagate. Raises BenchError."""
     receiver.patience(_TRY)
     for _ in range(_TRIES):
         sender.send(f"PUB {subject} 0\r\n\r\n".encode())

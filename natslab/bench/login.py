@@ -1,4 +1,4 @@
-"""What a login may need besides CONNECT: a seed that signs, and TLS."""
+"""The parts of a benchmark client's login that need more than CONNECT: nkey signatures and TLS."""
 
 from __future__ import annotations
 
@@ -9,17 +9,17 @@ from typing import Any
 
 
 def signed(seed: str, nonce: str, path: list[str]) -> dict[str, str]:
-    """The server's nonce signed by an nkey, and which that is. `path`: where the package nkeys is."""
-    sys.path += [place for place in path if place not in sys.path]
+    """Return CONNECT's "sig" and "nkey" for the server's nonce. Adds `path` (nkeys) to `sys.path`."""
+    sys.path += [folder for folder in path if folder not in sys.path]
     import nkeys  # type: ignore[import-untyped]
 
     pair = nkeys.from_seed(seed.encode())
-    proof = base64.urlsafe_b64encode(pair.sign(nonce.encode())).decode().rstrip("=")
-    return {"sig": proof, "nkey": pair.public_key.decode()}
+    signature = base64.urlsafe_b64encode(pair.sign(nonce.encode())).decode().rstrip("=")
+    return {"sig": signature, "nkey": pair.public_key.decode()}
 
 
 def tls_context(files: dict[str, Any]) -> ssl.SSLContext:
-    """With the files that the person named: ca, cert, key. Raises OSError."""
+    """Return a TLS client context for the files under "ca", "cert" and "key". Raises OSError."""
     context = ssl.create_default_context(cafile=files.get("ca"))
     if files.get("cert"):
         context.load_cert_chain(files["cert"], files.get("key"))

@@ -1,4 +1,4 @@
-"""What the clients of a run send: on which subjects, with which headers, and when."""
+"""What a benchmark's clients send: the subjects, the headers, the frames, and the pacing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Tell = Callable[[], None]
 
 
 class Subjects:
-    """On which subject each message goes, as the CLI's --multisubject has it."""
+    """Chooses each message's subject, as the nats CLI's --multisubject does."""
 
     def __init__(self, job: dict[str, Any]) -> None:
         self.base: str = job["subject"]
@@ -23,7 +23,7 @@ class Subjects:
         self._width = len(str(self._most)) if self._most else 0
 
     def of(self, number: int) -> str:
-        """The subject of that message."""
+        """Return the subject of message `number`: the base subject, with a numeric token if multisubject."""
         if not self.many:
             return self.base
         if self._most:
@@ -32,10 +32,10 @@ class Subjects:
 
 
 class Pace:
-    """When the next messages go: as fast as they can, after a pause each, or by the clock.
+    """Decides when messages are sent: as fast as possible, after a pause each, or at a fixed rate.
 
-    Each message goes at the end of its interval, so n messages take n intervals and a short run has the
-    right rate. The clients of a run take turns: the job's `phase` is the part of an interval after which
+    Each message is sent at the end of its interval, so n messages take n intervals and a short run has the
+    right rate. The clients of a run take turns: the job's `phase` is the fraction of an interval after which
     this client's first message is due. `idle` waits for at most the given seconds, and may do other work.
     """
 
@@ -48,10 +48,10 @@ class Pace:
         self._sent = 0
         self.free = not (self._sleep or self._rate)
 
-    def due(self, most: int) -> int:
-        """Wait until a message may go, and return how many may go now, at most `most`."""
+    def due(self, limit: int) -> int:
+        """Wait until a message may be sent, and return how many may be sent now, at most `limit`."""
         if self.free:
-            return most
+            return limit
         earliest = now() + int(self._sleep * 1e9)
         if self._rate:
             earliest = max(earliest, self._scheduled(self._sent))
@@ -60,28 +60,29 @@ class Pace:
         count = 1
         if not self._sleep:
             overdue = int((now() - self._scheduled(self._sent)) / 1e9 * self._rate)
-            count = min(1 + overdue, most)
+            count = min(1 + overdue, limit)
         self._sent += count
         return count
 
     def moment(self, number: int) -> int:
-        """Return the time from which the latency of a message counts; call it just before sending.
+        """Return the time in nanoseconds from which a message's latency counts; call it just before sending.
 
-        By the clock that is when the message was due, so that a stall shows. With pauses it is now:
-        they may keep a client behind the clock, which is no fault of the server.
+        At a fixed rate that is when the message was due, so that a stall shows. With pauses it is now: they
+        may keep a client behind schedule, which is not the server's fault.
         """
         return self._scheduled(number) if self._rate and not self._sleep else now()
 
     def _scheduled(self, number: int) -> int:
+        """Return the time in nanoseconds at which message `number` is due at the fixed rate."""
         return self._began + int((number + self._phase) / self._rate * 1e9)
 
 
 def headers_of(
     job: dict[str, Any], number: int = 0, *, batch: str = "", sequence: int = 0, commit: bool = False
 ) -> bytes:
-    """The headers of that message as one block, or nothing when there is none.
+    """Return the encoded header block of message `number`; b"" if it has no headers.
 
-    `batch`: it is one of an atomic batch, with that `sequence` in it.
+    `batch` is the id of its atomic batch, `sequence` its position there, and `commit` marks the last.
     """
     if not (job["headers"] or batch or job.get("dedup")):
         return b""
@@ -96,7 +97,7 @@ def headers_of(
 
 
 def around(subject: str, headers: bytes, data: bytes) -> tuple[bytes, bytes]:
-    """A message as it is on the wire: what stands before its reply subject, and what behind it."""
+    """Return a PUB or HPUB frame in two parts: the bytes before its reply subject, and those after it."""
     if headers:
         sizes = f" {len(headers)} {len(headers) + len(data)}\r\n"
         return f"HPUB {subject} ".encode(), sizes.encode() + headers + data + b"\r\n"
@@ -104,6 +105,6 @@ def around(subject: str, headers: bytes, data: bytes) -> tuple[bytes, bytes]:
 
 
 def frame(subject: str, reply: str, headers: bytes, data: bytes) -> bytes:
-    """The whole message."""
-    before, behind = around(subject, headers, data)
-    return before + reply.encode() + behind
+    """Return the complete PUB or HPUB frame of a message."""
+    head, tail = around(subject, headers, data)
+    return head + reply.encode() + tail

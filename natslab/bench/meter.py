@@ -1,37 +1,40 @@
-"""What a run measures: messages in each tenth of a second, and how long each waited for its answer."""
+"""A benchmark's measurements: messages per tenth of a second, and a histogram of latencies."""
 
 from __future__ import annotations
 
 import math
 from typing import Any
 
-WINDOW = 100_000_000  # nanoseconds of one entry of the series
-DECADE = 200  # steps of a decade of waiting times: 1.2 % each
+WINDOW = 100_000_000  # nanoseconds per entry of the series
+DECADE = 200  # latency buckets per power of ten: 1.2 % each
 
 
 class Meter:
-    """Counts of one client, or of several together; `facts` are those of another one."""
+    """The counts and latencies of one client or of several; `fields` is another meter's `to_dict`.
 
-    def __init__(self, facts: dict[str, Any] | None = None) -> None:
+    The attribute names are also the JSON keys between the processes.
+    """
+
+    def __init__(self, fields: dict[str, Any] | None = None) -> None:
         self.count = 0
         self.bytes = 0
-        #: The first and the last moment, on the clock of `now`.
+        #: The start and the end in nanoseconds, on the clock of `now`.
         self.began = 0
         self.ended = 0
-        #: Messages that were there at the first moment: how long they took is not known.
+        #: Messages that had already arrived at the start, so their duration is unknown.
         self.early = 0
-        #: Messages by tenth of a second of that clock.
+        #: Message counts by window number.
         self.series: dict[int, int] = {}
-        #: Messages by waiting time, see `step`; only where there is an answer to wait for.
+        #: Message counts by latency bucket, see `bucket_of`; empty if no replies are awaited.
         self.waits: dict[int, int] = {}
         self.longest = 0
-        self.again = 0  # messages that the stream had already
-        self.waited = 0  # nanoseconds, all together
-        if facts is not None:
-            self.merge(facts)
+        self.again = 0  # duplicates that the stream reported
+        self.waited = 0  # the sum of all latencies in nanoseconds
+        if fields is not None:
+            self.merge(fields)
 
     def add(self, at: int, count: int, size: int) -> bool:
-        """So many messages were done at that moment; returns whether a new tenth of a second began."""
+        """Count `count` messages of `size` bytes in total at time `at`; return whether a new window began."""
         self.count += count
         self.bytes += size
         self.ended = at
@@ -43,21 +46,21 @@ class Meter:
         return True
 
     def wait(self, nanoseconds: int, count: int = 1) -> None:
-        """So many messages were answered after so long."""
-        at = step(nanoseconds)
-        self.waits[at] = self.waits.get(at, 0) + count
+        """Record that `count` messages had this latency."""
+        bucket = step(nanoseconds)
+        self.waits[bucket] = self.waits.get(bucket, 0) + count
         self.waited += nanoseconds * count
         if nanoseconds > self.longest:
             self.longest = nanoseconds
 
-    def answered(self, at: int, waits: list[int], size: int) -> None:
-        """So many answers came one by one in the window of that moment, which is that of the last."""
-        for nanoseconds in waits:
+    def answered(self, at: int, latencies: list[int], size: int) -> None:
+        """Record the replies of the window that contains `at`: their latencies and total `size` in bytes."""
+        for nanoseconds in latencies:
             self.wait(nanoseconds)
-        self.add(at, len(waits), size)
+        self.add(at, len(latencies), size)
 
     def merge(self, other: dict[str, Any]) -> None:
-        """Add the `facts` of another one."""
+        """Add another meter's counts and latencies, given as its `to_dict`."""
         if not other["count"]:
             return
         self.began = min(self.began or other["began"], other["began"])
@@ -65,34 +68,34 @@ class Meter:
         self.longest = max(self.longest, other["longest"])
         for name in ("count", "bytes", "early", "waited", "again"):
             setattr(self, name, getattr(self, name) + other[name])
-        for mine, theirs in ((self.series, other["series"]), (self.waits, other["waits"])):
-            for key, n in theirs.items():
-                mine[int(key)] = mine.get(int(key), 0) + n
+        for totals, counts in ((self.series, other["series"]), (self.waits, other["waits"])):
+            for key, n in counts.items():
+                totals[int(key)] = totals.get(int(key), 0) + n
 
     @property
     def seconds(self) -> float:
-        """From the first moment to the last."""
+        """The duration from the start to the end, in seconds."""
         return (self.ended - self.began) / 1e9
 
     @property
     def rate(self) -> float:
-        """Messages a second; 0 when they were too few to tell."""
+        """Messages per second; 0 if the measurement has no duration."""
         return (self.count - self.early) / self.seconds if self.ended > self.began else 0.0
 
     def facts(self) -> dict[str, Any]:
-        """For JSON."""
+        """Return all attributes as a dict, for JSON."""
         return dict(vars(self))
 
-    def percentile(self, part: float) -> int:
-        """Nanoseconds within which that part of the answers came, at most 1.2 % too many; 0 without any."""
-        wanted = math.ceil(part * sum(self.waits.values()))
-        for at in sorted(self.waits):
-            wanted -= self.waits[at]
-            if wanted <= 0:
-                return min(round(10 ** ((at + 1) / DECADE)), self.longest)
+    def percentile(self, fraction: float) -> int:
+        """Return the latency in nanoseconds at the quantile `fraction`, up to 1.2 % too high; 0 if none."""
+        remaining = math.ceil(fraction * sum(self.waits.values()))
+        for bucket in sorted(self.waits):
+            remaining -= self.waits[bucket]
+            if remaining <= 0:
+                return min(round(10 ** ((bucket + 1) / DECADE)), self.longest)
         return 0
 
 
 def step(nanoseconds: int) -> int:
-    """The entry of `waits` for a waiting time."""
+    """Return the logarithmic histogram bucket of a latency."""
     return int(math.log10(max(nanoseconds, 1)) * DECADE)

@@ -1,4 +1,4 @@
-"""This process's hold on the processes of a run: the leader, which the others end with."""
+"""Starting and stopping a benchmark's processes: a leader, and the clients that end with it."""
 
 from __future__ import annotations
 
@@ -24,66 +24,70 @@ sys.path.append(sys.argv[1])
 from natslab.bench import worker
 worker.main()
 """
-_LONGEST = 64 * 1024 * 1024  # bytes of one line: what was measured, of a run of hours
+_LONGEST = 64 * 1024 * 1024  # bytes; enough for the results of a run of hours
 
 
 class Refused(nats.errors.Error):
-    """The server said no, in its own words."""
+    """The server refused a benchmark client; the message is the server's own text."""
 
 
 class Run:
-    """One run. Everything belongs to natslab's loop, but for `end`, which any thread may call.
+    """One benchmark run. It belongs to natslab's loop, except for `kill`, which any thread may call.
 
-    `heard` is told how many messages are done, ten times a second.
+    `on_progress` is called ten times a second with the number of messages done.
     """
 
-    def __init__(self, heard: Callable[[int], None] = lambda count: None) -> None:
-        self._heard = heard
+    def __init__(self, on_progress: Callable[[int], None] = lambda count: None) -> None:
+        self._heard = on_progress
         self._leader: asyncio.subprocess.Process | None = None
-        #: The server's numbers of the connections, one for each client.
+        #: The server's connection id of each client.
         self.cids: list[int] = []
 
     async def start(self, job: dict[str, Any], payload: bytes) -> None:
-        """Begin; the clients are connected and have subscribed when this returns.
+        """Start the processes, and return once the clients have connected and subscribed; this sets `cids`.
 
-        Raises ClientError, Refused.
+        Raises ClientError or Refused.
         """
         self._leader = await asyncio.create_subprocess_exec(
-            # -I -S: nothing of the person's environment, and half the start time
+            # -I -S: ignore the user's environment, and halve the start time
             *(sys.executable, "-I", "-S", "-c", _LEADER, str(Path(__file__).parents[2])),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.DEVNULL,
             limit=_LONGEST,
-            # An interrupt in the notebook is sent to the kernel's process group; and what a cell computes
-            # must not take the clients' time, which Linux shares out by sessions.
+            # A notebook interrupt goes to the kernel's process group. Linux also divides CPU time by session,
+            # so a busy cell cannot slow the clients down.
             start_new_session=True,
         )
         assert self._leader.stdin is not None
-        said = {**job, "payload": base64.b64encode(payload).decode()}
-        self._leader.stdin.write(json.dumps(said).encode() + b"\n")
+        request = {**job, "payload": base64.b64encode(payload).decode()}
+        self._leader.stdin.write(json.dumps(request).encode() + b"\n")
         self.cids = (await self._until("ready"))["ready"]
 
     async def done(self) -> list[Meter]:
-        """Wait for what each client measured. The connections stay until `end`."""
-        return [Meter(facts) for facts in (await self._until("done"))["done"]]
+        """Wait for the run to finish, and return each client's meter. Connections stay open until `kill`."""
+        return [Meter(fields) for fields in (await self._until("done"))["done"]]
 
-    async def _until(self, what: str) -> dict[str, Any]:
+    async def _until(self, key: str) -> dict[str, Any]:
+        """Read the leader's messages, reporting progress, and return the first that has `key`.
+
+        Raises ClientError or Refused if the run fails.
+        """
         assert self._leader is not None
         assert self._leader.stdout is not None
         while line := await self._leader.stdout.readline():
-            said: dict[str, Any] = json.loads(line)
-            if "count" in said:
-                self._heard(said["count"])
-            elif "trouble" in said:
-                what, hint = said["trouble"]
-                raise ClientError(what, hint) if hint else Refused(what)
-            elif what in said:
-                return said
+            message: dict[str, Any] = json.loads(line)
+            if "count" in message:
+                self._heard(message["count"])
+            elif "trouble" in message:
+                problem, hint = message["trouble"]
+                raise ClientError(problem, hint) if hint else Refused(problem)
+            elif key in message:
+                return message
         raise ClientError("The processes of the benchmark were killed.", "What they had sent is sent.")
 
     def end(self) -> None:
-        """End every process of the run at once."""
+        """Kill all processes of the run at once."""
         if self._leader is not None:
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._leader.pid, signal.SIGKILL)

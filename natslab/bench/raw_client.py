@@ -1,4 +1,4 @@
-"""A client that does nothing but send and read frames: one blocking socket, many messages at a time."""
+"""A minimal NATS client that only sends and reads frames: one blocking socket, many messages at a time."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ import time
 from functools import lru_cache
 from typing import Any, NamedTuple
 
-READ = 512 * 1024  # bytes at once
+READ = 512 * 1024  # bytes per read
 _PLAIN = re.compile(rb"MSG (\S+) \S+ (?:(\S+) )?(\d+)\r\n")
 _HEADED = re.compile(rb"HMSG (\S+) \S+ (?:(\S+) )?(\d+) (\d+)\r\n")
-_RUNS = (1024, 32, 1)  # equal frames that are compared at once
+_RUNS = (1024, 32, 1)  # numbers of identical frames that are compared at once
 
 
 class Trouble(Exception):
-    """The connection failed: what, and what to do; without a hint these are the server's own words."""
+    """A benchmark client failed: `what` is the problem; without a `hint` it is the server's own text."""
 
     def __init__(self, what: str, hint: str = "") -> None:
         super().__init__(what, hint)
@@ -29,11 +29,11 @@ class Trouble(Exception):
 
 
 class Silence(Exception):
-    """Nothing came for as long as a read may take."""
+    """No data arrived within the read timeout."""
 
 
 class Message(NamedTuple):
-    """One message; `headers` as they are on the wire."""
+    """One received message; `headers` is the raw header block."""
 
     subject: bytes
     reply: bytes
@@ -42,31 +42,31 @@ class Message(NamedTuple):
 
 
 class RawClient:
-    """One connection; made when the server has let it in.
+    """One connection; the constructor returns once the server has accepted it, or raises BenchError.
 
-    `login` has what CONNECT says. Besides: an nkey's `seed`, with the `path` of the packages that know it;
-    for `tls` its files and whether it comes `first`; and what an `inbox` begins with. Nothing is sent or read
-    for longer than `patience` seconds.
+    `login` has the CONNECT fields, and optionally an nkey `seed` with the `path` to the nkeys package, `tls`
+    (its files, and whether it comes `first`), and an `inbox` prefix. Each read and write may take `timeout`
+    seconds.
     """
 
-    def __init__(self, host: str, port: int, login: dict[str, Any], patience: float) -> None:
-        # Read into again and again: new memory of this size costs more than a whole request (measured).
+    def __init__(self, host: str, port: int, login: dict[str, Any], timeout: float) -> None:
+        # Reused for every read: allocating this much costs more than a whole request (measured).
         self._buffer = memoryview(bytearray(READ))
         self._data = b""
         self._at = 0
-        self._length = -1  # bytes of the message before
-        self._last = b""  # its frame, and runs of it
+        self._length = -1  # payload size of the previous message
+        self._last = b""  # its frame; `_runs` holds repetitions of it
         self._runs: tuple[tuple[bytes, int], ...] = ()
         try:
-            self._socket = socket.create_connection((host, port), patience)
+            self._socket = socket.create_connection((host, port), timeout)
         except OSError as e:
             raise Trouble(
                 f"Nothing listens at {host}:{port}: {e.strerror or e}.", "Is the server up?"
             ) from None
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket.settimeout(None)
-        # The kernel's own limits: a timeout of Python's costs one more system call for each read.
-        self.patience(patience)
+        # Use the OS's socket timeouts: Python's cost one more system call per read.
+        self.patience(timeout)
         login = dict(login)
         self._inbox = login.pop("inbox", "_INBOX")
         seed, tls, path = login.pop("seed", ""), login.pop("tls", None), login.pop("path", [])
@@ -74,9 +74,9 @@ class RawClient:
             self._secure(host, tls)
         while b"\r\n" not in self._data:
             self._more()
-        said, _, self._data = self._data.partition(b"\r\n")
-        #: What the server said of itself: client_id, server_name, max_payload, ...
-        self.info: dict[str, Any] = json.loads(said.removeprefix(b"INFO "))
+        line, _, self._data = self._data.partition(b"\r\n")
+        #: The server's INFO: client_id, server_name, max_payload, ...
+        self.info: dict[str, Any] = json.loads(line.removeprefix(b"INFO "))
         offered = self.info.get("tls_required") or self.info.get("tls_available")
         if tls is not None and not offered and not tls.get("first"):
             raise Trouble(f"The server at {host}:{port} offers no TLS.", "Leave out what asks for it.")
@@ -94,9 +94,10 @@ class RawClient:
         self.sync()
 
     def _secure(self, host: str, files: dict[str, Any]) -> None:
+        """Wrap the socket in TLS with these certificate files. Raises BenchError if the handshake fails."""
         from natslab.bench.login import tls_context
 
-        # Under TLS Python tries again for ever when the kernel's limit ends a read.
+        # With TLS, Python retries forever when the OS's timeout ends a read.
         self._socket.settimeout(self._patience)
         try:
             self._socket = tls_context(files).wrap_socket(self._socket, server_hostname=host)
@@ -106,7 +107,7 @@ class RawClient:
             ) from None
 
     def patience(self, seconds: float) -> None:
-        """How long a read or a write may take from now on."""
+        """Set how many seconds each read or write may take."""
         self._patience = seconds
         if self._socket.gettimeout() is not None:
             self._socket.settimeout(seconds)
@@ -116,22 +117,22 @@ class RawClient:
             self._socket.setsockopt(socket.SOL_SOCKET, option, limit)
 
     def fits(self, headers: bytes, data: bytes) -> None:
-        """Raise Trouble when the server would not take such a message."""
-        most = self.info.get("max_payload", 0)
-        if len(headers) + len(data) > most:
+        """Raise BenchError if a message with these headers and data exceeds the server's max_payload."""
+        limit = self.info.get("max_payload", 0)
+        if len(headers) + len(data) > limit:
             raise Trouble(
-                f"A message has {len(headers) + len(data):,} bytes, and the server takes {most:,} at most.",
+                f"A message has {len(headers) + len(data):,} bytes, and the server takes {limit:,} at most.",
                 "Give a smaller --size, or raise max_payload of the server or the account.",
             )
 
-    def inbox(self, below: str = "*") -> str:
-        """Where answers come in: what matches `below` behind it is subscribed to."""
+    def inbox(self, wildcard: str = "*") -> str:
+        """Subscribe to `<new inbox>.<wildcard>` with sid 9, and return the inbox prefix."""
         inbox = f"{self._inbox}.{secrets.token_hex(8)}"
-        self.send(f"SUB {inbox}.{below} 9\r\n".encode())
+        self.send(f"SUB {inbox}.{wildcard} 9\r\n".encode())
         return inbox
 
     def send(self, frames: bytes) -> None:
-        """Hand over whole frames."""
+        """Write complete frames to the socket. Raises BenchError on a timeout or a closed connection."""
         try:
             self._socket.sendall(frames)
         except (BlockingIOError, TimeoutError):
@@ -143,7 +144,7 @@ class RawClient:
             raise _closed(e) from None
 
     def _why(self) -> None:
-        """The server's last words come before the end of the connection."""
+        """Read what is left of a closed connection, and raise BenchError if the server sent an -ERR."""
         with contextlib.suppress(OSError, Silence, Trouble):
             while True:
                 self._more()
@@ -151,7 +152,7 @@ class RawClient:
             raise _refusal(self._data[at:].partition(b"\r\n")[0])
 
     def sync(self) -> None:
-        """Wait until the server has read all that was sent."""
+        """Send PING and wait for PONG, so that the server has read everything; discard messages meanwhile."""
         self.send(b"PING\r\n")
         self._pong = False
         while not self._pong:
@@ -160,7 +161,7 @@ class RawClient:
                 self._more()
 
     def _more(self) -> None:
-        """Read; what is not whole yet stays in front."""
+        """Wait for data and append it to the unparsed input. Raises ReadTimeout, or BenchError if closed."""
         try:
             size = self._socket.recv_into(self._buffer)
         except (BlockingIOError, TimeoutError):
@@ -173,36 +174,39 @@ class RawClient:
         self._at = 0
 
     def next(self) -> Message | None:
-        """The next message that is here, or None; answers and errors of the server are dealt with."""
+        """Return the next complete message in the buffer, or None, without reading from the socket.
+
+        It replies to PING, notes PONG, and raises BenchError for -ERR.
+        """
         data = self._data
         while True:
-            if (found := _PLAIN.match(data, self._at)) is not None:
-                subject, reply, size = found.groups()
-                begin = cut = found.end()
-            elif (found := _HEADED.match(data, self._at)) is not None:
-                subject, reply, head, size = found.groups()
-                begin = found.end()
-                cut = begin + int(head)
-            if found is not None:
+            if (match := _PLAIN.match(data, self._at)) is not None:
+                subject, reply, size = match.groups()
+                begin = body_start = match.end()
+            elif (match := _HEADED.match(data, self._at)) is not None:
+                subject, reply, head, size = match.groups()
+                begin = match.end()
+                body_start = begin + int(head)
+            if match is not None:
                 end = begin + int(size)
                 if end + 2 > len(data):
                     return None
                 self._at = end + 2
-                return Message(subject, reply or b"", data[begin:cut], data[cut:end])
+                return Message(subject, reply or b"", data[begin:body_start], data[body_start:end])
             end = data.find(b"\r\n", self._at)
             if end < 0:
                 return None
-            said = data[self._at : end]
+            line = data[self._at : end]
             self._at = end + 2
-            if said == b"PING":
+            if line == b"PING":
                 self.send(b"PONG\r\n")
-            elif said == b"PONG":
+            elif line == b"PONG":
                 self._pong = True
-            elif said.startswith(b"-ERR"):
-                raise _refusal(said)
+            elif line.startswith(b"-ERR"):
+                raise _refusal(line)
 
     def read(self) -> Message:
-        """Wait for the next message. Raises Silence."""
+        """Wait for the next message and return it. Raises ReadTimeout."""
         if self._at == len(self._data):
             self._more()
         while (message := self.next()) is None:
@@ -210,92 +214,94 @@ class RawClient:
         return message
 
     def poll(self, seconds: float = 0.0) -> Message | None:
-        """Return the next message as soon as it has come, or None after at most `seconds`."""
+        """Return the next message as soon as it arrives, or None after at most `seconds`."""
         message = self.next()
         if message is None and select.select([self._socket], [], [], seconds)[0]:
             self._more()
             message = self.next()
         return message
 
-    def run(self, frames: re.Pattern[bytes], most: int = READ) -> bytes:
-        """Take whole frames at the front, as many as are of that form, in so many bytes at most."""
-        found = frames.match(self._data, self._at, self._at + most)
-        if found is None:
+    def run(self, frames: re.Pattern[bytes], max_size: int = READ) -> bytes:
+        """Consume and return the leading buffered frames that match `frames`, within `max_size` bytes."""
+        match = frames.match(self._data, self._at, self._at + max_size)
+        if match is None:
             return b""
-        self._at = found.end()
-        return found[0]
+        self._at = match.end()
+        return match[0]
 
-    def alike(self, message: Message, most: int = READ) -> list[bytes]:
-        """Take messages at the front that are as long as this one, and of the same form: at most so many.
+    def alike(self, message: Message, limit: int = READ) -> list[bytes]:
+        """Consume up to `limit` buffered messages at the front that have the size and form of `message`.
 
-        Returns what tells them apart: headers, where they have some, else reply subjects, else subjects.
+        Returns what distinguishes each: its headers if it has any, else its reply subject, else its subject.
         """
-        run, each = _forms(len(message.headers), len(message.data), bool(message.reply))
-        least = len(b"MSG a 1 0\r\n\r\n") + len(message.data)  # bytes of a frame
-        return each.findall(self.run(run, most * least))
+        run, single = _forms(len(message.headers), len(message.data), bool(message.reply))
+        min_size = len(b"MSG a 1 0\r\n\r\n") + len(message.data)  # the smallest possible frame
+        return single.findall(self.run(run, limit * min_size))
 
-    def count(self, most: int) -> tuple[int, int]:
-        """Read messages, wait for one, and only count them: how many, bytes of payload. Raises Silence.
+    def count(self, limit: int) -> tuple[int, int]:
+        """Wait for messages and discard up to `limit`; return their number and payload bytes.
 
-        Those that equal the one before are compared and not read.
+        Frames that equal the previous one are compared instead of parsed. Raises ReadTimeout.
         """
         count = size = 0
         while not count:
-            while count < most:
+            while count < limit:
                 before = self._at
                 message = self.next()
                 if message is None:
                     break
                 count += 1
-                size += (each := len(message.data))
+                size += (length := len(message.data))
                 frame = self._data[before : self._at]
                 if frame != self._last:
                     self._last, self._runs = frame, ()
-                    if each == self._length:
-                        some = len(self.alike(message, most - count))
-                        count, size = count + some, size + some * each
-                    self._length = each
+                    if length == self._length:
+                        similar = len(self.alike(message, limit - count))
+                        count, size = count + similar, size + similar * length
+                    self._length = length
                     continue
                 if not self._runs:
                     self._runs = tuple((frame * n, n) for n in _RUNS if n * len(frame) <= READ)
                 data, at = self._data, self._at
                 for run, n in self._runs:
-                    while count + n <= most and data.startswith(run, at):
+                    while count + n <= limit and data.startswith(run, at):
                         at += len(run)
                         count += n
-                        size += n * each
+                        size += n * length
                 self._at = at
             if not count:
                 self._more()
         return count, size
 
     def close(self) -> None:
-        """Go."""
+        """Close the socket."""
         self._socket.close()
 
 
 @lru_cache(1000)
 def _forms(headers: int, data: int, reply: bool) -> tuple[re.Pattern[bytes], re.Pattern[bytes]]:
-    """Messages with so many bytes: a run of them, and one."""
-    # Not sets of characters: a single one that is excluded is looked for much faster.
+    """Return regexes for frames with these header and payload sizes: one for a run of them, one for each."""
+    # No character classes such as \S: excluding a single character matches much faster.
     if headers:
-        to = b"[^ ]+ [^ ]+ [^ ]+" if reply else b"[^ ]+ [^ ]+"
-        one = b"HMSG %b %d %d\\r\\n(.{%d}).{%d}\\r\\n" % (to, headers, headers + data, headers, data)
+        fields = b"[^ ]+ [^ ]+ [^ ]+" if reply else b"[^ ]+ [^ ]+"
+        frame = b"HMSG %b %d %d\\r\\n(.{%d}).{%d}\\r\\n" % (fields, headers, headers + data, headers, data)
     else:
-        to = b"[^ ]+ [^ ]+ ([^ ]+)" if reply else b"([^ ]+) [^ ]+"
-        one = b"MSG %b %d\\r\\n.{%d}\\r\\n" % (to, data, data)
-    return re.compile(b"(?:%b)+" % one.replace(b"(", b"(?:"), re.DOTALL), re.compile(one, re.DOTALL)
+        fields = b"[^ ]+ [^ ]+ ([^ ]+)" if reply else b"([^ ]+) [^ ]+"
+        frame = b"MSG %b %d\\r\\n.{%d}\\r\\n" % (fields, data, data)
+    return re.compile(b"(?:%b)+" % frame.replace(b"(", b"(?:"), re.DOTALL), re.compile(frame, re.DOTALL)
 
 
 def _closed(error: OSError | None) -> Trouble:
-    why = f": {error.strerror or error}" if error is not None else ""
-    return Trouble(f"The server closed the connection{why}.", "Is it up? %natslab status shows.")
+    """Return the BenchError for a connection that the server closed."""
+    reason = f": {error.strerror or error}" if error is not None else ""
+    return Trouble(f"The server closed the connection{reason}.", "Is it up? %natslab status shows.")
 
 
-def _refusal(said: bytes) -> Trouble:
-    return Trouble(said.removeprefix(b"-ERR ").decode(errors="replace").strip("' "))
+def _refusal(line: bytes) -> Trouble:
+    """Return a BenchError with the text of an -ERR line."""
+    return Trouble(line.removeprefix(b"-ERR ").decode(errors="replace").strip("' "))
 
 
 def now() -> int:
-    """Nanoseconds on the clock that all processes of this machine share."""
+    """Return nanoseconds on the monotonic clock, which all processes of this machine share."""
     return time.monotonic_ns()

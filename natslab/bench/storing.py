@@ -1,4 +1,4 @@
-"""Many messages to a stream before any is answered: asynchronous publishes, atomic and fast batches."""
+"""Benchmarks that publish many messages to a stream before any ack: async, atomic and fast batches."""
 
 from __future__ import annotations
 
@@ -12,123 +12,127 @@ from natslab.bench.messages import Pace, Subjects, Tell, around, frame, headers_
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import Message, RawClient, Trouble, now
 
-PIECE = 100  # messages that are handed over, and timed, at once
-_UNREAD = 1000  # messages of a large batch after which the acks that have come are read
+PIECE = 100  # messages that are written, and timed, at once
+_UNREAD = 1000  # messages of a large batch after which the pending acks are read
 
 
-def publish(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js pub async`: a batch goes out, then all its acks are waited for, as the nats command line does."""
+def publish(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js pub async`: like the nats CLI, send a batch and await all its acks; record into `meter`."""
     data: bytes = job["payload"]
     subjects, inbox = Subjects(job), client.inbox()
     client.fits(headers_of(job, 0), data)
-    # Where all messages are alike, the frames of one batch are those of the next.
-    alike = not (subjects.many or job.get("dedup"))
-    made: dict[int, bytes] = {}
+    # If all messages are identical, each batch reuses the frames of the first.
+    identical = not (subjects.many or job.get("dedup"))
+    cache: dict[int, bytes] = {}
     acks = Acks(client, inbox, meter)
-    sent: list[int] = []  # when each message of this batch went
+    sent: list[int] = []  # send time of each message of this batch
     waiting: set[int] = set()  # the messages of this batch that have no ack yet
 
-    def collect(seconds: float | None = None) -> None:
+    def collect_acks(seconds: float | None = None) -> None:
+        """Read acks, waiting at most `seconds` if given, and record their latencies."""
         if not (numbers := acks.take(seconds)):
             return
         at, before = now(), len(waiting)
         waiting.difference_update(numbers)
         if before - len(waiting) != len(numbers):
             raise Trouble("A message was acked twice.", "Try again.")
-        for moment, count in Counter(map(sent.__getitem__, numbers)).items():
-            meter.wait(at - moment, count)
+        for sent_at, count in Counter(map(sent.__getitem__, numbers)).items():
+            meter.wait(at - sent_at, count)
         if meter.add(at, len(numbers), len(numbers) * len(data)):
-            tell()
+            report()
 
     first, left, done = job["first"], job["msgs"], 0
     meter.began = now()
-    pace = Pace(job, idle=collect)
+    pace = Pace(job, idle=collect_acks)
     while left:
         batch = min(job["batch"], left)
         sent.clear()
         waiting.update(range(batch))
         while len(sent) < batch:
-            some = pace.due(min(PIECE, batch - len(sent)))
+            count = pace.due(min(PIECE, batch - len(sent)))
             begin = len(sent)
-            piece = made.get(begin) if some == PIECE else None
-            if piece is None:
-                piece = b"".join(
+            chunk = cache.get(begin) if count == PIECE else None
+            if chunk is None:
+                chunk = b"".join(
                     frame(subjects.of(first + i), f"{inbox}.{i}", headers_of(job, first + i), data)
-                    for i in range(begin, begin + some)
+                    for i in range(begin, begin + count)
                 )
-                if alike and some == PIECE:
-                    made[begin] = piece
+                if identical and count == PIECE:
+                    cache[begin] = chunk
             at = now()
-            sent += [at] * some if pace.free else [pace.moment(done + i) for i in range(begin, begin + some)]
-            client.send(piece)
+            sent += (
+                [at] * count if pace.free else [pace.moment(done + i) for i in range(begin, begin + count)]
+            )
+            client.send(chunk)
             if not pace.free or len(sent) % _UNREAD == 0:
-                collect(0.0)
+                collect_acks(0.0)
         while waiting:
-            collect()
+            collect_acks()
         first, left, done = first + batch, left - batch, done + batch
 
 
-def batches(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js pub atomic`: each batch is stored as a whole, with one ack (ADR-50)."""
+def batches(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js pub atomic`: send batches that are stored whole, with one ack each (ADR-50), into `meter`."""
     data: bytes = job["payload"]
     subjects, inbox = Subjects(job), client.inbox()
     client.fits(headers_of(job, 0, batch=inbox, sequence=0, commit=True), data)
     first, left, done = job["first"], job["msgs"], 0
-    made: dict[int, bytes] = {}
-    alike = not (subjects.many or job.get("dedup"))
+    cache: dict[int, bytes] = {}
+    identical = not (subjects.many or job.get("dedup"))
     meter.began = now()
     pace = Pace(job)
     while left:
         batch = min(job["batch"], left)
-        # It goes as a whole when its last message is due: a server abandons a batch that is too slow.
+        # Send it whole when its last message is due: a server abandons a batch that is too slow.
         due = 0
         while due < batch:
             due += pace.due(batch - due)
         sent = pace.moment(done + batch - 1)
-        if (whole := made.get(batch)) is None:
-            whole = b"".join(
+        if (frames := cache.get(batch)) is None:
+            frames = b"".join(
                 frame(
                     subjects.of(first + i), f"{inbox}.1" if i == batch - 1 else "",
                     headers_of(job, first + i, batch=inbox, sequence=i + 1, commit=i == batch - 1), data,
                 )
                 for i in range(batch)
             )  # fmt: skip
-            if alike:
-                made[batch] = whole
-        client.send(whole)
+            if identical:
+                cache[batch] = frames
+        client.send(frames)
         if (count := judged(client.read(), meter)) != batch:
             raise Trouble(f"The stream stored {count} messages of a batch of {batch}.", "Try again.")
         at = now()
         meter.wait(at - sent)
         if meter.add(at, batch, batch * len(data)):
-            tell()
+            report()
         first, left, done = first + batch, left - batch, done + batch
 
 
-def fast(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> None:
-    """`js pub fast`: all messages are one batch, whose acks say how many more may go (ADR-50)."""
+def fast(client: RawClient, job: dict[str, Any], meter: Meter, report: Tell) -> None:
+    """Run `js pub fast`: send one batch whose acks control the flow (ADR-50), recording into `meter`."""
     data: bytes = job["payload"]
     total = job["msgs"]
     client.fits(headers_of(job, 0), data)
     frames = _fast_frames(job, client.inbox(">"))
-    under_way: deque[int] = deque()  # when each message went
-    sent, allowed = 0, 1  # the answer to the first tells the flow
+    in_flight: deque[int] = deque()  # send time of each unacked message
+    sent, allowed = 0, 1  # the reply to the first message sets the flow
 
     def handle_ack(message: Message | None) -> None:
+        """Apply a flow ack, if any: record the newly acked messages, and raise the number allowed."""
         nonlocal allowed
         if message is None:
             return
-        acked, each = flow(message, meter)
-        if not each and acked != total:
+        acked, window = flow(message, meter)
+        if not window and acked != total:
             raise Trouble(f"The stream ended the batch after {acked:,} of {total:,} messages.", "Try again.")
-        allowed = min(total, acked + each * job["max_outstanding_acks"])
+        allowed = min(total, acked + window * job["max_outstanding_acks"])
         at, new = now(), acked - meter.count
-        moments = [under_way.popleft() for _ in range(new)]
-        # Under a pace the earlier messages waited for our own pauses, so only the last one is timed.
-        for moment, count in Counter(moments if pace.free else moments[-1:]).items():
-            meter.wait(at - moment, count)
+        times = [in_flight.popleft() for _ in range(new)]
+        # With pacing, the earlier messages waited for the client's pauses, so only the last is timed.
+        for sent_at, count in Counter(times if pace.free else times[-1:]).items():
+            meter.wait(at - sent_at, count)
         if new > 0 and meter.add(at, new, new * len(data)):
-            tell()
+            report()
 
     meter.began = now()
     pace = Pace(job, idle=lambda seconds: handle_ack(client.poll(seconds)))
@@ -138,20 +142,20 @@ def fast(client: RawClient, job: dict[str, Any], meter: Meter, tell: Tell) -> No
         elif (message := client.poll()) is not None:
             handle_ack(message)
         else:
-            some = pace.due(min(PIECE, allowed - sent))
-            piece = b"".join(islice(frames, some))
-            under_way += [now()] * some if pace.free else map(pace.moment, range(sent, sent + some))
-            client.send(piece)
-            sent += some
+            count = pace.due(min(PIECE, allowed - sent))
+            chunk = b"".join(islice(frames, count))
+            in_flight += [now()] * count if pace.free else map(pace.moment, range(sent, sent + count))
+            client.send(chunk)
+            sent += count
 
 
 def _fast_frames(job: dict[str, Any], inbox: str) -> Iterator[bytes]:
-    """The messages of a fast batch, which a gap ends. A reply subject says: 0 start, 1 append, 2 commit."""
+    """Yield a fast batch's frames; a gap fails it. Reply subjects mark start (0), append (1), commit (2)."""
     subjects, total = Subjects(job), job["msgs"]
-    alike = not (subjects.many or job.get("dedup"))
+    identical = not (subjects.many or job.get("dedup"))
     for sequence, number in enumerate(range(job["first"], job["first"] + total), 1):
-        if sequence == 1 or not alike:
-            before, behind = around(subjects.of(number), headers_of(job, number), job["payload"])
-            before += f"{inbox}.{job['batch']}.fail".encode()
+        if sequence == 1 or not identical:
+            head, tail = around(subjects.of(number), headers_of(job, number), job["payload"])
+            head += f"{inbox}.{job['batch']}.fail".encode()
         operation = 2 if sequence == total else 0 if sequence == 1 else 1
-        yield b"%b.%d.%d.$FI%b" % (before, sequence, operation, behind)
+        yield b"%b.%d.%d.$FI%b" % (head, sequence, operation, tail)

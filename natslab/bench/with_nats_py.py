@@ -1,4 +1,4 @@
-"""The same with nats-py, as an ordinary Python program does it: what a result can be compared with."""
+"""The benchmarks with nats-py, as an ordinary Python program would run them, for comparison."""
 
 from __future__ import annotations
 
@@ -10,40 +10,42 @@ from typing import Any
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import now
 
-LONGEST = 2.0  # seconds: enough for a rate
+LONGEST = 2.0  # seconds; enough to measure a rate
 
-#: Connected, and told the job: yields how many messages were done each time.
+#: Takes a connected client and the job, and yields the number of messages after each step.
 Doing = Callable[[Any, dict[str, Any]], AsyncIterator[int]]
 
 
 def measure(job: dict[str, Any], meter: Meter) -> None:
-    """Do the job, or as much of it as a short time allows."""
-    sys.path += job["beside"]  # where nats-py is: these processes begin without it
+    """Run the job with nats-py for at most MAX_DURATION seconds, recording into `meter`."""
+    sys.path += job["beside"]  # the path to nats-py, without which these processes start
     asyncio.run(_measure(job, meter))
 
 
 async def _measure(job: dict[str, Any], meter: Meter) -> None:
+    """Connect with nats-py, and run the job's workload until it is done or MAX_DURATION has passed."""
     import nats
 
     from natslab.bench.login import tls_context
 
-    login = {"pass": "password", "auth_token": "token"}
-    options = {login.get(k, k): v for k, v in job["login"].items()}
+    renames = {"pass": "password", "auth_token": "token"}
+    options = {renames.get(k, k): v for k, v in job["login"].items()}
     if (tls := options.get("tls")) is not None:
         options |= {"tls": tls_context(tls), "tls_handshake_first": bool(tls.get("first"))}
     host = f"[{job['host']}]" if ":" in job["host"] else job["host"]
     client = await nats.connect(f"nats://{host}:{job['port']}", **options)
-    end = now() + int(LONGEST * 1e9)
+    deadline = now() + int(LONGEST * 1e9)
     meter.began = now()
     async for count in RUNS[job["run"]](client, job):
         meter.add(now(), count, count * len(job["payload"]))
-        if meter.count >= job["msgs"] or now() > end:
+        if meter.count >= job["msgs"] or now() > deadline:
             break
     await client.flush()
     meter.ended = now()
 
 
 async def _publish(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+    """Publish forever, yielding 100 after every 100 messages."""
     while True:
         for _ in range(100):
             await client.publish(job["subject"], job["payload"])
@@ -51,22 +53,25 @@ async def _publish(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _store(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    stream = client.jetstream(prefix=job["api"])
+    """Publish to a stream forever, yielding 1 after each ack."""
+    js = client.jetstream(prefix=job["api"])
     while True:
-        await stream.publish(job["subject"], job["payload"])
+        await js.publish(job["subject"], job["payload"])
         yield 1
 
 
 async def _store_many(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
-    stream = client.jetstream(prefix=job["api"])
+    """Publish batches to a stream forever, yielding the batch size once a batch is acked."""
+    js = client.jetstream(prefix=job["api"])
     while True:
         for _ in range(job["batch"]):
-            await stream.publish_async(job["subject"], job["payload"])
-        await stream.publish_async_completed()
+            await js.publish_async(job["subject"], job["payload"])
+        await js.publish_async_completed()
         yield job["batch"]
 
 
 async def _fetch(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+    """Fetch and ack batches from the job's consumer forever, yielding the size of each."""
     consumer = await client.jetstream(prefix=job["api"]).pull_subscribe_bind(
         consumer=job["consumer"], stream=job["stream"]
     )
@@ -78,6 +83,7 @@ async def _fetch(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _put(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+    """Put the job's numbered keys into its bucket, yielding 1 after each."""
     bucket = await client.jetstream(prefix=job["api"]).key_value(job["bucket"])
     for key in range(job["msgs"]):
         await bucket.put(str(key), job["payload"])
@@ -85,6 +91,7 @@ async def _put(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _get(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+    """Get the job's numbered keys from its bucket, yielding 1 after each."""
     bucket = await client.jetstream(prefix=job["api"]).key_value(job["bucket"])
     for key in range(job["msgs"]):
         await bucket.get(str(key))
@@ -92,6 +99,7 @@ async def _get(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
 
 
 async def _request(client: Any, job: dict[str, Any]) -> AsyncIterator[int]:
+    """Send requests forever, yielding 1 after each reply."""
     while True:
         await client.request(job["subject"], job["payload"])
         yield 1

@@ -1,9 +1,9 @@
-"""The processes of one run: one leads, one more for each client, all in a session of their own.
+"""The processes of one run: a leader and one process per client, in their own POSIX session.
 
-The leader reads the job as a line of JSON from its standard input, whose other end only the kernel holds,
-and writes lines of JSON: `{"ready": [cid, ...]}` when all clients are there, `{"count": n}` ten times a
-second, and `{"done": [...]}` with what each measured, or `{"trouble": [what, hint]}`. When the input ends,
-all of them end.
+The leader reads the job as a JSON line from stdin, whose other end only the kernel holds. It writes JSON
+lines: `{"ready": [cid, ...]}` when all clients have connected, `{"count": n}` ten times a second, and
+`{"done": [...]}` with each client's measurements, or `{"trouble": [problem, hint]}`. When stdin closes, all
+processes end.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from natslab.bench.raw_client import RawClient, Silence, Trouble, now
 Run = Callable[[RawClient, dict[str, Any], Meter, Tell], None]
 Before = Callable[[RawClient, dict[str, Any]], None]
 
-#: What a client does before the run begins, and in it.
+#: Each benchmark's setup before the run, and the run itself.
 RUNS: dict[str, tuple[Before | None, Run]] = {
     "pub": (None, core.publish),
     "sub": (core.subscribe, core.receive),
@@ -46,116 +46,129 @@ RUNS: dict[str, tuple[Before | None, Run]] = {
 
 
 def main() -> None:
-    """Lead."""
+    """Run the leader: read the job, fork the clients, relay their reports, and wait for stdin to close."""
     job = json.loads(sys.stdin.buffer.readline())
     job["payload"] = base64.b64decode(job["payload"])
-    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # nobody listens: go
-    start, go = os.pipe()
-    life, here = os.pipe()  # ends when this process does
-    clients: dict[int, int] = {}  # what each says -> its process
-    for own in job.pop("clients"):
-        says, tells = os.pipe()
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # exit if the kernel is gone
+    start_r, start_w = os.pipe()
+    alive_r, alive_w = os.pipe()  # closes when this process ends
+    clients: dict[int, int] = {}  # each client's report pipe -> its pid
+    for overrides in job.pop("clients"):
+        report_r, report_w = os.pipe()
         pid = os.fork()
         if not pid:
-            for other in (0, 1, go, here, says, *clients):
-                os.close(other)
-            _client({**job, **own}, start, tells, life)
-        os.close(tells)
-        clients[says] = pid
-    os.close(start)
-    _lead(clients, go)
-    os.read(0, 1)  # the connections stay until nobody wants to look at them
+            for fd in (0, 1, start_w, alive_w, report_r, *clients):
+                os.close(fd)
+            _client({**job, **overrides}, start_r, report_w, alive_r)
+        os.close(report_w)
+        clients[report_r] = pid
+    os.close(start_r)
+    _lead(clients, start_w)
+    os.read(0, 1)  # keep the connections open until the kernel closes stdin
 
 
-def _lead(clients: dict[int, int], go: int) -> None:
-    heard = selectors.DefaultSelector()
-    for one in (0, *clients):
-        heard.register(one, selectors.EVENT_READ)
-    rest = dict.fromkeys(clients, b"")
+def _lead(clients: dict[int, int], start_fd: int) -> None:
+    """Relay the clients' reports to stdout until all are done; close `start_fd` once all are ready.
+
+    Kills the whole run if a client fails or stdin closes.
+    """
+    selector = selectors.DefaultSelector()
+    for fd in (0, *clients):
+        selector.register(fd, selectors.EVENT_READ)
+    buffers = dict.fromkeys(clients, b"")
     counts = dict.fromkeys(clients, 0)
     ready: list[int] = []
     done: dict[int, dict[str, Any]] = {}
-    told = 0
-    while rest:
-        for key, _ in heard.select():
-            got = os.read(key.fd, 1 << 20)
+    reported_at = 0
+    while buffers:
+        for key, _ in selector.select():
+            chunk = os.read(key.fd, 1 << 20)
             if key.fd == 0:
-                _end()  # whatever it is: nothing more is to be said to us
-            if not got:
+                _end()  # any input, or its end, means stop
+            if not chunk:
                 _say(trouble=["A client of the benchmark was killed.", "What it had sent is sent."])
                 _end()
-            *lines, rest[key.fd] = (rest[key.fd] + got).split(b"\n")
+            *lines, buffers[key.fd] = (buffers[key.fd] + chunk).split(b"\n")
             for line in lines:
-                said = json.loads(line)
-                if "ready" in said:
-                    ready.append(said["ready"])
+                message = json.loads(line)
+                if "ready" in message:
+                    ready.append(message["ready"])
                     if len(ready) == len(clients):
                         _say(ready=ready)
-                        os.close(go)
-                elif "count" in said:
-                    counts[key.fd] = said["count"]
-                    if now() - told > WINDOW:
-                        told = now()
+                        os.close(start_fd)
+                elif "count" in message:
+                    counts[key.fd] = message["count"]
+                    if now() - reported_at > WINDOW:
+                        reported_at = now()
                         _say(count=sum(counts.values()))
-                elif "trouble" in said:
-                    _say(**said)
+                elif "trouble" in message:
+                    _say(**message)
                     _end()
                 else:
-                    done[key.fd] = said["done"]
-                    heard.unregister(key.fd)
-                    del rest[key.fd]
+                    done[key.fd] = message["done"]
+                    selector.unregister(key.fd)
+                    del buffers[key.fd]
                     break
-    _say(done=[done[one] for one in clients])
+    _say(done=[done[fd] for fd in clients])
 
 
-def _say(**said: Any) -> None:
-    os.write(1, json.dumps(said).encode() + b"\n")
+def _say(**fields: Any) -> None:
+    """Write `fields` to stdout as one JSON line."""
+    os.write(1, json.dumps(fields).encode() + b"\n")
 
 
 def _end() -> NoReturn:
-    """End every process of this run."""
+    """Kill every process of this run, including this one."""
     os.killpg(0, signal.SIGKILL)
     os._exit(1)
 
 
-def _client(job: dict[str, Any], start: int, tells: int, life: int) -> NoReturn:
-    def say(**said: Any) -> None:
-        left = json.dumps(said).encode() + b"\n"
-        while left:
-            left = left[os.write(tells, left) :]
+def _client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: int) -> NoReturn:
+    """Run one client in a forked process: connect, wait for the start, measure, report, and exit.
 
-    signal.signal(signal.SIGPIPE, signal.SIG_IGN)  # a server that closes the connection is to be reported
+    `start_fd` closes when all are ready, `report_fd` takes the reports, and `alive_fd` closes with the
+    leader.
+    """
+
+    def emit(**fields: Any) -> None:
+        """Write `fields` to the leader as one JSON line."""
+        left = json.dumps(fields).encode() + b"\n"
+        while left:
+            left = left[os.write(report_fd, left) :]
+
+    # a connection that the server closes must be reported
+    signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     try:
         if "beside" in job:
-            _beside(job, start, say)
-            os.read(life, 1)
-        before, run = RUNS[job["run"]]
+            _beside(job, start_fd, emit)
+            os.read(alive_fd, 1)
+        setup, run = RUNS[job["run"]]
         client = RawClient(job["host"], job["port"], job["login"], job["patience"])
-        if before is not None:
-            before(client, job)
-        say(ready=client.info.get("client_id", 0))
-        os.read(start, 1)  # ends when all are ready
+        if setup is not None:
+            setup(client, job)
+        emit(ready=client.info.get("client_id", 0))
+        os.read(start_fd, 1)  # returns when all clients are ready
         meter = Meter()
-        run(client, job, meter, lambda: say(count=meter.count))
-        say(done=meter.facts())
-        os.read(life, 1)
+        run(client, job, meter, lambda: emit(count=meter.count))
+        emit(done=meter.facts())
+        os.read(alive_fd, 1)
     except Silence:
         hint = "Is the server frozen? %natslab status shows; --timeout waits longer."
-        say(trouble=[f"No answer came within {job['patience']:g} s.", hint])
+        emit(trouble=[f"No answer came within {job['patience']:g} s.", hint])
     except Trouble as e:
-        say(trouble=[e.what, e.hint])
+        emit(trouble=[e.what, e.hint])
     except BaseException as e:
         with contextlib.suppress(OSError):
-            say(trouble=[f"A client of the benchmark failed: {type(e).__name__}: {e}", ""])
+            emit(trouble=[f"A client of the benchmark failed: {type(e).__name__}: {e}", ""])
     os._exit(0)
 
 
-def _beside(job: dict[str, Any], start: int, say: Callable[..., None]) -> None:
-    """The same with nats-py."""
+def _beside(job: dict[str, Any], start_fd: int, emit: Callable[..., None]) -> None:
+    """Report ready, wait for the start, run the job with nats-py, and report the measurements."""
     from natslab.bench import with_nats_py
 
-    say(ready=0)
-    os.read(start, 1)
+    emit(ready=0)
+    os.read(start_fd, 1)
     meter = Meter()
     with_nats_py.measure(job, meter)
-    say(done=meter.facts())
+    emit(done=meter.facts())
