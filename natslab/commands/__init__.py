@@ -1,4 +1,4 @@
-"""The verbs. `parse(line)` reads a line as `%nats` and `%natslab` do; `.run()` does it.
+"""The commands of `%nats`, `%js` and `%natslab`. `parse` reads one, and `.run()` executes it.
 
 parse("pub orders.new hello").run()
 parse("natslab status").run()

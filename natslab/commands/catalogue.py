@@ -13,7 +13,7 @@ from pathlib import Path
 
 from natslab.commands.common.registry import JETSTREAM, JS, NATS, NATSLAB, Group, Verb
 
-#: What help begins with; a verb that is not here comes after these.
+#: The commands that help lists first, by group. All others follow them.
 _FIRST = {
     NATS: (
         "publish", "subscribe", "request", "reply", "trace", "rtt", "events", "server", "account", *JETSTREAM,
@@ -31,19 +31,22 @@ _filled: set[Group] = set()
 
 
 def load() -> None:
-    """Fill the trees, once."""
+    """Import every command module, so that the `nats`, `natslab` and `js` groups are complete."""
     for tree in (NATS, NATSLAB, JS):
         for _ in tree.walk():
             pass
 
 
 def seek(group: Group, name: str) -> None:
-    """Load the files that declare this verb of the group; without a name those of all its verbs."""
-    with _loading:  # one thread may be about it while another needs it
+    """Import the module that declares the command `name`, which adds it to `group`.
+
+    With an empty name, load all commands of the group and put them in help order. Unknown names are ignored.
+    """
+    with _loading:  # another thread may be loading the same group
         if group in _filled or name.startswith("-"):
             return
         if group is JS:
-            JS.commands = {name: same for name in JETSTREAM if (same := NATS.find(name)) is not None}
+            JS.commands = {name: command for name in JETSTREAM if (command := NATS.find(name)) is not None}
         else:
             for module in declaring(group, name):
                 importlib.import_module(module)
@@ -64,6 +67,7 @@ def declaring(group: Group, name: str = "") -> list[str]:
 
 @cache
 def _index() -> dict[str, dict[str, str]]:
+    """Return the contents of `index.json`: group path -> module -> space-separated command names."""
     index: dict[str, dict[str, str]] = json.loads(INDEX_FILE.read_bytes())
     return index
 
@@ -88,12 +92,18 @@ def build_index() -> str:
 
 
 def _order(group: Group) -> None:
-    """The same order whatever was loaded first: verbs by file, that of the group before others; groups."""
-    files = {name: verb.run.__module__ for name, verb in group.commands.items() if isinstance(verb, Verb)}
+    """Sort `group.commands` in place into help order, which does not depend on the order of imports.
 
-    def place(name: str) -> tuple[bool, bool, str]:
+    Those in _LISTED_FIRST lead, then commands by module (the group's own module first), then subgroups.
+    """
+    files = {
+        name: command.run.__module__ for name, command in group.commands.items() if isinstance(command, Verb)
+    }
+
+    def sort_key(name: str) -> tuple[bool, bool, str]:
+        """Return a key that puts commands before subgroups, and the group's own module before others."""
         return name not in files, files.get(name) != group.file, files.get(name, name)
 
     first = _FIRST.get(group, ())
-    names = (*first, *sorted((n for n in group.commands if n not in first), key=place))
+    names = (*first, *sorted((n for n in group.commands if n not in first), key=sort_key))
     group.commands = {name: group.commands[name] for name in names}

@@ -1,4 +1,4 @@
-"""Does this machine have what natslab needs? For `%natslab doctor` and `natslab doctor`."""
+"""Check that this machine has what natslab needs, for `%natslab doctor` and `natslab doctor`."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from natslab.servers.process import binary
 
-_OLDEST_SERVER = (2, 11)  # message tracing
+_OLDEST_SERVER = (2, 11)  # the first with message tracing
 
 
 @dataclass(frozen=True)
 class Check:
-    """One thing looked at."""
+    """The outcome of checking one requirement. natslab works without those that are not `essential`."""
 
     name: str
     ok: bool
@@ -34,16 +34,20 @@ class Check:
 
     @property
     def verdict(self) -> str:
-        """One word for a table."""
+        """The status for the table: "good", "MISSING" (essential) or "not there" (optional)."""
         return "good" if self.ok else ("MISSING" if self.essential else "not there")
 
 
 def examine() -> list[Check]:
-    """Look at everything; takes about half a second. Raises nothing."""
+    """Check every requirement, which includes starting a server, and return the outcomes.
+
+    Takes about half a second. A failure is returned as a Check, not raised.
+    """
     return list(_checks())
 
 
 def _checks() -> Iterator[Check]:
+    """Check Python, nats-server, ports, packages and optional programs, and yield each outcome."""
     version = sys.version_info
     yield Check("Python", version >= (3, 11), f"{version.major}.{version.minor}.{version.micro}")
     yield _try("nats-server", _program)
@@ -59,9 +63,10 @@ def _checks() -> Iterator[Check]:
     )
 
 
-def _try(name: str, look: Callable[[], str]) -> Check:
+def _try(name: str, probe: Callable[[], str]) -> Check:
+    """Call `probe` and return a passed Check with its text, or a failed one with its error."""
     try:
-        return Check(name, True, look())
+        return Check(name, True, probe())
     except NatslabError as e:
         return Check(name, False, f"{e.what} {e.hint}".strip())
     except Exception as e:
@@ -69,6 +74,7 @@ def _try(name: str, look: Callable[[], str]) -> Check:
 
 
 def _program() -> str:
+    """Return "VERSION at PATH" for nats-server. Raises NatslabError if it is missing or too old."""
     path = binary.find()
     version = binary.version(path)
     numbers = tuple(int(n) for n in version.split("-")[0].split(".")[:2])
@@ -80,6 +86,7 @@ def _program() -> str:
 
 
 def _port() -> str:
+    """Listen on a free local port, connect to it, and return a success text. Raises OSError."""
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
         socket.create_connection(server.getsockname(), timeout=2),
@@ -88,10 +95,13 @@ def _port() -> str:
 
 
 def _start() -> str:
-    async def go() -> float:
+    """Start a server, send one message through it, stop it, and return the time as "in N ms"."""
+
+    async def measure() -> float:
+        """Start a server and return the seconds until it delivered a test message; then stop it."""
         import nats
 
-        begun = time.monotonic()
+        started = time.monotonic()
         fleet = await Fleet.start(single())
         try:
             client = await nats.connect(**fleet.login(), connect_timeout=2, allow_reconnect=False)
@@ -101,14 +111,15 @@ def _start() -> str:
                 await sub.next_msg(2)
             finally:
                 await client.close()
-            return time.monotonic() - begun
+            return time.monotonic() - started
         finally:
             await fleet.stop()
 
-    return f"in {run(go(), 15) * 1000:.0f} ms"
+    return f"in {run(measure(), 15) * 1000:.0f} ms"
 
 
 def _package(name: str, package: str, essential: bool = True) -> Check:
+    """Return a Check with the package's installed version, or a failed one with its pip command."""
     try:
         return Check(name, True, importlib.metadata.version(package), essential)
     except importlib.metadata.PackageNotFoundError:
@@ -116,13 +127,14 @@ def _package(name: str, package: str, essential: bool = True) -> Check:
 
 
 def _extension() -> Check:
+    """Return an optional Check with the JupyterLab extension's version; it fails if none is found."""
     name = "natslab's JupyterLab extension"
-    places = [Path(sys.prefix) / "share/jupyter/labextensions/natslab"]
+    folders = [Path(sys.prefix) / "share/jupyter/labextensions/natslab"]
     spec = importlib.util.find_spec("natslab")
     if spec is not None and spec.origin:
-        places.append(Path(spec.origin).parent / "labextension")
-    for place in places:
-        manifest = place / "package.json"
+        folders.append(Path(spec.origin).parent / "labextension")
+    for folder in folders:
+        manifest = folder / "package.json"
         if manifest.is_file():
             try:
                 return Check(
@@ -134,5 +146,6 @@ def _extension() -> Check:
 
 
 def _optional(name: str, program: str) -> Check:
-    found = shutil.which(program)
-    return Check(name, found is not None, found or "optional", False)
+    """Return an optional Check that passes, with the path as detail, if `program` is on PATH."""
+    path = shutil.which(program)
+    return Check(name, path is not None, path or "optional", False)

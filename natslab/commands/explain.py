@@ -1,4 +1,4 @@
-"""`--explain`: what a line would do, in a paragraph, and the bytes it would put on the wire."""
+"""`--explain`: describe what a command would do, and show the protocol lines it would send."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from natslab.commands.common.results import Result
 
 
 class Explanation(Result):
-    """A paragraph, and the lines of the protocol where the verb tells them."""
+    """The result of `--explain`.
+
+    `verb` is the command's name, `why` the description, and `bytes` the protocol lines, if it declares any.
+    """
 
     def __init__(self, verb: str, why: str, wire_lines: list[str] | None) -> None:
         super().__init__()
@@ -20,19 +23,19 @@ class Explanation(Result):
         self._told = wire_lines is not None
 
     def text(self) -> str:
-        """Both."""
+        """Return the description, followed by the protocol lines if the command declares them."""
         if not self._told:
             return self.why
         sent = "\n".join(f"  {line}" for line in self.bytes) if self.bytes else "  (nothing)"
         return f"{self.why}\n\nOn the wire:\n{sent}"
 
     def json(self) -> Any:
-        """Both."""
+        """Return a dict with "verb" and "why", and "wire" if the command declares protocol lines."""
         return {"verb": self.verb, "why": self.why, **({"wire": self.bytes} if self._told else {})}
 
 
-def explain(verb: Verb, line: Context) -> Explanation:
-    """What the verb would do with this line."""
-    why = verb.why(line) if callable(verb.why) else verb.why
-    wire_lines = verb.wire(line) if verb.wire is not None else None
-    return Explanation(line.path.partition(" ")[2], why or verb.help or "", wire_lines)
+def explain(command: Verb, context: Context) -> Explanation:
+    """Return the `--explain` result for a command and its arguments, without running it."""
+    description = command.why(context) if callable(command.why) else command.why
+    wire_lines = command.wire(context) if command.wire is not None else None
+    return Explanation(context.path.partition(" ")[2], description or command.help or "", wire_lines)

@@ -1,4 +1,7 @@
-"""docs/commands.md, made from the declarations of the verbs: `make docs` writes it, a test holds it."""
+"""Generate docs/commands.md from the command declarations.
+
+`make docs` writes the page, and a test checks that it is current.
+"""
 
 from __future__ import annotations
 
@@ -43,17 +46,18 @@ MISSING = """\
 Every other command of the nats command line is here, with all its flags.
 """
 
-#: Said once for all verbs.
+#: Flags that the page describes once, for all commands.
 _SAID = {"-h, --help", "-q, --quiet", "--json"}
 
 
 def page() -> str:
-    """The whole page."""
+    """Load all commands and return the Markdown text of docs/commands.md."""
     load()
     return "\n".join(_lines()).replace("\n\n\n", "\n\n") + "\n"
 
 
 def _lines() -> Iterator[str]:
+    """Yield the page's Markdown: introduction, index, common flags, commands, omitted commands."""
     yield HEAD
     for tree in (NATS, NATSLAB):
         yield from _index(tree)
@@ -72,48 +76,51 @@ def _lines() -> Iterator[str]:
 
 
 def _index(tree: Group) -> Iterator[str]:
-    """A line of links for the tree's own verbs, and one for each of its groups."""
+    """Yield one Markdown list item of links for the tree's own commands, and one for each subgroup."""
     rows: dict[str, list[str]] = {}
     for path, _ in sorted(tree.walk()):
-        place = " ".join((tree.name or "", *path[:-1]))
-        rows.setdefault(place, []).append(f"[{path[-1]}](#{'-'.join((tree.name or '', *path))})")
-    for place, links in sorted(rows.items()):
-        yield f"- **{place}**: {' '.join(links)}"
+        group_path = " ".join((tree.name or "", *path[:-1]))
+        rows.setdefault(group_path, []).append(f"[{path[-1]}](#{'-'.join((tree.name or '', *path))})")
+    for group_path, links in sorted(rows.items()):
+        yield f"- **{group_path}**: {' '.join(links)}"
     yield ""
 
 
 def _group(group: Group, ctx: click.Context) -> Iterator[str]:
-    verbs_first = sorted((isinstance(command, Group), name) for name, command in group.commands.items())
-    for _, name in verbs_first:
+    """Yield a Markdown section for each command of the group, then recursively for each subgroup."""
+    entries = sorted((isinstance(command, Group), name) for name, command in group.commands.items())
+    for _, name in entries:
         command = group.commands[name]
-        inner = click.Context(command, parent=ctx, info_name=name, resilient_parsing=True)
-        yield f"\n{'##' if isinstance(command, Group) else '###'} {inner.command_path}\n"
+        child_ctx = click.Context(command, parent=ctx, info_name=name, resilient_parsing=True)
+        yield f"\n{'##' if isinstance(command, Group) else '###'} {child_ctx.command_path}\n"
         if command.aliases:
             yield f"Also {', '.join(f'`{a}`' for a in command.aliases)}.\n"
         yield command.help or ""
         if isinstance(command, Group):
-            yield from _group(command, inner)
+            yield from _group(command, child_ctx)
         else:
-            yield from _verb(command, inner)
+            yield from _verb(command, child_ctx)
 
 
-def _verb(verb: Verb, ctx: click.Context) -> Iterator[str]:
-    usage = " ".join([f"%{ctx.command_path}", *verb.collect_usage_pieces(ctx)[1:]])
-    body = f", or `%%{ctx.command_path}` with a cell body" if verb.takes_body else ""
-    yield f"\n`{usage}`{body}\n\n```\n{verb.example}\n```\n"
-    yield from _flags(ctx, [p for p in verb.params if p.name not in verb.listed_elsewhere])
+def _verb(command: Verb, ctx: click.Context) -> Iterator[str]:
+    """Yield the Markdown for a command's usage, its example and the table of its own flags."""
+    usage = " ".join([f"%{ctx.command_path}", *command.collect_usage_pieces(ctx)[1:]])
+    body = f", or `%%{ctx.command_path}` with a cell body" if command.takes_body else ""
+    yield f"\n`{usage}`{body}\n\n```\n{command.example}\n```\n"
+    yield from _flags(ctx, [p for p in command.params if p.name not in command.listed_elsewhere])
 
 
 def _flags(ctx: click.Context, params: list[click.Parameter]) -> Iterator[str]:
-    rows, later = flags_of(ctx, params)
+    """Yield a Markdown table of the flags in `params`, then a line that lists the unsupported ones."""
+    rows, unsupported = flags_of(ctx, params)
     rows = [(names, text) for names, text in rows if names not in _SAID]
     if rows:
         yield "| flag | |\n|---|---|"
     for row in rows:
         names, text = (part.replace("|", "\\|") for part in row)
         yield f"| `{names}` | {text} |"
-    if later:
-        yield f"\nNot possible here yet: {', '.join(f'`{name}`' for name in later)}"
+    if unsupported:
+        yield f"\nNot possible here yet: {', '.join(f'`{name}`' for name in unsupported)}"
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""From a line to its result: parse, then run on the lab of this kernel."""
+"""Parse a command and run it against the current session's target."""
 
 from __future__ import annotations
 
@@ -29,10 +29,19 @@ registry.seek = seek
 
 
 class Command:
-    """A line, understood and ready to run.
+    """A parsed command that is ready to run. `parse` creates it.
 
-    Attributes: `line` as typed, without credentials; `verb`, e.g. "publish" or "server list";
-    `values`, what its arguments and flags say.
+    Attributes
+    ----------
+    line: the command as typed in a terminal, with `{=expr}` filled in and credentials masked.
+    verb: the command's full name without aliases, such as "publish" or "server list".
+    values: the values of its arguments and its own flags by name, including defaults.
+
+    Examples
+    --------
+    >>> command = parse("pub orders.new hello --count 3")
+    >>> command.line, command.verb, command.values["count"]
+    ('nats pub orders.new hello --count 3', 'publish', 3)
     """
 
     def __init__(
@@ -50,15 +59,28 @@ class Command:
         return f"<command {self.line}>"
 
     def run(self) -> Any:
-        """Do it, and wait until it is done; returns the result and prints nothing.
+        """Run the command in the current session, wait for it, and return its result. Nothing is printed.
 
-        Raises NatslabError when it cannot be done, Cancelled when the person interrupts.
+        The result is a `Result`. A command that keeps running, such as `sub`, returns its `Handle`, and
+        `--help` returns the help. Unless the command only reads, it is recorded on the tape.
+
+        Raises NatslabError if the command fails, and Cancelled if the user interrupts it.
+
+        Examples
+        --------
+        >>> parse("pub orders.new hello").run()
+        Published 5 bytes to orders.new
         """
         session = current_session()
         with session.pinned(session.remote) if self._parsed.root is not NATSLAB else contextlib.nullcontext():
             return self._run()
 
     def _run(self) -> Any:
+        """Run the command and return its result, with the collected notes, warnings and trace added.
+
+        Returns the help or the `--explain` result instead if that was requested. Checks the guard of an
+        attached NATS, records the run on the tape, and converts exceptions to NatslabError.
+        """
         parsed = self._parsed
         if parsed.verb is None:
             help = Help(parsed.help.rstrip())
@@ -113,19 +135,23 @@ class Command:
         return result
 
     def _mark(self, ok: bool) -> None:
-        verb = self._parsed.verb
-        if verb is None or not verb.records:
+        """Record the command on the target's tape as a run or a fault; `ok` is False if it failed.
+
+        Does nothing for a read-only command, or when there is no target.
+        """
+        command = self._parsed.verb
+        if command is None or not command.records:
             return
         try:
-            # `term` ends a server, or only a message.
-            fault = verb.records == "fault" and not self.values.get("consumer")
+            # `term` stops a server, which is a fault, or only terminates a consumer's message.
+            fault = command.records == "fault" and not self.values.get("consumer")
             current_session().target().mark("fault" if fault else "run", self.line, ok)
         except LabError:
             return
 
 
 def _canonical(line: str) -> str:
-    """As it would be typed in a terminal."""
+    """Return a command as typed in a terminal: without `%`, and starting with `nats` or `natslab`."""
     line = line.strip().lstrip("%")
     first, _, rest = line.partition(" ")
     if first == "js":
@@ -134,72 +160,77 @@ def _canonical(line: str) -> str:
 
 
 async def _watched(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
-    """Do the work, and give up as soon as the server that it needs is down."""
+    """Await `work` and return its result, but cancel it as soon as the lab server it needs is down.
+
+    Errors are raised as a NatslabError that names the cause, if that is known. A result that may be stale
+    gets a note.
+    """
     with notices.collected_in(context.warnings):
         task = asyncio.ensure_future(work)
-    gone: asyncio.Future[ServerError] = asyncio.get_running_loop().create_future()
+    server_down: asyncio.Future[ServerError] = asyncio.get_running_loop().create_future()
 
-    def heard(change: Change) -> None:
-        found = context.trouble() if change.state == "down" else None
-        if isinstance(found, ServerError) and not gone.done():
-            gone.set_result(found)
+    def on_change(change: Change) -> None:
+        """Resolve `server_down` with a ServerError if this change took down the command's server."""
+        cause = context.trouble() if change.state == "down" else None
+        if isinstance(cause, ServerError) and not server_down.done():
+            server_down.set_result(cause)
 
-    stop = None
+    unsubscribe = None
     if not context.elsewhere:
         try:
-            stop = context.lab.fleet.listen(heard)
+            unsubscribe = context.lab.fleet.listen(on_change)
         except LabError:
-            stop = None
+            unsubscribe = None
     try:
-        await asyncio.wait({task, gone}, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait({task, server_down}, return_when=asyncio.FIRST_COMPLETED)
         if not task.done():
-            # What the server sent last may still be on its way to us.
+            # The server's last reply may still be in transit.
             await asyncio.wait({task}, timeout=0.2)
         if not task.done():
-            raise gone.result()
+            raise server_down.result()
         result = task.result()
-        if isinstance(result, Result) and (why := await doubt(context)):
-            result.notes.append(why)
+        if isinstance(result, Result) and (note := await doubt(context)):
+            result.notes.append(note)
         return result
     except (NatslabError, asyncio.CancelledError) as e:
         if isinstance(e, (Timeout, ClientError)):
-            found = context.trouble() or await because(context, e)
-            if found is not None:
-                raise found from None
+            cause = context.trouble() or await because(context, e)
+            if cause is not None:
+                raise cause from None
         raise
     except Exception as e:
-        found = context.trouble()
-        if found is not None:
-            raise found from None
-        said = client_errors.sentence(
+        cause = context.trouble()
+        if cause is not None:
+            raise cause from None
+        error = client_errors.sentence(
             e, doing=context.path.partition(" ")[2], where=context.where, timeout=context.timeout
         )
-        raise (await because(context, said) or said) from None
+        raise (await because(context, error) or error) from None
     finally:
-        if stop is not None:
-            stop()
-        # More than once: nats-py swallows a cancellation that comes while it hands over its buffer.
+        if unsubscribe is not None:
+            unsubscribe()
+        # Retry: nats-py swallows a cancellation that arrives while it flushes its buffer.
         for _ in range(5):
             if task.done():
                 break
             task.cancel()
             await asyncio.wait({task}, timeout=0.2)
-        # Nobody waits any more for what it may still raise; asyncio would write that into a later cell.
+        # Retrieve any late exception, or asyncio would log it into a later cell.
         task.add_done_callback(lambda done: done.cancelled() or done.exception())
-        gone.cancel()
+        server_down.cancel()
 
 
 class Script:
-    """Several lines, one after the other; stops at the first that fails."""
+    """The commands in a `%%nats script` cell. `lines` holds (line number, text) pairs."""
 
-    def __init__(self, lines: list[tuple[int, str]], names: Mapping[str, Any] | None) -> None:
+    def __init__(self, lines: list[tuple[int, str]], variables: Mapping[str, Any] | None) -> None:
         self.lines = lines
-        self._names = names
+        self._names = variables
 
     def run(self) -> Results:
-        """The results of all lines.
+        """Run the commands in order and return their results.
 
-        Raises the natslab error of the line that failed, which says the line's number.
+        Stops at the first that fails, and raises its NatslabError with the line number prepended.
         """
         results: list[Any] = []
         for number, text in self.lines:
@@ -213,12 +244,13 @@ class Script:
 
 
 def _short(text: str) -> str:
+    """Return the text with whitespace collapsed, cut to 60 characters with an ellipsis."""
     text = " ".join(text.split())
     return text if len(text) <= 60 else text[:59] + "…"
 
 
 class Results(list[Any]):
-    """The results of a script, shown one under the other."""
+    """The results of a script's commands, as a list that displays one below the other."""
 
     def __repr__(self) -> str:
         return "\n".join(repr(r) for r in self)
@@ -230,24 +262,33 @@ class Results(list[Any]):
 def parse(
     line: str, body: str | None = None, *, names: Mapping[str, Any] | None = None, python: bool = True
 ) -> Command | Script:
-    """Read one line, with or without the leading `nats`; `natslab ...` and `js ...` are those magics' lines.
+    """Parse one command and return it, ready to run. The command is not executed before `.run()`.
 
     Parameters
     ----------
-    line: the words, as after `%nats` or in a terminal.
+    line: what follows `%nats`, with or without a leading `nats`. Begin it with `natslab` or `js` for the
+        commands of those magics.
     body: the cell body of the `%%` form.
-    names: what `{=expr}` and Python in the body may use, when not the notebook's own names.
-    python: whether `{=expr}` means anything; not so in a line that holds foreign words.
+    names: the variables for `{=expr}` and for Python in the body; by default the notebook's.
+    python: whether to evaluate `{=expr}`, which happens while parsing. Pass False for untrusted input.
 
-    Raises CommandError when the line makes no sense. Nothing is done before `run()`.
+    Returns a `Command`, or for `script` a `Script` of the commands in `body`.
+
+    Raises CommandError for an unknown command or flag, a bad value, a failing `{=expr}`, or a body that is
+    empty or that the command does not take.
+
+    Examples
+    --------
+    >>> parse("pub orders.new {=order}", names={"order": "hello"}).run()
+    Published 5 bytes to orders.new
     """
     if not isinstance(line, str) or not (body is None or isinstance(body, str)):
         raise CommandError("A line is text.", "parse('pub orders.new hello')")
     try:
-        said = shell_words.split(line)
-        bare = said[1:] if said and said[0] == "nats" else said
-        if bare[:1] == ["script"]:
-            return _script(bare, body, names)
+        argv = shell_words.split(line)
+        args = argv[1:] if argv and argv[0] == "nats" else argv
+        if args[:1] == ["script"]:
+            return _script(args, body, names)
         parsed = read(line, names, python, body is not None)
         if body is not None and parsed.verb is not None and not parsed.verb.takes_body:
             raise CommandError(
@@ -257,7 +298,7 @@ def parse(
             raise CommandError(
                 "The cell body is empty.", f"Write it under the line, or send nothing: %{parsed.path} … ''"
             )
-        if body and python and parsed.path != "natslab proves":  # whose body is a cell in its own right
+        if body and python and parsed.path != "natslab proves":  # its body is a complete cell
             parsed.notes += shell_words.in_body(
                 body, current_session().variables() if names is None else names
             )
@@ -268,10 +309,11 @@ def parse(
     return Command(line, parsed, body, names)
 
 
-def _script(said: list[str], body: str | None, names: Mapping[str, Any] | None) -> Script:
-    if len(said) > 1:
+def _script(args: list[str], body: str | None, variables: Mapping[str, Any] | None) -> Script:
+    """Return the Script in a cell body. Raises CommandError for extra arguments or no commands."""
+    if len(args) > 1:
         raise CommandError(
-            f"script cannot use the words {' '.join(said[1:])!r}.", "Put the lines in the cell body."
+            f"script cannot use the words {' '.join(args[1:])!r}.", "Put the lines in the cell body."
         )
     if body is None:
         raise CommandError(
@@ -282,4 +324,4 @@ def _script(said: list[str], body: str | None, names: Mapping[str, Any] | None) 
         raise CommandError(
             "There is no line in the cell body.", "Write for example: nats pub orders.new hello"
         )
-    return Script(lines, names)
+    return Script(lines, variables)
