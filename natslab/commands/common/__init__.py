@@ -1,1 +1,1 @@
-"""What the verbs stand on: the grammar of a line, flags, results, and sentences for what fails."""
+"""What all commands share: parsing, flags, connections, results and error messages."""

@@ -1,7 +1,7 @@
-"""The body templates of the nats CLI: `{{Count}}`, `{{.Time}}`, `{{Random 1 9}}`, `{{printf "%03d" Count}}`.
+"""The nats CLI's body templates: `{{Count}}`, `{{.Time}}`, `{{Random 1 9}}`, `{{printf "%03d" Count}}`.
 
-What is no template of these is data and stays as it is, because `{{...}}` also occurs in mappings
-and in other people's JSON; `Template.unknown` names what looked like one.
+Any other `{{...}}` is left unchanged, because it also occurs in subject mappings and in JSON payloads.
+`Template.unknown` lists what looked like a template.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from natslab.errors import CommandError
 
 _SIGN = re.compile(r"""\{\{\s*\.?([A-Za-z]\w*)((?:\s+(?:"[^"{}]*"|[^\s{}"]+))*)\s*\}\}""")
 _ARGUMENT = re.compile(r'"[^"]*"|\S+')
-_VERB = re.compile(r"%(?:%|-?\d*[dsvxXo])")  # of Go's formats, those that Python writes alike
+_VERB = re.compile(r"%(?:%|-?\d*[dsvxXo])")  # the Go formats that Python's % also has
 _LETTERS = string.ascii_letters + string.digits
 _LONGEST = 8 * 1024 * 1024
 NAMES = ("Count", "TimeStamp", "Unix", "UnixNano", "Time", "ID", "Random")
@@ -25,33 +25,38 @@ Piece = Callable[[int, str], str]
 
 
 class Template:
-    """A text with the CLI's templates in it.
+    """A text with the nats CLI's placeholders, which is rendered for each message.
 
     Parameters
     ----------
     text: the text as typed.
-    request: whether `{{Request}}`, the payload that is answered, has a meaning here.
+    request: whether `{{Request}}`, the payload of the request being answered, is a placeholder.
+
+    Raises CommandError if the placeholders could expand to more than 8 MiB.
     """
 
     def __init__(self, text: str, *, request: bool = False) -> None:
         self.unknown: list[str] = []
         self._pieces: list[str | Piece] = []
-        at = expansion = 0
-        for sign in _SIGN.finditer(text):
-            piece = self._piece(sign[1], _ARGUMENT.findall(sign[2]), request)
+        offset = expansion = 0
+        for match in _SIGN.finditer(text):
+            piece = self._piece(match[1], _ARGUMENT.findall(match[2]), request)
             if piece is None:
-                self.unknown.append(sign[0])
+                self.unknown.append(match[0])
                 continue
-            expansion += _requested_length(sign[1], sign[2])
+            expansion += _requested_length(match[1], match[2])
             if expansion > _LONGEST:
                 raise _too_long()
-            self._pieces += [text[at : sign.start()], piece]
-            at = sign.end()
-        self._pieces.append(text[at:])
-        self._requests = sum(sign[0].count("Request") for sign in _SIGN.finditer(text)) if request else 0
+            self._pieces += [text[offset : match.start()], piece]
+            offset = match.end()
+        self._pieces.append(text[offset:])
+        self._requests = sum(match[0].count("Request") for match in _SIGN.finditer(text)) if request else 0
 
     def counting(self) -> bytes | None:
-        """A format for `% (count, ...)` when the message number is all that changes: 10 times as quick."""
+        """Return the text as a bytes %-format with `%d` for each `{{Count}}`, which is 10 times as fast.
+
+        Returns None if the text has other placeholders, or cannot be encoded.
+        """
         if not all(isinstance(p, str) or p is _count for p in self._pieces):
             return None
         parts = [p.replace("%", "%%") if isinstance(p, str) else "%d" for p in self._pieces]
@@ -62,13 +67,13 @@ class Template:
 
     @property
     def constant(self) -> bool:
-        """Whether every rendering is the same."""
+        """Whether the text has no placeholders, so that every rendering is the same."""
         return len(self._pieces) == 1
 
     def render(self, count: int, request: str = "") -> str:
-        """The text of message number `count`, as an answer to the payload `request`.
+        """Return the text for message number `count`, with the payload `request` for `{{Request}}`.
 
-        Raises CommandError if repeating the request would make it too long.
+        Raises CommandError if repeating the request would exceed 8 MiB.
         """
         if self._requests > 1 and self._requests * len(request) > _LONGEST:
             raise _too_long()
@@ -76,6 +81,10 @@ class Template:
 
     @staticmethod
     def _piece(name: str, args: list[str], request: bool) -> Piece | None:
+        """Return a function (count, request) -> text for a placeholder, or None if it is not valid.
+
+        Raises CommandError for a `Random` above 8 MiB.
+        """
         if name == "Random":
             if len(args) != 2 or not all(a.isdecimal() for a in args):
                 return None
@@ -98,60 +107,70 @@ class Template:
 
 
 def _length(digits: str) -> int:
-    """A length as a number; Python refuses to convert thousands of digits."""
+    """Convert digits to an int, using only the first 12 significant ones: int() refuses thousands."""
     return int(digits.lstrip("0")[:12] or 0)
 
 
 def _requested_length(name: str, arguments: str) -> int:
-    """The most characters that a `Random`, or the field widths of a `printf`, ask for."""
+    """Return the maximum length of a `Random`, or the sum of the field widths of a `printf`."""
     if name == "Random":
         return max(map(_length, arguments.split()))
-    widths = (verb.strip("%-")[:-1] for verb in _VERB.findall(arguments))
+    widths = (spec.strip("%-")[:-1] for spec in _VERB.findall(arguments))
     return sum(map(_length, widths))
 
 
 def _too_long() -> CommandError:
+    """Return the error for templates that would expand to more than 8 MiB."""
     return CommandError("The templates would expand to more than 8 MiB.", "Use fewer or shorter templates.")
 
 
 def _random(low: int, high: int) -> str:
+    """Return a random string of `low` to `high` letters and digits."""
     return "".join(random.choices(_LETTERS, k=random.randint(low, high)))
 
 
 def _formatted(form: str, pieces: list[Piece | None]) -> Piece | None:
-    """Go's `printf` of other templates; None for what it cannot write."""
+    """Return a renderer that formats `pieces` as Go's `printf` does with the quoted format `form`.
+
+    Returns None if the format is unsupported or does not match the pieces.
+    """
     form = form[1:-1]
-    verbs = [verb for verb in _VERB.findall(form) if verb != "%%"]
-    if "%" in _VERB.sub("", form) or len(verbs) != len(pieces) or None in pieces:
+    specs = [spec for spec in _VERB.findall(form) if spec != "%%"]
+    if "%" in _VERB.sub("", form) or len(specs) != len(pieces) or None in pieces:
         return None
-    whole = [verb[-1] in "dxXo" for verb in verbs]
-    if any(number and piece not in _NUMBERS for number, piece in zip(whole, pieces, strict=True)):
+    numeric = [spec[-1] in "dxXo" for spec in specs]
+    if any(is_number and piece not in _NUMBERS for is_number, piece in zip(numeric, pieces, strict=True)):
         return None
     form = re.sub(r"(%-?\d*)v", r"\1s", form)
 
-    def write(count: int, request: str) -> str:
+    def render(count: int, request: str) -> str:
+        """Render each piece for this message, and return the format filled with the values."""
         values = [piece(count, request) for piece in pieces if piece is not None]
-        return form % tuple(int(v) if number else v for v, number in zip(values, whole, strict=True))
+        return form % tuple(int(v) if is_number else v for v, is_number in zip(values, numeric, strict=True))
 
-    return write
+    return render
 
 
 def _kitchen() -> str:
+    """Return the local time in Go's Kitchen format, such as "3:04PM"."""
     return time.strftime("%I:%M%p").lstrip("0")
 
 
 def _stamp() -> str:
+    """Return the local time as an RFC 3339 timestamp, to the second."""
     zone = time.strftime("%z")
     return time.strftime("%Y-%m-%dT%H:%M:%S") + (zone[:3] + ":" + zone[3:] if zone.strip("+-0") else "Z")
 
 
 def _id() -> str:
+    """Return a new NUID, a unique string of 22 characters."""
     from nats.nuid import NUID
 
     return NUID().next().decode()
 
 
 def _count(count: int, _: str) -> str:
+    """Return the message number as text, for `{{Count}}`."""
     return str(count)
 
 

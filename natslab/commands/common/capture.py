@@ -1,6 +1,6 @@
-"""Audit archives: what all servers said at one moment, in a zip file that the nats command line reads too.
+"""Audit archives: the monitoring replies of all servers, in a zip file that the nats CLI reads too.
 
-Each answer is a file, `capture/clusters/CLUSTER/SERVER/TYPE/0001.json` and so on; the manifest has its tags.
+Each reply is one file, such as `capture/clusters/CLUSTER/SERVER/TYPE/0001.json`; the manifest has its tags.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from natslab._util.files import MAX_FILE_SIZE, MB, LimitError, load_json, read_s
 from natslab.commands.common import client_errors
 from natslab.errors import ClientError, CommandError
 
-#: What is asked for, and what the archive calls the answer.
+#: The artifact type of each monitoring endpoint's reply about a server.
 OF_SERVERS = {
     "VARZ": "variables", "CONNZ": "connections", "ROUTEZ": "routes", "GATEWAYZ": "gateways",
     "LEAFZ": "leafs", "SUBSZ": "subs", "JSZ": "jetstream_info", "ACCOUNTZ": "accounts", "HEALTHZ": "health",
 }  # fmt: skip
-#: The same about one account.
+#: The artifact type of each monitoring endpoint's reply about an account.
 OF_ACCOUNTS = {
     "CONNZ": "account_connections", "LEAFZ": "account_leafs", "SUBSZ": "account_subs",
     "JSZ": "account_jetstream_info", "ACCOUNTZ": "account_info", "RAFTZ": "account_raftz",
@@ -39,7 +39,7 @@ Tags = dict[str, str]
 
 
 class Writer:
-    """Answers for an archive; `write` makes the file."""
+    """Collects monitoring replies in memory; `write` saves them as an audit archive."""
 
     def __init__(self) -> None:
         self._files: dict[str, Any] = {}
@@ -50,8 +50,8 @@ class Writer:
 
     def add(
         self,
-        what: str,
-        facts: Any,
+        artifact_type: str,
+        reply: Any,
         *,
         cluster: str,
         server: str,
@@ -59,30 +59,33 @@ class Writer:
         stream: str = "",
         domain: str = "",
     ) -> None:
-        """Add one answer. Names that cannot be part of a path are left out."""
+        """Add a reply as the next page of its artifact type, for a server, account or stream.
+
+        The reply is skipped if one of the names is not safe in a path.
+        """
         cluster = cluster or ALONE
         if any("/" in part or "\\" in part or ".." in part for part in (cluster, server, account, stream)):
             return
-        where = f"clusters/{cluster}/{server}"
+        folder = f"clusters/{cluster}/{server}"
         if account:
-            inside = f"streams/{stream}/replicas" if stream else "servers"
-            where = f"accounts/{account}/{inside}/{cluster}__{server}"
-        said = {
+            subfolder = f"streams/{stream}/replicas" if stream else "servers"
+            folder = f"accounts/{account}/{subfolder}/{cluster}__{server}"
+        tags = {
             "account": account,
             "stream": stream,
             "server": server,
             "cluster": cluster,
-            "domain": domain,  # natslab's own tag, which the nats command line ignores
-            "artifact_type": what,
+            "domain": domain,  # natslab's own tag, which the nats CLI ignores
+            "artifact_type": artifact_type,
         }
         page = 1
-        while (name := f"capture/{where}/{what}/{page:04d}.json") in self._files:
+        while (name := f"capture/{folder}/{artifact_type}/{page:04d}.json") in self._files:
             page += 1
-        self._files[name] = facts
-        self._tags[name] = {k: v for k, v in said.items() if v}
+        self._files[name] = reply
+        self._tags[name] = {k: v for k, v in tags.items() if v}
 
     def add_profile(self, name: str, content: bytes, *, cluster: str, server: str) -> None:
-        """Add what the profiler of a server says."""
+        """Add a server's Go profile. It is skipped if the cluster or server name is not safe in a path."""
         cluster = cluster or ALONE
         if not any("/" in part or ".." in part for part in (cluster, server)):
             file = f"capture/profiles/{cluster}/{server}__{name}.prof"
@@ -91,14 +94,16 @@ class Writer:
                 "server": server, "cluster": cluster, "artifact_type": "profile", "profile_name": name,
             }  # fmt: skip
 
-    def write(self, path: Path, about: Mapping[str, Any]) -> None:
-        """Make the archive, readable by its owner alone. Raises ClientError."""
+    def write(self, path: Path, metadata: Mapping[str, Any]) -> None:
+        """Write the zip file with manifest and metadata, readable only by its owner. Raises ClientError."""
         tags = {**self._tags, _ABOUT: {"special": "audit_gather_metadata"}}
-        manifest = {name: [{"Name": k, "Value": v} for k, v in said.items()] for name, said in tags.items()}
+        manifest = {
+            name: [{"Name": k, "Value": v} for k, v in file_tags.items()] for name, file_tags in tags.items()
+        }
         try:
             with rewriting(path, 0o600) as out, zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
-                for name, facts in {**self._files, _ABOUT: about, _MANIFEST: manifest}.items():
-                    archive.writestr(name, facts if isinstance(facts, bytes) else json.dumps(facts))
+                for name, content in {**self._files, _ABOUT: metadata, _MANIFEST: manifest}.items():
+                    archive.writestr(name, content if isinstance(content, bytes) else json.dumps(content))
         except OSError as e:
             raise ClientError(
                 f"{path} cannot be written: {client_errors.said(e)}.", "Name another file."
@@ -106,17 +111,20 @@ class Writer:
 
 
 def _too_compressed(size: int, compressed: int) -> bool:
+    """Return whether `size` bytes are above 16 MB and above 200 times `compressed`, as in a zip bomb."""
     return size > max(_ANY_RATIO, _MAX_RATIO * compressed)
 
 
 def _oversized(member: zipfile.ZipInfo) -> bool:
+    """Return whether a zip member expands beyond the size limit or the compression ratio limit."""
     return member.file_size > MAX_FILE_SIZE or _too_compressed(member.file_size, member.compress_size)
 
 
 class Capture:
-    """An audit archive opened for reading. Raises ClientError, or CommandError if the file is no archive.
+    """An audit archive opened for reading.
 
-    A damaged answer is skipped; `problems` has a sentence about each one that was met so far.
+    A damaged reply is skipped and listed in `problems`. Raises ClientError if the file cannot be read, and
+    CommandError if it is missing or not an audit archive.
     """
 
     def __init__(self, path: Path) -> None:
@@ -143,17 +151,22 @@ class Capture:
 
     @property
     def problems(self) -> list[str]:
-        """One sentence for each answer that was skipped."""
-        return [f"{name!r} in {self.path} was skipped: {why}." for name, why in self._damaged.items()]
+        """One message for each damaged reply that has been skipped so far."""
+        return [f"{name!r} in {self.path} was skipped: {reason}." for name, reason in self._damaged.items()]
 
     def _read(self, name: str) -> dict[str, Any]:
+        """Return the JSON object in the member `name`.
+
+        Raises LimitError if it is too large or not stored or deflated, and one of _READ_ERRORS if it is
+        damaged.
+        """
         member = self._archive.getinfo(name)
         if _oversized(member):
             raise LimitError(
                 f"it expands to more than {MAX_FILE_SIZE // MB} MB or {_MAX_RATIO} times its size"
             )
         if member.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-            # zipfile expands those without bound.
+            # zipfile decompresses the other methods without a size limit.
             raise LimitError("it uses a compression other than deflate")
         with self._archive.open(member) as source:  # in chunks, since the declared size may be false
             content = load_json(read_stream(source))
@@ -162,6 +175,7 @@ class Capture:
         return content
 
     def _read_or_skip(self, name: str) -> dict[str, Any] | None:
+        """Return the JSON object in the member `name`, or record it as damaged and return None."""
         if name not in self._damaged:
             try:
                 content = self._read(name)
@@ -174,34 +188,38 @@ class Capture:
 
     @property
     def about(self) -> dict[str, Any]:
-        """When it was made, by whom, and over which server."""
+        """When the archive was made, by whom, and through which server; {} if that is missing or damaged."""
         return (self._read_or_skip(_ABOUT) or {}) if _ABOUT in self._tags else {}
 
-    def each(self, what: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
-        """Each answer of that type with its tags; of several pages, one after the other."""
-        wanted = {"artifact_type": what, **tags}
+    def each(self, artifact_type: str, **tags: str) -> Iterator[tuple[Tags, Any]]:
+        """Yield (tags, reply) for each file of this artifact type that has the given tags, page by page."""
+        wanted = {"artifact_type": artifact_type, **tags}
         for name in sorted(self._tags):
-            said = self._tags[name]
-            if all(said.get(k) == v for k, v in wanted.items()):
+            file_tags = self._tags[name]
+            if all(file_tags.get(k) == v for k, v in wanted.items()):
                 content = self._read_or_skip(name)
                 if content is not None:
-                    yield said, content
+                    yield file_tags, content
 
-    def answers(self, what: str, account: str = "") -> list[dict[str, Any]]:
-        """What each server answered; pages are put together. Raises CommandError when it is not in there."""
-        kind = (OF_ACCOUNTS if account else OF_SERVERS).get(what)
+    def answers(self, endpoint: str, account: str = "") -> list[dict[str, Any]]:
+        """Return each server's reply from a monitoring endpoint such as "CONNZ", with its pages merged.
+
+        With `account`, return the replies about that account. Raises CommandError if archives do not store
+        this endpoint.
+        """
+        kind = (OF_ACCOUNTS if account else OF_SERVERS).get(endpoint)
         if kind is None:
             raise CommandError(
-                f"An archive has no {what} of servers.", "Ask the servers: leave out --archive."
+                f"An archive has no {endpoint} of servers.", "Ask the servers: leave out --archive."
             )
-        found: dict[tuple[str, str], dict[str, Any]] = {}
-        for tags, said in self.each(kind, **({"account": account} if account else {})):
+        by_server: dict[tuple[str, str], dict[str, Any]] = {}
+        for tags, page in self.each(kind, **({"account": account} if account else {})):
             # Servers of two domains may have the same name.
-            domain = str((said.get("server") or {}).get("domain") or "")
-            first = found.setdefault((tags.get("server", ""), domain), said)
-            if first is not said:
-                for key, more in (said.get("data") or {}).items():
-                    if isinstance(more, list):
+            domain = str((page.get("server") or {}).get("domain") or "")
+            first = by_server.setdefault((tags.get("server", ""), domain), page)
+            if first is not page:
+                for key, value in (page.get("data") or {}).items():
+                    if isinstance(value, list):
                         data = first["data"] = first.get("data") or {}
-                        data[key] = [*(data.get(key) or []), *more]
-        return list(found.values())
+                        data[key] = [*(data.get(key) or []), *value]
+        return list(by_server.values())

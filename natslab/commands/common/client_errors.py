@@ -1,4 +1,4 @@
-"""What goes wrong between a command and the broker, in sentences."""
+"""Convert the exceptions of nats-py and the operating system into natslab errors with hints."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 
 _PERMISSION = re.compile(r"permissions violation for (publish|subscription) to \"(.*?)\"", re.IGNORECASE)
 
-#: What a server says of claims that were good once.
+#: The server's error for claims that are no longer valid.
 _NO_LONGER = re.compile(r"authentication (expired|revoked)", re.IGNORECASE)
 
 
 def said(error: BaseException | str) -> str:
-    """The broker's or system's own words, without prefix and final dot."""
+    """Return an error's message on one line, without the "nats: " prefix, quotes or final period."""
     text = str(error) or type(error).__name__
     if isinstance(error, OSError) and error.filename is not None and error.strerror:
-        text = error.strerror  # the sentence names the file itself
+        text = error.strerror  # the caller's message names the file
     return " ".join(text.removeprefix("nats: ").strip("'\"").split()).rstrip(".")
 
 
 def sentence(
     error: BaseException, *, doing: str, where: str = "the server", timeout: float = 0.0
 ) -> NatslabError:
-    """The natslab error for whatever a command ran into.
+    """Return a NatslabError with a message and hint for any exception. A NatslabError is returned as is.
 
     Parameters
     ----------
-    error: what was raised.
-    doing: the verb, for the sentence.
-    where: which server, without credentials.
-    timeout: seconds that were waited.
+    error: the exception that was raised.
+    action: the command's name, or "Connecting", for the message.
+    server: the server's name or URL, without credentials.
+    timeout: the seconds waited, for a timeout's message.
     """
     if isinstance(error, NatslabError):
         return error
@@ -52,15 +52,15 @@ def sentence(
             f"{where} refused the login (authorization violation).",
             "Check the user and password, token or credentials.",
         )
-    if (over := _NO_LONGER.search(str(error))) is not None:
+    if (expired := _NO_LONGER.search(str(error))) is not None:
         return ClientError(
-            f"{where} no longer accepts this login: it has {over[1].lower()}.",
+            f"{where} no longer accepts this login: it has {expired[1].lower()}.",
             "Take a new one, for example: %nats auth user credential FILE USER",
         )
-    if (found := _PERMISSION.search(str(error))) is not None:
-        act = "publish to" if found[1].lower() == "publish" else "subscribe to"
+    if (denied := _PERMISSION.search(str(error))) is not None:
+        operation = "publish to" if denied[1].lower() == "publish" else "subscribe to"
         return ClientError(
-            f"This user may not {act} {found[2]}.",
+            f"This user may not {operation} {denied[2]}.",
             "%nats account info shows what it may; or use another user.",
         )
     if isinstance(
@@ -92,8 +92,8 @@ def sentence(
         )
     if isinstance(error, nats.errors.NoServersError):
         return ClientError(f"No server could be reached at {where}.", "Check the address and the login.")
-    if (failed := handshake_error(error, where)) is not None:
-        return failed
+    if (tls_error := handshake_error(error, where)) is not None:
+        return tls_error
     if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
         return ClientError(
             f"{doing}: a text holds half of a character (a lone surrogate).", "Write the whole character."
@@ -101,8 +101,8 @@ def sentence(
     if isinstance(error, UnicodeError):
         return ClientError(f"{where} is not an address: {said(error)}.", "Write it as nats://HOST:PORT")
     if isinstance(error, OSError):
-        why = error.strerror or said(error)
-        return ClientError(f"{where} cannot be reached: {why}.", "Check the address.")
+        reason = error.strerror or said(error)
+        return ClientError(f"{where} cannot be reached: {reason}.", "Check the address.")
     if isinstance(error, nats.errors.Error):
         return ClientError(
             f"{doing}: {said(error)}.", f"{where} said so; %natslab log shows the server's side."
@@ -114,7 +114,7 @@ def sentence(
 
 
 def without_lab(error: NatslabError) -> None:
-    """Reword its advice for a NATS that is not ours."""
+    """Rewrite the error's hint in place for an external NATS, removing advice that needs a lab."""
     hint = re.sub(r"(;|, or) [^;,]*\bthe lab\b[^;]*$", ".", error.hint)
     hint = re.sub(r"(^|[.?] )%natslab log", r"\1The server's log", hint)
     error.hint = hint.replace("%natslab log", "the server's log")

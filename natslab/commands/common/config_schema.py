@@ -1,8 +1,7 @@
-"""A configuration as a person writes it, in YAML or JSON, becomes the one that the server takes.
+"""Validate a user's YAML or JSON configuration, and convert it to the form the server takes.
 
-The tables say which fields there are (nats-server 2.15: StreamConfig, ConsumerConfig and what they hold;
-buckets as the clients describe them) and of which kind each is. Durations leave as nanoseconds and sizes
-as bytes, as JetStream's JSON has them.
+The schemas list each field and its type: StreamConfig and ConsumerConfig as of nats-server 2.15, and buckets
+as the clients describe them. Durations become nanoseconds and sizes bytes, as in JetStream's JSON.
 """
 
 from __future__ import annotations
@@ -26,13 +25,17 @@ from natslab.commands.common.config_value import Scalar, whole
 from natslab.commands.common.flags import LARGEST, LARGEST_MESSAGE, seconds, size
 from natslab.errors import CommandError
 
-_LARGEST = 1_000_000  # characters of a body
-_SHORTEST = 1_000_000  # ns; a bare number below it was meant as seconds
+_LARGEST = 1_000_000  # characters of a configuration
+_SHORTEST = 1_000_000  # a smaller bare number was probably meant as seconds
 
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of value: `name` says it to a person, `zero` is what the server leaves out, `most` its limit."""
+    """The type of a configuration field.
+
+    `name` describes it in messages, `zero` is the empty value that the server omits, and `maximum` is the
+    largest number allowed.
+    """
 
     name: str
     zero: Any = None
@@ -42,19 +45,19 @@ class Kind:
 
 @dataclass(frozen=True)
 class Choice(Kind):
-    """One of several words."""
+    """A field type whose value is one of the strings in `choices`."""
 
     words: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
 class Each(Kind):
-    """A list of one kind, or of mappings."""
+    """A field type whose value is a list. `item_type` is the FieldType or Schema of its items."""
 
     of: Kind | Mapping[str, Any] | None = None
 
 
-Known = Mapping[str, Any]  # field -> Kind, or a table of its own
+Known = Mapping[str, Any]  # field name -> FieldType, or a nested Schema
 
 TEXT = Kind("a text", "")
 INT = Kind("a whole number", 0, "100")
@@ -68,8 +71,9 @@ TEXTS = Each("a list", [], '["orders.>"]', TEXT)
 DURATIONS = Each("a list", [], "[1s, 5s]", DURATION)
 
 
-def _one_of(*words: str) -> Choice:
-    return Choice("one of " + ", ".join(words), words[0], words[0], words)
+def _one_of(*choices: str) -> Choice:
+    """Return a Choice of these strings; the first is its default and its example."""
+    return Choice("one of " + ", ".join(choices), choices[0], choices[0], choices)
 
 
 _TRANSFORM: Known = {"src": TEXT, "dest": TEXT}
@@ -194,7 +198,7 @@ OBJECT: Known = {
     "metadata": WORDS,
 }
 
-#: What people write for a field: flags of the CLI and names of other clients.
+#: Names that users write by mistake (CLI flags, other clients' fields), and the field to suggest.
 _ALSO = {
     "replicas": "num_replicas",
     "subject": "subjects",
@@ -224,48 +228,49 @@ _ALSO = {
 
 
 def nanoseconds(text: str) -> int | None:
-    """Nanoseconds, for a duration as the CLI writes it ("1h", "-1" = none), or None if it is none."""
+    """Return a CLI duration such as "1h" in nanoseconds: 0 for "-1" (no limit), None if invalid."""
     if text.strip() == "-1":
         return 0
-    found = seconds(text)
-    return None if found is None else round(found * 1e9)
+    secs = seconds(text)
+    return None if secs is None else round(secs * 1e9)
 
 
-def read_config(text: str, known: Known, what: str) -> dict[str, Any]:
-    """The configuration in a cell body or a file, checked, as the server takes it.
+def read_config(text: str, schema: Known, noun: str) -> dict[str, Any]:
+    """Parse and validate a configuration, and return it in the form the server takes.
 
     Parameters
     ----------
-    text: YAML (safe, one document) or JSON.
-    known: the table of fields: STREAM, CONSUMER, KV, OBJECT.
-    what: whose configuration it is, for the sentences: "stream".
+    text: JSON, or one document of safe YAML, from a cell body or a file.
+    schema: its fields: STREAM, CONSUMER, KV or OBJECT.
+    noun: what it configures, such as "stream", for error messages.
 
-    Raises CommandError: neither YAML nor JSON, no mapping, an unknown field, a value of the wrong kind.
+    Raises CommandError for invalid syntax, anything but a mapping, an unknown field or a value of the wrong
+    type.
     """
     from natslab.commands.common.config_text import (
-        document,  # YAML takes long to load, and few lines have any
+        document,  # yaml is slow to import, and few commands need it
     )
 
     if len(text) > _LARGEST:
         raise CommandError(f"The configuration has {len(text):,} characters.", "Leave out what is no field.")
-    said = document(text, what)
-    if not isinstance(said, dict):
+    config = document(text, noun)
+    if not isinstance(config, dict):
         raise CommandError(
-            f"The configuration of a {what} is a mapping of fields, and this is {_shape(said)}.",
-            f"Write one field a line, for example: {_example(known)}",
+            f"The configuration of a {noun} is a mapping of fields, and this is {_shape(config)}.",
+            f"Write one field a line, for example: {_example(schema)}",
         )
-    if "apiVersion" in said:
+    if "apiVersion" in config:
         raise CommandError(
-            f"This is a resource of Kubernetes; the configuration of the {what} stands under its spec.",
+            f"This is a resource of Kubernetes; the configuration of the {noun} stands under its spec.",
             "Give only that, with fields as the server writes them: max_age, not maxAge.",
         )
-    if isinstance(said.get("config"), dict) and "config" not in known:  # what `info --json` says
-        said = said["config"]
-    return _mapping(said, known, what, "")
+    if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
+        config = config["config"]
+    return _mapping(config, schema, noun, "")
 
 
-def read_file(path: Path, known: Known, what: str) -> dict[str, Any]:
-    """The same from the file of `--config`."""
+def read_file(path: Path, schema: Known, noun: str) -> dict[str, Any]:
+    """Read a `--config` file and return its validated configuration. Raises CommandError."""
     try:
         with path.open("rb") as file:
             text = decoded(file.read(_LARGEST * 4))
@@ -273,11 +278,11 @@ def read_file(path: Path, known: Known, what: str) -> dict[str, Any]:
         raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
     except UnicodeDecodeError:
         raise CommandError(f"{str(path)!r} is no text.", "It holds YAML or JSON.") from None
-    return read_config(text, known, what)
+    return read_config(text, schema, noun)
 
 
 def shown(value: Any, kind: Any) -> str:
-    """A value of a configuration as a person would write it."""
+    """Return a configuration value as a user would write it, such as "1h"; "none" if it is empty."""
     if value is None or (value == [] and isinstance(kind, Each)):
         return "none"
     if kind is DURATION and isinstance(value, int):
@@ -285,93 +290,103 @@ def shown(value: Any, kind: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, list):
-        inner = kind.of if isinstance(kind, Each) else None
-        return ", ".join(shown(v, inner) for v in value)
+        item_type = kind.of if isinstance(kind, Each) else None
+        return ", ".join(shown(v, item_type) for v in value)
     if isinstance(value, dict):
-        table = kind if isinstance(kind, Mapping) else {}
-        return "{" + ", ".join(f"{k}: {shown(v, table.get(k))}" for k, v in sorted(value.items())) + "}"
+        schema = kind if isinstance(kind, Mapping) else {}
+        return "{" + ", ".join(f"{k}: {shown(v, schema.get(k))}" for k, v in sorted(value.items())) + "}"
     return str(value) if value != "" else "none"
 
 
-def _mapping(said: dict[Any, Any], known: Known, what: str, path: str) -> dict[str, Any]:
-    out: dict[str, Any] = {}
-    for key, value in said.items():
-        if not isinstance(key, str) or key not in known:
-            raise _unknown(str(key), said, known, what, path)
+def _mapping(fields: dict[Any, Any], schema: Known, noun: str, path: str) -> dict[str, Any]:
+    """Return `fields` with each value converted by the schema, and None values dropped.
+
+    Raises CommandError for an unknown field or a bad value; `path` prefixes field names in the message.
+    """
+    config: dict[str, Any] = {}
+    for key, value in fields.items():
+        if not isinstance(key, str) or key not in schema:
+            raise _unknown(str(key), fields, schema, noun, path)
         if value is None:
             continue
-        out[key] = _value(value, known[key], f"{path}{key}", what)
-    return out
+        config[key] = _value(value, schema[key], f"{path}{key}", noun)
+    return config
 
 
-def _unknown(key: str, said: dict[Any, Any], known: Known, what: str, path: str) -> CommandError:
-    plain = re.sub(r"[^a-z0-9]+", "_", key.lower()).strip("_")
-    also = _ALSO.get(plain, "")
-    free = [k for k in known if k not in said]
-    near = (
-        plain if plain in known else also if also in known else closest(plain, free) or closest(plain, known)
+def _unknown(key: str, fields: dict[Any, Any], schema: Known, noun: str, path: str) -> CommandError:
+    """Return the error for the unknown field `key`, which suggests the closest field or lists all."""
+    normalized = re.sub(r"[^a-z0-9]+", "_", key.lower()).strip("_")
+    synonym = _ALSO.get(normalized, "")
+    unused = [k for k in schema if k not in fields]
+    suggestion = (
+        normalized
+        if normalized in schema
+        else synonym
+        if synonym in schema
+        else closest(normalized, unused) or closest(normalized, schema)
     )
-    inside = f" in {path.rstrip('.')}" if path else ""
-    hint = f"Did you mean {near}?" if near else available(sorted(known), most=99)
+    location = f" in {path.rstrip('.')}" if path else ""
+    hint = f"Did you mean {suggestion}?" if suggestion else available(sorted(schema), most=99)
     key = key if len(key) <= 60 else key[:59] + "…"
-    return CommandError(f"The configuration of a {what} has no field {key!r}{inside}.", hint)
+    return CommandError(f"The configuration of a {noun} has no field {key!r}{location}.", hint)
 
 
-def _value(value: Any, kind: Any, where: str, what: str) -> Any:
+def _value(value: Any, kind: Any, path: str, noun: str) -> Any:
+    """Return `value` converted to `kind`, a FieldType or Schema. Raises CommandError naming `path`."""
     if isinstance(kind, Mapping):
         if isinstance(value, dict):
-            return _mapping(value, kind, what, f"{where}.")
-        raise _wrong(where, value, "a mapping", f"{{{_example(kind)}}}")
+            return _mapping(value, kind, noun, f"{path}.")
+        raise _wrong(path, value, "a mapping", f"{{{_example(kind)}}}")
     if isinstance(kind, Each):
         if not isinstance(value, list):
-            raise _wrong(where, value, kind.name, f"{where.rpartition('.')[2]}: {kind.example}")
+            raise _wrong(path, value, kind.name, f"{path.rpartition('.')[2]}: {kind.example}")
         if kind.of is TEXT and "" in value:
             raise CommandError(
-                f"{where} holds an empty text.", 'A lone > is YAML\'s; put quotes around it: ">"'
+                f"{path} holds an empty text.", 'A lone > is YAML\'s; put quotes around it: ">"'
             )
-        return [_value(v, kind.of, f"{where}[{i}]", what) for i, v in enumerate(value)]
+        return [_value(v, kind.of, f"{path}[{i}]", noun) for i, v in enumerate(value)]
     assert isinstance(kind, Kind)
     if isinstance(value, Scalar):
         value = value.text if kind is TEXT else value.value
-    found = _scalar(value, kind)
-    if isinstance(found, int) and abs(found) > kind.most:
-        raise CommandError(f"{where}: {_shape(value)} is too large.", f"At most {kind.most}.")
-    if found is not None:
-        return found
+    converted = _scalar(value, kind)
+    if isinstance(converted, int) and abs(converted) > kind.most:
+        raise CommandError(f"{path}: {_shape(value)} is too large.", f"At most {kind.most}.")
+    if converted is not None:
+        return converted
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
         raise CommandError(
-            f"{where}: {value} are nanoseconds, as in the server's JSON.", f"Write the unit: {value}s"
+            f"{path}: {value} are nanoseconds, as in the server's JSON.", f"Write the unit: {value}s"
         )
     if isinstance(kind, Choice) and isinstance(value, str):
-        *others, last = kind.words
+        *choices, last = kind.words
         raise CommandError(
-            f"{_shape(value)} is no {where.rpartition('.')[2].replace('_', ' ')}: "
-            f"{', '.join(others)} or {last}.",
+            f"{_shape(value)} is no {path.rpartition('.')[2].replace('_', ' ')}: "
+            f"{', '.join(choices)} or {last}.",
             "Use one of these words.",
         )
-    raise _wrong(where, value, kind.name, kind.example)
+    raise _wrong(path, value, kind.name, kind.example)
 
 
-def agree(body: Mapping[str, Any], wanted: Mapping[str, Any], known: Known) -> None:
-    """Refuse flags that say something else than the cell body; what flags only add to it is left.
+def agree(body: Mapping[str, Any], merged: Mapping[str, Any], schema: Known) -> None:
+    """Raise CommandError if a flag changed a field that the cell body sets. Flags may add fields.
 
-    `wanted` is what became of both. Raises CommandError.
+    `merged` is the configuration with both the body and the flags applied.
     """
     for field, value in body.items():
-        now = wanted.get(field)
-        if now == value or (
-            isinstance(value, dict) and isinstance(now, dict) and value.items() <= now.items()
+        current = merged.get(field)
+        if current == value or (
+            isinstance(value, dict) and isinstance(current, dict) and value.items() <= current.items()
         ):
             continue
-        kind = known.get(field)
+        kind = schema.get(field)
         raise CommandError(
-            f"The cell body says {field}: {shown(value, kind)}, and the line says {shown(now, kind)}.",
+            f"The cell body says {field}: {shown(value, kind)}, and the line says {shown(current, kind)}.",
             "Leave out one of the two.",
         )
 
 
 def _scalar(value: Any, kind: Kind) -> Any:
-    """The value in that kind, or None when it is not of it."""
+    """Return `value` as the server takes it for the type `kind`, or None if it is not of that type."""
     is_int = isinstance(value, int) and not isinstance(value, bool)
     if isinstance(kind, Choice):
         word = value.lower() if isinstance(value, str) else ""
@@ -386,8 +401,8 @@ def _scalar(value: Any, kind: Kind) -> Any:
             else None
         )
     if kind is INT:
-        text = isinstance(value, str) and re.fullmatch(r"-?\d{1,19}", value.strip(), re.ASCII)
-        return value if is_int else int(value) if text else None
+        is_digits = isinstance(value, str) and re.fullmatch(r"-?\d{1,19}", value.strip(), re.ASCII)
+        return value if is_int else int(value) if is_digits else None
     if kind is BOOL:
         return value if isinstance(value, bool) else None
     if kind is DURATION:
@@ -404,13 +419,14 @@ def _scalar(value: Any, kind: Kind) -> Any:
 
 
 def _note(value: Any) -> str:
-    """A value of metadata, where all are texts."""
+    """Return a metadata value as a string: scalars as they were written, anything else as JSON."""
     if isinstance(value, (str, Scalar)):
         return whole(value if isinstance(value, str) else value.text)
     return json.dumps(value, default=lambda v: v.value if isinstance(v, Scalar) else str(v))
 
 
 def _time(value: Any) -> str | None:
+    """Return a date, datetime or time string as RFC 3339, in UTC if it has no zone; None if invalid."""
     if isinstance(value, str):
         value = parse_timestamp(value)
     if not isinstance(value, datetime.datetime):
@@ -419,16 +435,18 @@ def _time(value: Any) -> str | None:
         value = datetime.datetime.combine(value, datetime.time())
     if value.tzinfo is None:
         value = value.replace(tzinfo=datetime.UTC)
-    written: str = value.isoformat()
-    return written.replace("+00:00", "Z")
+    text: str = value.isoformat()
+    return text.replace("+00:00", "Z")
 
 
-def _wrong(where: str, value: Any, wanted: str, example: str) -> CommandError:
+def _wrong(path: str, value: Any, expected: str, example: str) -> CommandError:
+    """Return the error for a value at `path` that is not of the `expected` type."""
     hint = f"Write for example: {example}" if example else "Put it in quotes."
-    return CommandError(f"{where} is {wanted}, and {_shape(value)} is none.", hint)
+    return CommandError(f"{path} is {expected}, and {_shape(value)} is none.", hint)
 
 
 def _shape(value: Any) -> str:
+    """Return a shortened repr of a value for an error message; "nothing" for None."""
     if value is None:
         return "nothing"
     if isinstance(value, str):
@@ -436,9 +454,10 @@ def _shape(value: Any) -> str:
     return reprlib.repr(value)
 
 
-def _example(known: Known) -> str:
+def _example(schema: Known) -> str:
+    """Return one example "field: value" that fits the schema, for a hint."""
     for key in ("subjects", "ack_policy", "history", "name", "src", "tags", "max_ack_pending"):
-        if key in known:
-            kind = known[key]
+        if key in schema:
+            kind = schema[key]
             return f"{key}: {getattr(kind, 'example', '') or 'ORDERS'}"
     return "name: value"

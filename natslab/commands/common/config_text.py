@@ -1,4 +1,4 @@
-"""YAML or JSON, however a program wrote it, becomes dicts, lists and values that know their text."""
+"""Parse YAML or JSON leniently into dicts, lists and scalars that keep their source text."""
 
 from __future__ import annotations
 
@@ -15,79 +15,84 @@ from natslab.commands.common.config_value import Scalar
 from natslab.errors import CommandError
 
 _JSON = re.compile(r'\s*\{\s*(?:"|\})')
-_PYTHON = re.compile(r"\s*\{\s*'")  # a dict as it is printed: None is nothing there, and a text in YAML
+_PYTHON = re.compile(r"\s*\{\s*'")  # a dict's repr, whose None YAML would read as a string
 _CURLY = re.compile(r"[“„”‟]([^“„”‟]*)[“”‟]|[‘‚’‛]([^‘‚’‛]*)[’‘‛]")
 _BLANK = "\N{NO-BREAK SPACE}"
-#: What surrounds a text that was copied from a page or a program.
+#: Code fences and leading // comments, which come along when a configuration is pasted.
 _AROUND = re.compile(r"\A(?:\s*(?:```\w*|//[^\n]*)\r?\n)+|\n```\s*\Z")
 
 
-def document(text: str, what: str) -> Any:
-    """What the text holds: dicts whose keys are texts, lists, texts, Scalars, True, False and None.
+def document(text: str, noun: str) -> Any:
+    """Parse YAML, JSON or a Python dict's repr into dicts, lists, strings, Scalars, bools and None.
 
-    Raises CommandError, where `what` is whose configuration it is, for what is neither YAML nor JSON.
+    Raises CommandError if the text is none of these; `noun` names what it configures, such as "stream".
     """
-    text = _AROUND.sub(lambda found: "\n" * found[0].count("\n"), text.removeprefix("\ufeff"))
+    text = _AROUND.sub(lambda match: "\n" * match[0].count("\n"), text.removeprefix("\ufeff"))
     if _PYTHON.match(text):
         with contextlib.suppress(ValueError, SyntaxError, TypeError, RecursionError, MemoryError):
             text = json.dumps(ast.literal_eval(text.strip()))
-    problem: Exception | None = None
-    if _JSON.match(text):  # tabs, and letters written as two escapes, are good JSON and bad YAML
+    error: Exception | None = None
+    if _JSON.match(text):  # tabs and surrogate pair escapes are valid JSON but invalid YAML
         try:
             return load_json(text, object_pairs_hook=_once, parse_int=_number, parse_float=_number)
         except LimitError as e:
-            raise _beyond_limit(e, what) from None
+            raise _beyond_limit(e, noun) from None
         except ValueError as e:
-            problem = e
+            error = e
     try:
-        found = load_yaml(text, _Loader)
+        value = load_yaml(text, _Loader)
     except LimitError as e:
-        raise _beyond_limit(e, what) from None
+        raise _beyond_limit(e, noun) from None
     except (yaml.YAMLError, ValueError) as e:
-        found, problem = None, problem or e
-    if not isinstance(found, dict) and _BLANK in text:  # as web pages have them
-        return document(text.replace(_BLANK, " "), what)
-    if problem is not None and found is None:
-        raise _unreadable(problem, what)
-    return found
+        value, error = None, error or e
+    if not isinstance(value, dict) and _BLANK in text:  # pasted from a web page
+        return document(text.replace(_BLANK, " "), noun)
+    if error is not None and value is None:
+        raise _unreadable(error, noun)
+    return value
 
 
 def _number(text: str) -> Scalar:
+    """Return a JSON number as a Scalar that keeps its text; a whole number becomes an int."""
     value = float(text) if re.search("[.eEnN]", text) else int(text)
     return Scalar(int(value) if value == value // 1 and abs(value) < 1e300 else value, text)
 
 
 def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    out: dict[str, Any] = {}
+    """Return the pairs as a dict. Raises CommandError for a duplicate key."""
+    fields: dict[str, Any] = {}
     for name, value in pairs:
-        if name in out:
+        if name in fields:
             raise CommandError(f"{name} is there twice.", "Leave one of the two.")
-        out[name] = value
-    return out
+        fields[name] = value
+    return fields
 
 
 class _Loader(yaml.SafeLoader):
-    """Safe YAML that keeps what was written, and refuses a field given twice."""
+    """A safe YAML loader that keeps the source text of scalars and rejects duplicate keys."""
 
 
 def _mapping(loader: _Loader, node: yaml.MappingNode) -> dict[Any, Any]:
+    """Return a YAML mapping as a dict with string keys. Raises CommandError for a duplicate key."""
     _once([(str(key.value), None) for key, _ in node.value if key.value != "<<"])
     loader.flatten_mapping(node)
     return {_key(loader, key): loader.construct_object(value, deep=True) for key, value in node.value}
 
 
 def _key(loader: _Loader, node: yaml.Node) -> str:
+    """Return a YAML mapping key as a string, whatever type it looks like."""
     return _text(loader, node) if isinstance(node, yaml.ScalarNode) else str(node.value)
 
 
 def _text(loader: _Loader, node: yaml.ScalarNode) -> str:
-    """A text, without the quotes that a text program made curly."""
+    """Return a YAML scalar's text, without the curly quotes that a word processor put around it."""
     text = str(node.value)
-    found = _CURLY.fullmatch(text) if node.style is None else None
-    return text if found is None else found[1] or found[2] or ""
+    match = _CURLY.fullmatch(text) if node.style is None else None
+    return text if match is None else match[1] or match[2] or ""
 
 
 def _scalar(loader: _Loader, node: yaml.ScalarNode) -> Scalar:
+    """Return a YAML number, boolean or timestamp as a Scalar that keeps its source text."""
     value = _PLAIN[node.tag](loader, node)
     return Scalar(int(value) if isinstance(value, float) and value.is_integer() else value, str(node.value))
 
@@ -106,21 +111,23 @@ _Loader.add_constructor(f"{_TAG}map", _mapping)
 _Loader.add_implicit_resolver(f"{_TAG}float", re.compile(r"[-+]?\d+[eE][-+]?\d+$"), list("-+0123456789"))
 
 
-def _beyond_limit(error: LimitError, what: str) -> CommandError:
+def _beyond_limit(error: LimitError, noun: str) -> CommandError:
+    """Return the CommandError for a configuration that exceeds a limit of the parser."""
     return CommandError(
-        f"The configuration of the {what} cannot be read: {error}.",
+        f"The configuration of the {noun} cannot be read: {error}.",
         "Write only its fields, with plain values.",
     )
 
 
-def _unreadable(error: Exception, what: str) -> CommandError:
+def _unreadable(error: Exception, noun: str) -> CommandError:
+    """Return the CommandError for a YAML or JSON syntax error, with its line and a likely fix."""
     mark = getattr(error, "problem_mark", None)
     line = mark.line + 1 if mark is not None else getattr(error, "lineno", 0)
-    where = f" in line {line}" if line else ""
+    place = f" in line {line}" if line else ""
     problem = str(getattr(error, "problem", "") or getattr(error, "msg", "") or "")
     problem = "".join(c for c in problem if c.isprintable())
     hint = (
-        f"One field a line: max_msgs: 100. Check {where.removeprefix(' in ') or 'the brackets and quotes'}."
+        f"One field a line: max_msgs: 100. Check {place.removeprefix(' in ') or 'the brackets and quotes'}."
     )
     if "alias" in problem or "anchor" in problem or "alias" in str(error):
         hint = 'A text that begins with * needs quotes: "*.orders"'
@@ -133,4 +140,4 @@ def _unreadable(error: Exception, what: str) -> CommandError:
     elif "\\t" in problem:
         hint = "YAML is indented with blanks, not with tabs."
     reason = f": {problem}" if problem else ""
-    return CommandError(f"The configuration of the {what} is neither YAML nor JSON{where}{reason}.", hint)
+    return CommandError(f"The configuration of the {noun} is neither YAML nor JSON{place}{reason}.", hint)

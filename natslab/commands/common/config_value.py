@@ -1,4 +1,4 @@
-"""A value of a configuration, which knows how it was written."""
+"""Configuration values that keep their source text."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from natslab.errors import CommandError
 
 @dataclass(frozen=True, slots=True)
 class Scalar:
-    """A number, a switch or a time, with its text: the version 2026.10 is not 2026.1."""
+    """A parsed number, boolean or time with its source text: version 2026.10 is not 2026.1."""
 
     value: Any
     text: str
@@ -20,7 +20,10 @@ class Scalar:
 
 
 def whole(text: str) -> str:
-    """The text with a letter for each two escapes that stand for one. Raises CommandError for half of one."""
+    """Return the text with each surrogate pair joined into one character.
+
+    Raises CommandError for a lone surrogate.
+    """
     if text.isascii():
         return text
     try:

@@ -1,4 +1,4 @@
-"""The consumer that a line names: what the server knows of it, or which name was meant."""
+"""Look up the consumer that a command names, and suggest names when it does not exist."""
 
 from __future__ import annotations
 
@@ -16,26 +16,30 @@ NO_STREAM, NO_CONSUMER = 10059, 10014
 
 
 async def pick(api: Api, stream: str | None, consumer: str | None, all: bool = False) -> tuple[str, str]:
-    """Both names: those of the line, or the only ones there are; `all` as in `pick_stream`.
+    """Return the (stream, consumer) names; one that is None defaults to the only one that exists.
 
-    Raises CommandError.
+    With `all`, the streams of buckets count too. Raises CommandError for an invalid name, or if there are
+    none or several to choose from.
     """
     stream = await pick_stream(api, stream, all)
     if consumer is not None:
         return stream, check_name(consumer, "consumer")
-    found = await names(api, stream)
-    if len(found) == 1:
-        return stream, found[0]
-    if not found:
+    candidates = await names(api, stream)
+    if len(candidates) == 1:
+        return stream, candidates[0]
+    if not candidates:
         raise CommandError(
             f"{stream} has no consumers.",
             f"Make one: {command('%js consumer add', stream, 'billing', flags='--pull --defaults')}",
         )
-    raise CommandError("Which consumer?", available(found))
+    raise CommandError("Which consumer?", available(candidates))
 
 
 async def info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
-    """CONSUMER.INFO. Raises JetStreamError with the nearest name when there is no such one."""
+    """Return the CONSUMER.INFO reply, after waiting briefly for replicas to catch up.
+
+    Raises JetStreamError, with a suggested name, if the stream or consumer does not exist.
+    """
     subject = f"CONSUMER.INFO.{stream}.{consumer}"
     try:
         return await calm(api, subject, await api.call(subject), SOON)
@@ -44,7 +48,10 @@ async def info(api: Api, stream: str, consumer: str) -> dict[str, Any]:
 
 
 async def maybe(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
-    """CONSUMER.INFO, or None when the stream has no such consumer."""
+    """Return the CONSUMER.INFO reply, or None if the stream has no such consumer.
+
+    Raises JetStreamError if the stream does not exist.
+    """
     try:
         return await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
     except JetStreamError as e:
@@ -54,7 +61,7 @@ async def maybe(api: Api, stream: str, consumer: str) -> dict[str, Any] | None:
 
 
 async def names(api: Api, stream: str) -> list[str]:
-    """The consumers of a stream, sorted. Raises JetStreamError with the nearest name for no stream."""
+    """Return a stream's consumer names, sorted. Raises JetStreamError if there is no such stream."""
     try:
         return sorted(await api.pages(f"CONSUMER.NAMES.{stream}", "consumers"))
     except JetStreamError as e:
@@ -62,37 +69,42 @@ async def names(api: Api, stream: str) -> list[str]:
 
 
 async def consumers(api: Api, stream: str) -> list[dict[str, Any]]:
-    """CONSUMER.LIST of a stream, by name."""
+    """Return the info of each consumer of a stream, sorted by name. Raises JetStreamError."""
     try:
-        found = await api.pages(f"CONSUMER.LIST.{stream}", "consumers")
+        infos = await api.pages(f"CONSUMER.LIST.{stream}", "consumers")
     except JetStreamError as e:
         raise await missing(api, stream, "", e) from None
-    return sorted(found, key=lambda c: str(c["name"]))
+    return sorted(infos, key=lambda c: str(c["name"]))
 
 
 async def missing(api: Api, stream: str, consumer: str, error: JetStreamError) -> JetStreamError:
-    """The same error, with the names there are, when it says that a stream or consumer is not there."""
+    """Return a "stream/consumer not found" error with a hint that suggests or lists existing names.
+
+    Requests the names from the server. Returns `error` itself if it has another code or that request fails.
+    """
     try:
         if error.code == NO_CONSUMER:
-            found = await api.pages(f"CONSUMER.NAMES.{stream}", "consumers")
-            what = f"{stream} has no consumer {consumer}."
-            line = command("%js consumer add", stream, consumer, flags="--pull --defaults")
-            none = f"{stream} has no consumers: {line}"
-            guess = did_you_mean(consumer, found)
+            existing = await api.pages(f"CONSUMER.NAMES.{stream}", "consumers")
+            message = f"{stream} has no consumer {consumer}."
+            add_command = command("%js consumer add", stream, consumer, flags="--pull --defaults")
+            empty_hint = f"{stream} has no consumers: {add_command}"
+            guess = did_you_mean(consumer, existing)
         elif error.code == NO_STREAM:
-            found = await api.pages("STREAM.NAMES", "streams")
-            what = f"There is no stream {stream}."
-            if stream in found:  # a leader has taken the deletion in, and the others have not agreed yet
-                what = f"{stream} is being deleted: it is still listed, and cannot be used."
-                return JetStreamError(what, "See: %js stream ls", error.code, error.status, error.description)
-            line = command(
+            existing = await api.pages("STREAM.NAMES", "streams")
+            message = f"There is no stream {stream}."
+            if stream in existing:  # the leader accepted the deletion, but it is not committed yet
+                message = f"{stream} is being deleted: it is still listed, and cannot be used."
+                return JetStreamError(
+                    message, "See: %js stream ls", error.code, error.status, error.description
+                )
+            add_command = command(
                 "%js stream add", stream, flags=f"--subjects {quoted(stream.lower() + '.>')} --defaults"
             )
-            none = f"There are no streams: {line}"
-            guess = did_you_mean(stream, found)
+            empty_hint = f"There are no streams: {add_command}"
+            guess = did_you_mean(stream, existing)
         else:
             return error
     except (NatslabError, nats.errors.Error):
         return error
-    hint = guess or (available(sorted(found), 10) if found else none)
-    return JetStreamError(what, hint, error.code, error.status, error.description)
+    hint = guess or (available(sorted(existing), 10) if existing else empty_hint)
+    return JetStreamError(message, hint, error.code, error.status, error.description)

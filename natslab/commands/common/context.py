@@ -1,6 +1,6 @@
-"""Which connection a line uses: the lab's own clients, those of an attached NATS, or what --server says.
+"""The context of a running command, which chooses its connection: lab, attached NATS or --server.
 
-Connections elsewhere are plain nats-py: nothing is traced or drawn there.
+Connections outside the lab are plain nats-py clients: nothing is traced or drawn for them.
 """
 
 from __future__ import annotations
@@ -63,12 +63,13 @@ _URL_FLAG = re.compile(
 
 
 def masked(line: str) -> str:
-    """The line without the credentials in it."""
+    """Return a command line with passwords, tokens, seeds, JWTs and credentials in URLs masked."""
     line = _LOCATION_FLAG.sub(_masked_location, _URL_FLAG.sub(_masked_urls, line))
     return _SECRET_FLAG.sub(r"\1****", without_userinfo(line))
 
 
 def _masked_urls(match: re.Match[str]) -> str:
+    """Return a matched flag and its URLs, with any credentials in them replaced by "****"."""
     flag, value = match.groups()
     quote = value[0] if value[0] in "'\"" else ""
     return (
@@ -77,13 +78,14 @@ def _masked_urls(match: re.Match[str]) -> str:
 
 
 def _masked_location(match: re.Match[str]) -> str:
-    """Keep the name of a file or variable, and mask embedded content."""
+    """Return a matched --creds or --nkey flag with embedded content masked; file names are kept."""
     flag, value = match.groups()
     return flag + (MASK if locations.scheme_of(value.strip("'\"")) == "data" else hidden(value))
 
 
 @contextlib.asynccontextmanager
 async def _closed_after(client: Client) -> AsyncIterator[Client]:
+    """Yield the client, and close it on exit, even when cancelled. Errors on closing are ignored."""
     try:
         yield client
     finally:
@@ -92,34 +94,38 @@ async def _closed_after(client: Client) -> AsyncIterator[Client]:
 
 
 class Context:
-    """One line under way: what was typed, and the connections it may use."""
+    """The state of one running command: its text, its flag values, and the connections it may use.
+
+    The common flags in `common` can also be read as attributes, such as `context.js_domain`.
+    """
 
     def __init__(self, text: str, path: str, common: dict[str, Any], body: str | None) -> None:
         self.session = current_session()
         self.text = text
-        self.typed = text  # with its {=expr} as they stand
+        self.typed = text  # as typed, before {=expr} is evaluated
         self.path = path
         self.body = body
         self.common = common
-        self.names = self.session.variables()  # what Python in the cell body may use
+        self.names = self.session.variables()  # for Python in the cell body
         self.trace: list[str] = []  # API requests and replies
         self.notes: list[str] = []  # added to the command's result
-        self.problems: list[str] = []  # damaged input that was skipped; reported, and fails a terminal
+        self.problems: list[str] = []  # damaged input that was skipped; sets the exit status
         self.warnings: list[str] = []  # shown with the result, also with --quiet
-        self.values: dict[str, Any] = {}  # what the verb's arguments and flags say
-        self.given: frozenset[str] = frozenset()  # those of them that the line gives
-        self.attached: Attached | None = None  # where the line goes, if there
-        self._same_login = False  # as that which watches there
-        self._shares = False  # it can use the connections that watch there
-        self.place = ""  # the server that its connection was with, once there was one
-        #: Told of each connection that the line takes, but not of those that watch an attached NATS.
+        self.values: dict[str, Any] = {}  # the command's arguments and own flags
+        self.given: frozenset[str] = frozenset()  # the names of those that the user typed
+        self.attached: Attached | None = None  # set if the command targets the attached NATS
+        self._same_login = False  # it logs in as the attached NATS's observer does
+        self._shares = False  # it can reuse that observer's connection
+        self.place = ""  # the server it last connected to
+        #: Notified of each connection that the command uses, except those of an attached NATS's observers.
         self.connected: Listeners[[Plain]] = Listeners()
-        #: What had come so far, in a sentence, for the error when the server goes away.
+        #: Describes what has been received so far, for the error when the server goes down.
         self.came: Callable[[], str] = str
-        #: Told what a long line waits for, again and again; a person who looks on sees it.
-        self.waits: Callable[[str], None] = lambda what: None
+        #: Called repeatedly with what a slow command is waiting for; an interactive frontend shows it.
+        self.waits: Callable[[str], None] = lambda status: None
 
     def __getattr__(self, name: str) -> Any:
+        """Return the value of the common flag `name`. Raises AttributeError if there is none."""
         common = self.__dict__.get("common", {})
         if name in common:
             return common[name]
@@ -127,17 +133,17 @@ class Context:
 
     @property
     def timeout(self) -> float:
-        """Seconds to wait for an answer."""
+        """Seconds to wait for a reply (--timeout): 5 by default, and at least 0.001."""
         return max(0.001, float(self.common.get("timeout") or 5.0))
 
     @property
     def election(self) -> float:
-        """Seconds to wait until servers have elected somebody: not where too few are there to elect."""
+        """Seconds to wait for a leader election: at least 12, but just `timeout` if the lab has no quorum."""
         if not self.elsewhere:
             fleet = self.lab.fleet
-            known, between = states(fleet), wires(fleet)
-            here = str(self.common.get("on") or self.place or middle(fleet))
-            if len(reached(here, known, between)) <= len(known) // 2:
+            state_of, links = states(fleet), wires(fleet)
+            origin = str(self.common.get("on") or self.place or middle(fleet))
+            if len(reached(origin, state_of, links)) <= len(state_of) // 2:
                 return self.timeout
         return max(self.timeout, _ELECTION)
 
@@ -153,35 +159,45 @@ class Context:
 
     @property
     def lab(self) -> Lab:
-        """The lab of this kernel. Raises LabError when there is none."""
+        """The session's lab. Raises LabError if there is none."""
         return self.session.require_lab()
 
     @property
     def lab_user(self) -> str:
-        """The user of the lab that --user names, when the line says no more of its login; else ""."""
-        alone = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == ["user"]
-        known = (
-            alone
+        """The lab user named by --user, if no other address or credential flag is given; else ""."""
+        only_user = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == [
+            "user"
+        ]
+        exists = (
+            only_user
             and self.session.lab is not None
             and self.common["user"] in self.session.lab.fleet.accounts.users
         )
-        return str(self.common["user"]) if known and self.path != "natslab attach" else ""
+        return str(self.common["user"]) if exists and self.path != "natslab attach" else ""
 
     @property
     def lab_token(self) -> str:
-        """The --token for the lab's auth callout, when the line says no more of its login; else ""."""
-        alone = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == ["token"]
-        asked = alone and self.session.lab is not None and self.session.lab.fleet.callout is not None
-        return str(self.common["token"]) if asked and self.path != "natslab attach" else ""
+        """The --token for the lab's auth callout, if no address or other credential is given; else ""."""
+        only_token = [name for name in _ELSEWHERE if self.common.get(name) and name not in _TLS_FILES] == [
+            "token"
+        ]
+        has_callout = (
+            only_token and self.session.lab is not None and self.session.lab.fleet.callout is not None
+        )
+        return str(self.common["token"]) if has_callout and self.path != "natslab attach" else ""
 
     def lab_login(self, server: str | None = None) -> dict[str, Any]:
-        """How the line logs in at the lab, as `Fleet.login`."""
+        """Return the connection options for the lab, as the command's user or token ("app" by default)."""
         login = self.lab.fleet.login(self.lab_user or "app", server)
         return login | {"user": None, "password": None, "token": self.lab_token} if self.lab_token else login
 
     @property
     def elsewhere(self) -> bool:
-        """Whether the line is not about the lab: it says where to connect, as whom, or what file to read."""
+        """Whether the command does not use the lab's clients.
+
+        That is the case for an attached NATS, an --archive, and an address or credentials that natslab does
+        not manage.
+        """
         if self.values.get("archive") or self.attached is not None:
             return True
         if self.lab_user or self.lab_token or not any(self.common.get(name) for name in _ELSEWHERE):
@@ -193,13 +209,13 @@ class Context:
 
     @property
     def accounts(self) -> Names:
-        """The names of accounts and users for the keys that a lab in operator mode knows them by."""
-        away = self.elsewhere and self.common.get("server_url")
-        return Names() if self.session.lab is None or away else self.session.lab.fleet.names
+        """The translator from an operator-mode lab's public keys to names; empty for other targets."""
+        other_server = self.elsewhere and self.common.get("server_url")
+        return Names() if self.session.lab is None or other_server else self.session.lab.fleet.names
 
     @property
     def where(self) -> str:
-        """The place, for a sentence."""
+        """The target for messages: the attached NATS's name, a URL, a server, "the lab" or "the server"."""
         if self.attached is not None:
             return self.attached.name
         if self.common.get("server_url"):
@@ -210,7 +226,7 @@ class Context:
         return "the server"
 
     def _own_url(self, url: str) -> str | None:
-        """The name of the lab's server when the URL is exactly one that the lab gives out."""
+        """Return the name of the lab server whose URL is exactly `url`, or None."""
         try:
             fleet = self.lab.fleet
         except LabError:
@@ -218,44 +234,54 @@ class Context:
         return next((name for name in fleet.servers if fleet.url(name) == url), None)
 
     def check(self) -> None:
-        """Take what --context says, and refuse flags that cannot work here. Raises CommandError."""
+        """Merge the flags of --context and the attached NATS into `common`, and resolve --on to a name.
+
+        Raises CommandError for flags that conflict with the target.
+        """
         if self.common.get("context") and not self.common.get("no_context"):
             self.common |= stored_context.flags_of(str(self.common["context"]), self.common)
-        there = self.session.remote
+        remote = self.session.remote
         if (
-            there is not None
+            remote is not None
             and not self.common.get("server_url")
             and not self.path.startswith("nats context")
         ):
-            self._go_to(there)
+            self._go_to(remote)
         if self.common.get("on"):
             if self.elsewhere:
                 raise CommandError("--on and --server name two places.", "Use one of them.")
             self.common["on"] = place(self.common["on"], self.lab).name
 
-    def _go_to(self, there: Attached) -> None:
-        """Take address and login of the attached NATS, but for what the line says itself."""
-        if there.tape.over:
-            raise LabError(f"{there.name} is no longer attached.", "Attach it again: %natslab attach")
+    def _go_to(self, attached: Attached) -> None:
+        """Target the attached NATS: add its address and credentials to `common`, unless flags override them.
+
+        Raises LabError if it has been detached, and CommandError for --on.
+        """
+        if attached.tape.over:
+            raise LabError(f"{attached.name} is no longer attached.", "Attach it again: %natslab attach")
         if self.common.get("on"):
-            raise CommandError(f"--on names a server of a lab, and {there.name} is none.", "Leave it out.")
-        said = {
+            raise CommandError(f"--on names a server of a lab, and {attached.name} is none.", "Leave it out.")
+        explicit = {
             name
             for name in (*_ELSEWHERE, "inbox_prefix", "as_name", "connection_name")
             if self.common.get(name)
         }
-        logins = {login_files.LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
-        flags = dict(there.flags)
-        if said & logins:
-            flags = {name: value for name, value in flags.items() if name not in logins}
+        login_flags = {login_files.LITERAL_USER, *(name for kind in stored_context.LOGINS for name in kind)}
+        flags = dict(attached.flags)
+        if explicit & login_flags:
+            flags = {name: value for name, value in flags.items() if name not in login_flags}
             flags["server_url"] = without_credentials(flags["server_url"])
         self.common |= {name: value for name, value in flags.items() if not self.common.get(name)}
-        self.attached, self._shares = there, not said
-        self._same_login = not said & logins
+        self.attached, self._shares = attached, not explicit
+        self._same_login = not explicit & login_flags
 
     @contextlib.asynccontextmanager
     async def _shared(self, client: Client) -> AsyncIterator[Client]:
-        """A connection that watches the attached NATS; what is refused there would look like silence."""
+        """Yield an observer's connection to the attached NATS, leaving it open afterwards.
+
+        A timeout is replaced by any error the server sent meanwhile, because a refusal looks like silence.
+        Raises ClientError if the client is disconnected.
+        """
         if not client.is_connected:
             raise ClientError(
                 f"The connection to {self.where} is lost.", "%natslab status shows when it is back."
@@ -271,7 +297,10 @@ class Context:
         return loop().spawn(self.session.bind(self.session.remote, work))
 
     def name(self, default: str) -> str:
-        """The connection's name."""
+        """Return the connection name from --as or --connection-name, or else `default`.
+
+        Raises CommandError if it is unprintable or longer than 100 characters.
+        """
         chosen = self.common.get("as_name") or self.common.get("connection_name") or default
         if not chosen.isprintable() or len(chosen) > 100:
             raise CommandError("That name cannot be used for a connection.", "Use a short name: --as audit")
@@ -279,10 +308,11 @@ class Context:
 
     @contextlib.asynccontextmanager
     async def client(self, default: str = "you", *, named: bool = True) -> AsyncIterator[Client]:
-        """A connection for one command: the lab's client of that name, or one elsewhere, closed after.
+        """Yield a connection for the command, named by --as or else `default`.
 
-        Not `named`: it is called `default` whatever the line says, because the name in the line is that
-        of the handle which the command begins.
+        It is the lab's shared client of that name, the attached NATS's connection, or, if the flags require
+        one, a new connection that is closed on exit. `named=False` ignores --as, for a command in which that
+        flag names the job that it starts.
         """
         if default == "you":
             default = self.lab_user or default
@@ -291,32 +321,32 @@ class Context:
             async with self._shared(self.attached.survey.observers[-1].client) as shared:
                 yield shared
         elif self.elsewhere or self.lab_user or any(map(self.common.get, _OWN_CONNECTION)):
-            async with _closed_after(await self.open(name)) as made:
-                yield self._at(made)
+            async with _closed_after(await self.open(name)) as dedicated:
+                yield self._at(dedicated)
         else:
             self.alive()
             async with asyncio.timeout(self.timeout):
-                kept = await self.lab.client(name)
-            if kept.locked_out:
-                await self.lab.reconnected(1.0)  # the certificate may have been mended just now
-            if error := kept.locked_out:
+                lab_client = await self.lab.client(name)
+            if lab_client.locked_out:
+                await self.lab.reconnected(1.0)  # the certificate may have just been fixed
+            if error := lab_client.locked_out:
                 raise error
-            self.connected.notify(kept)
-            yield self._at(kept)
+            self.connected.notify(lab_client)
+            yield self._at(lab_client)
 
     def _at(self, client: Client) -> Client:
-        """The client; with which server it is connected is known from now on."""
+        """Store the name of the client's server in `connected_server`, and return the client."""
         self.place = str(getattr(client, "_server_info", {}).get("server_name", ""))
         return client
 
     @contextlib.asynccontextmanager
     async def jetstream(self, default: str = "you", *, named: bool = True) -> AsyncIterator[Api]:
-        """The JetStream API over the connection of this line, as `client`; --trace shows what passes."""
+        """Yield a JetStream API client over the connection that `client` provides."""
         async with self.client(default, named=named) as client:
             yield self.api(client)
 
     def api(self, client: Client) -> Api:
-        """The same over that connection."""
+        """Return a JetStream API client over `client`, with the command's domain, timeout and --trace."""
         prefix = (self.common.get("js_api_prefix") or "").rstrip(".")
         domain = self.common.get("js_domain") or self.common.get("domain")
         return Api(
@@ -328,28 +358,30 @@ class Context:
         )
 
     def _passes(self, error: JetStreamError) -> bool:
-        """Whether JetStream refuses only for a moment: all servers are there, and agree soon."""
-        unseen = error.code == 10005 and "offline" in error.description
-        if not (unseen or error.code in (10008, 10009)) or self.elsewhere:
+        """Return whether a JetStream error is worth a retry: no leader or peer yet, in a healthy lab."""
+        peer_offline = error.code == 10005 and "offline" in error.description
+        if not (peer_offline or error.code in (10008, 10009)) or self.elsewhere:
             return False
         fleet = self.lab.fleet
-        known = states(fleet)
-        return len(reached(middle(fleet), known, wires(fleet))) == len(known)
+        state_of = states(fleet)
+        return len(reached(middle(fleet), state_of, wires(fleet))) == len(state_of)
 
     def heard(self) -> Callable[[str, bytes, bytes], None] | None:
-        """What is told of each exchange with the API, with --trace."""
+        """Return the callback that records API requests and replies for --trace, or None without it."""
         return self._passed if self.trace_on else None
 
-    def _passed(self, subject: str, request: bytes, answer: bytes) -> None:
-        self.trace += [f">>> {subject}", *([one_line(request)] if request else []), f"<<< {one_line(answer)}"]
+    def _passed(self, subject: str, request: bytes, reply: bytes) -> None:
+        """Append an API request's subject and body, and its reply, to `trace`."""
+        self.trace += [f">>> {subject}", *([one_line(request)] if request else []), f"<<< {one_line(reply)}"]
 
     async def open(self, name: str, **options: Any) -> Client:
-        """A connection of its own called `name`."""
+        """Open a new connection called `name`, notify `on_connect`, and return it. The caller closes it."""
         client = await self._open(name, **options)
         self.connected.notify(client)
         return client
 
     async def _open(self, name: str, **options: Any) -> Plain:
+        """Open and return a new connection to the command's target; `options` are passed to the client."""
         if self.common.get("inbox_prefix"):
             options["inbox_prefix"] = _inbox_prefix(self.common["inbox_prefix"])
         if self.elsewhere:
@@ -368,7 +400,10 @@ class Context:
 
     @contextlib.asynccontextmanager
     async def system(self) -> AsyncIterator[Client]:
-        """A connection to the system account: the lab's, or the one that the flags name."""
+        """Yield a system account connection: the lab's, the attached NATS's, or a new one from the flags.
+
+        A new one is closed on exit. Raises ClientError if the NATS was attached without the system account.
+        """
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
                 raise ClientError(
@@ -378,35 +413,42 @@ class Context:
             async with self._shared(observer.client) as shared:
                 yield shared
         elif self.elsewhere or self.lab_token or self.lab_user not in ("", "sys"):
-            async with _closed_after(await self.open("natslab")) as made:
-                yield made
+            async with _closed_after(await self.open("natslab")) as dedicated:
+                yield dedicated
         else:
             self.alive()
             async with asyncio.timeout(self.timeout):
-                kept = await self.lab.fleet.system(self.common.get("on") or middle(self.lab.fleet))
-            yield self._at(kept)
+                lab_client = await self.lab.fleet.system(self.common.get("on") or middle(self.lab.fleet))
+            yield self._at(lab_client)
 
     def alive(self) -> None:
-        """Raise ServerError when the server that would be used is down."""
+        """Raise ServerError if the --on server is down, or without --on if all lab servers are."""
         servers = self.lab.fleet.servers
         on = self.common.get("on")
         used = [servers[on]] if on in servers else list(servers.values())
         if used and all(s.state == "down" for s in used):
-            names, it = listed(s.name for s in used), "it" if len(used) == 1 else "them"
-            again = "; ".join(f"%natslab restart {s.name}" for s in used[: len(used) // 2 + 1])
+            names, pronoun = listed(s.name for s in used), "it" if len(used) == 1 else "them"
+            restarts = "; ".join(f"%natslab restart {s.name}" for s in used[: len(used) // 2 + 1])
             raise ServerError(
-                f"{names} {'is' if len(used) == 1 else 'are'} down.", f"Start {it} again: {again}"
+                f"{names} {'is' if len(used) == 1 else 'are'} down.", f"Start {pronoun} again: {restarts}"
             )
 
     def trouble(self) -> NatslabError | None:
-        """Why the lab does not answer, when it can be known: its server is down or frozen."""
-        found = self._trouble()
-        if found is not None and (came := self.came()):
-            found.what = f"{found.what} {came}"
-            found.args = (found.what, found.hint)
-        return found
+        """Return an error saying that the command's lab or server is down or frozen, or None if not.
+
+        Its message includes what the command has received so far.
+        """
+        error = self._trouble()
+        if error is not None and (received := self.came()):
+            error.what = f"{error.what} {received}"
+            error.args = (error.what, error.hint)
+        return error
 
     def _trouble(self) -> NatslabError | None:
+        """Return an error if the lab has stopped or every server the command may use is down or frozen.
+
+        Returns None otherwise, and for an external target.
+        """
         try:
             servers = self.lab.fleet.servers
         except LabError as e:
@@ -416,7 +458,7 @@ class Context:
         on = self.common.get("on")
         used = [servers[on]] if on in servers else list(servers.values())
         if len(used) > 1 and any(server.state not in ("down", "frozen") for server in used):
-            return None  # the others go on; see unreachable.py
+            return None  # the other servers continue; see unreachable.py
         for server in used:
             if server.state == "down":
                 return ServerError(
@@ -440,16 +482,16 @@ class Context:
         return [Address("nats", "127.0.0.1", s.port) for s in servers if not on or s.name == on]
 
     async def _foreign(self, name: str, **options: Any) -> Guest:
-        """Connect to the first server that accepts the connection, or raise the most telling error."""
+        """Return a connection to the first server that accepts one, or raise the most informative error."""
         addresses, credentials = self.addresses(), self.credentials()
         options = {"name": name, **self.tls_options(), **options}
         proxy, timeout = str(self.common.get("socks_proxy") or ""), min(self.timeout, 5.0)
         errors: list[tuple[bool, NatslabError]] = []
         for index, address in enumerate(addresses):
-            others = addresses[index + 1 :] + addresses[:index] if options.get("allow_reconnect") else []
+            fallbacks = addresses[index + 1 :] + addresses[:index] if options.get("allow_reconnect") else []
             try:
                 return await external.connect(
-                    [address, *others], credentials, timeout=timeout, proxy=proxy, **options
+                    [address, *fallbacks], credentials, timeout=timeout, proxy=proxy, **options
                 )
             except Exception as error:
                 unreachable = isinstance(error, ConnectionRefusedError | TimeoutError)
@@ -459,12 +501,13 @@ class Context:
     def _connect_error(
         self, error: Exception, address: Address, options: dict[str, Any], timeout: float
     ) -> NatslabError:
-        where = address.url
+        """Return the NatslabError that explains why connecting to `address` failed."""
+        server = address.url
         if isinstance(error, ImportError):
-            return ClientError(f"{where} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp")
+            return ClientError(f"{server} is a WebSocket, which needs aiohttp.", "Run: pip install aiohttp")
         if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
-            where = self.where
-        result = client_errors.sentence(error, doing="Connecting", where=where, timeout=timeout)
+            server = self.where
+        result = client_errors.sentence(error, doing="Connecting", where=server, timeout=timeout)
         uses_tls = address.secure or "tls" in options
         if isinstance(error, TimeoutError) and uses_tls and "tls_handshake_first" not in options:
             return Timeout(result.what, SILENT)
@@ -476,26 +519,27 @@ class Context:
         return login_files.from_flags(self.common, in_url)
 
     def tls_options(self) -> dict[str, Any]:
-        """What the flags say about TLS. A line to the lab that names no files takes the lab's."""
-        said = self.common
-        ca, cert, key = (locations.file_path(said[f], f) if said.get(f) else None for f in _TLS_FILES)
-        out: dict[str, Any] = {}
-        url = said.get("server_url")
+        """Return nats-py's TLS options from the flags; {} without TLS. The lab's files are its defaults."""
+        flags = self.common
+        ca, cert, key = (locations.file_path(flags[f], f) if flags.get(f) else None for f in _TLS_FILES)
+        options: dict[str, Any] = {}
+        url = flags.get("server_url")
         if (
             self.session.lab
-            and (own := self.session.lab.fleet.certificates)
+            and (lab_certs := self.session.lab.fleet.certificates)
             and (not url or self._own_url(url))
         ):
-            out = own.login(self.lab_user or "app")
-            ca = ca or (own.ca if cert else None)
+            options = lab_certs.login(self.lab_user or "app")
+            ca = ca or (lab_certs.ca if cert else None)
         if ca or cert or key:
-            out["tls"] = client_context(ca, cert, key)
-        if said.get("tlsfirst") or said.get("tls_first"):
-            out["tls_handshake_first"] = True
-        return out
+            options["tls"] = client_context(ca, cert, key)
+        if flags.get("tlsfirst") or flags.get("tls_first"):
+            options["tls_handshake_first"] = True
+        return options
 
 
 def _inbox_prefix(text: str) -> str:
+    """Return an --inbox-prefix without trailing dots. Raises NatslabError if it is not a literal subject."""
     from natslab.clients.subject import check_subject
 
     check_subject(text.rstrip("."))
@@ -507,6 +551,6 @@ def _inbox_prefix(text: str) -> str:
 
 
 def error_after(client: Client, before: BaseException | None) -> BaseException | None:
-    """What the server complained about since `before` was the client's last error."""
+    """Return the client's last error, or None if it has none or it is still `before`."""
     last = client.last_error
     return last if last is not None and last is not before else None

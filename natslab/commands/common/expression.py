@@ -1,6 +1,6 @@
-"""Conditions, as the nats command line writes them: `state.messages > 10 && "a" in config.subjects`.
+"""Evaluate the nats CLI's filter expressions, such as `state.messages > 10 && "a" in config.subjects`.
 
-A field that is not there is the empty value of what it is compared with: servers leave empty fields out.
+A missing field counts as the empty value of the other operand's type, because servers omit empty fields.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ _TOKEN = re.compile(
     r"""|(?P<name>[A-Za-z_$]\w*)|(?P<sign>\?\?|\?\.|\|\||&&|==|!=|<=|>=|\*\*|\.\.|[-+*/%^<>!?:.,()\[\]{}\#|]))"""
 )
 _WORDS = {"and": "&&", "or": "||"}
-#: How tightly each binds, as in that language.
+#: Operator precedence, as in the CLI's expr language.
 _BINDS = {
     "||": 10, "&&": 15, "==": 20, "!=": 20, "<": 20, ">": 20, "<=": 20, ">=": 20, "in": 20, "matches": 20,
     "contains": 20, "startsWith": 20, "endsWith": 20, "..": 25, "+": 30, "-": 30, "*": 60, "/": 60, "%": 60,
@@ -47,13 +47,13 @@ _PLAIN: dict[str, Callable[[Any], Any]] = {
     "int": int, "float": float,
 }  # fmt: skip
 _EACH: dict[str, Callable[[list[Any], list[Any]], Any]] = {
-    "any": lambda _, found: any(found),
-    "all": lambda _, found: all(found),
-    "none": lambda _, found: not any(found),
-    "one": lambda _, found: sum(map(bool, found)) == 1,
-    "count": lambda _, found: sum(map(bool, found)),
-    "filter": lambda values, found: [v for v, yes in zip(values, found, strict=True) if yes],
-    "map": lambda _, found: found,
+    "any": lambda _, results: any(results),
+    "all": lambda _, results: all(results),
+    "none": lambda _, results: not any(results),
+    "one": lambda _, results: sum(map(bool, results)) == 1,
+    "count": lambda _, results: sum(map(bool, results)),
+    "filter": lambda values, results: [v for v, keep in zip(values, results, strict=True) if keep],
+    "map": lambda _, results: results,
 }
 _GO = {"msgs": "messages", "consumers": "consumercount", "numsubs": "subscriptions", "subject": "subject"}
 _BUDGET = "#budget"  # its key in a scope; no condition can name it
@@ -61,12 +61,15 @@ _CONSTANTS = {"true": True, "false": False, "nil": None}
 
 
 def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
-    """A function that says whether the condition holds for values of these names. Raises CommandError."""
+    """Compile a condition on the variables `names` into a function from their values to a bool.
+
+    Raises CommandError for invalid syntax; the function raises it if evaluation fails.
+    """
     try:
         if len(text) > _MAX_LENGTH:
             raise ValueError(f"it is longer than {_MAX_LENGTH:,} characters")
         parser = _Parser(text, names)
-        found = parser.read(0)
+        evaluate = parser.read(0)
         if parser.here:
             raise ValueError(f"{parser.here} does not belong there")
     except ValueError as e:
@@ -76,8 +79,9 @@ def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
         ) from None
 
     def holds(scope: Scope) -> bool:
+        """Evaluate the condition for `scope`. Raises CommandError if that fails or the result is no bool."""
         try:
-            answer = found({**scope, _BUDGET: _Budget()})
+            result = evaluate({**scope, _BUDGET: _Budget()})
         except RecursionError:
             raise CommandError(
                 f"The condition {text[:60]!r} cannot be answered: it chains too many operations.",
@@ -88,47 +92,53 @@ def condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bool]:
                 f"The condition {text[:60]!r} cannot be answered: {e}.",
                 "Look at a field's values with --json.",
             ) from None
-        if not isinstance(answer, bool):
+        if not isinstance(result, bool):
             raise CommandError(
                 f"The condition {text[:60]!r} is neither true nor false.", "Compare it with a value."
             )
-        return answer
+        return result
 
     return holds
 
 
 class _Budget:
-    """The work that one evaluation may still do, so that nested predicates and ranges end quickly."""
+    """The steps that one evaluation has left, so that nested predicates and ranges end quickly."""
 
     def __init__(self) -> None:
         self._left = _MAX_WORK
 
     def spend(self, steps: int) -> None:
-        """Account for `steps` before they are done. Raises ValueError when they are too many."""
+        """Deduct `steps` before they are taken. Raises ValueError if that exceeds the budget."""
         self._left -= max(0, steps)
         if self._left < 0:
             raise ValueError("its ranges and lists are too long")
 
 
 class _Parser:
+    """A precedence-climbing parser that compiles an expression to nested functions of a scope.
+
+    `tokens` holds the unread (kind, text) pairs in reverse order. Syntax errors raise ValueError.
+    """
+
     def __init__(self, text: str, names: tuple[str, ...]) -> None:
         self.names = names
         self.tokens: list[tuple[str, str]] = []
         self.depth = 0
-        self.predicates = 0  # that enclose the current token
-        at, end = 0, len(text.rstrip())
-        while at < end:
-            found = _TOKEN.match(text, at)
-            if found is None:
-                raise ValueError(f"{text[at:].strip()[0]!r} means nothing")
-            kind = found.lastgroup or ""
-            word = found[kind]
-            self.tokens.append(("sign", _WORDS[word]) if word in _WORDS else (kind, word))
-            at = found.end()
+        self.predicates = 0  # how many enclose the current token
+        offset, end = 0, len(text.rstrip())
+        while offset < end:
+            match = _TOKEN.match(text, offset)
+            if match is None:
+                raise ValueError(f"{text[offset:].strip()[0]!r} means nothing")
+            kind = match.lastgroup or ""
+            token = match[kind]
+            self.tokens.append(("sign", _WORDS[token]) if token in _WORDS else (kind, token))
+            offset = match.end()
         self.tokens.reverse()
 
     @property
     def here(self) -> str:
+        """The next token's text, without consuming it: "a text" for a string literal, "" at the end."""
         return (
             self.tokens[-1][1]
             if self.tokens and self.tokens[-1][0] != "text"
@@ -137,86 +147,92 @@ class _Parser:
             else ""
         )
 
-    def take(self, sign: str) -> bool:
-        """Whether that comes next; then it is passed."""
-        if self.tokens and self.tokens[-1][1] == sign and self.tokens[-1][0] != "text":
+    def take(self, symbol: str) -> bool:
+        """Consume the next token and return True if it is `symbol`; otherwise return False."""
+        if self.tokens and self.tokens[-1][1] == symbol and self.tokens[-1][0] != "text":
             self.tokens.pop()
             return True
         return False
 
-    def need(self, sign: str) -> None:
-        if not self.take(sign):
+    def need(self, symbol: str) -> None:
+        """Consume the next token, which must be `symbol`. Raises ValueError if it is not."""
+        if not self.take(symbol):
             raise ValueError(
-                f"there is no {sign} before {self.here}" if self.here else f"{sign} is missing at its end"
+                f"there is no {symbol} before {self.here}" if self.here else f"{symbol} is missing at its end"
             )
 
-    def read(self, least: int) -> Part:
-        """What follows, up to an operator that binds less."""
+    def read(self, min_precedence: int) -> Part:
+        """Parse up to an operator below `min_precedence`, and return the evaluator. Limits the nesting."""
         self.depth += 1
         if self.depth > _MAX_DEPTH:
             raise ValueError(f"it is nested more than {_MAX_DEPTH} levels deep")
-        part = self.operations(least)
+        evaluator = self.operations(min_precedence)
         self.depth -= 1
-        return part
+        return evaluator
 
-    def operations(self, least: int) -> Part:
+    def operations(self, min_precedence: int) -> Part:
+        """Parse operands joined by operators of at least `min_precedence`, and return the evaluator.
+
+        At precedence 0 this includes a trailing `? :`.
+        """
         left = self.one()
         while self.tokens:
             negated = self.here == "not" and len(self.tokens) > 1 and self.tokens[-2][1] in ("in", *_TEXT)
-            sign = self.tokens[-2][1] if negated else self.here
-            if sign not in _BINDS or _BINDS[sign] < least:
+            op = self.tokens[-2][1] if negated else self.here
+            if op not in _BINDS or _BINDS[op] < min_precedence:
                 break
             del self.tokens[-2 if negated else -1 :]
-            left = _joined(sign, left, self.read(_BINDS[sign] + 1))
+            left = _joined(op, left, self.read(_BINDS[op] + 1))
             if negated:
                 left = _not(left)
-        if least == 0 and self.take("?"):
-            yes = self.read(0)
+        if min_precedence == 0 and self.take("?"):
+            if_true = self.read(0)
             self.need(":")
-            no, asked = self.read(0), left
-            return lambda scope: yes(scope) if asked(scope) else no(scope)
+            if_false, test = self.read(0), left
+            return lambda scope: if_true(scope) if test(scope) else if_false(scope)
         return left
 
     def one(self) -> Part:
-        """One value, with the fields that are taken of it."""
+        """Parse one operand with its prefix operators, fields and indexes, and return its evaluator."""
         if self.take("!") or self.take("not"):
             return _not(self.read(50))
         if self.take("-"):
             number = self.read(90)
             return lambda scope: -number(scope)
-        found = self.value()
+        operand = self.value()
         while self.tokens:
             if self.take(".") or self.take("?."):
-                found = self.field_of(found)
+                operand = self.field_of(operand)
             elif self.take("["):
-                found = _field(found, self.read(0))
+                operand = _field(operand, self.read(0))
                 self.need("]")
             else:
                 break
-        return found
+        return operand
 
     def field_of(self, owner: Part) -> Part:
-        """Read the name after a dot."""
+        """Consume the name after a dot, and return an evaluator for that field of `owner`."""
         if not self.tokens or self.tokens[-1][0] != "name":
             raise ValueError("a dot must be followed by the name of a field")
         name = self.tokens.pop()[1]
         return _field(owner, lambda _: name)
 
     def value(self) -> Part:
+        """Parse a literal, list, parenthesis, call, variable or predicate item, and return its evaluator."""
         if not self.tokens:
             raise ValueError("something is missing at its end")
-        kind, word = self.tokens.pop()
+        kind, token = self.tokens.pop()
         if kind == "number":
-            number = float(word) if "." in word else int(word)
+            number = float(token) if "." in token else int(token)
             return lambda _: number
         if kind == "text":
-            text = word[1:-1] if word[0] == "`" else re.sub(r"\\(.)", _escaped, word[1:-1])
+            text = token[1:-1] if token[0] == "`" else re.sub(r"\\(.)", _escaped, token[1:-1])
             return lambda _: text
-        if word == "(":
+        if token == "(":
             inner = self.read(0)
             self.need(")")
             return inner
-        if word == "[":
+        if token == "[":
             items: list[Part] = []
             while not self.take("]"):
                 items.append(self.read(0))
@@ -224,109 +240,122 @@ class _Parser:
                     self.need("]")
                     break
             return lambda scope: [item(scope) for item in items]
-        if word in ("#", "."):  # the current item of a predicate, or a field of it
+        if token in ("#", "."):  # the current item of a predicate, or a field of it
             if not self.predicates:
-                what = "a leading dot" if word == "." else "#"
-                raise ValueError(f"{what} is only for the items inside any(), all() and the like")
+                symbol = "a leading dot" if token == "." else "#"
+                raise ValueError(f"{symbol} is only for the items inside any(), all() and the like")
             item = operator.itemgetter("#")
-            return self.field_of(item) if word == "." else item
+            return self.field_of(item) if token == "." else item
         if kind == "name" and self.here == "(":
-            return self.call(word)
-        if word in _CONSTANTS:
-            return lambda _: _CONSTANTS[word]
-        if word in self.names:
-            return lambda scope: scope.get(word)
-        raise ValueError(f"there is no {word}")
+            return self.call(token)
+        if token in _CONSTANTS:
+            return lambda _: _CONSTANTS[token]
+        if token in self.names:
+            return lambda scope: scope.get(token)
+        raise ValueError(f"there is no {token}")
 
     def call(self, name: str) -> Part:
+        """Parse the arguments of the function `name`, and return an evaluator for the call."""
         self.need("(")
-        values = self.read(0)
+        argument = self.read(0)
         if name in _PLAIN:
             self.need(")")
-            return lambda scope: _PLAIN[name](values(scope))
+            return lambda scope: _PLAIN[name](argument(scope))
         if name not in _EACH:
             raise ValueError(f"there is no function {name}")
         self.need(",")
         braces = self.take("{")
         self.predicates += 1
         before = len(self.tokens)
-        test = self.read(0)
+        predicate = self.read(0)
         cost = before - len(self.tokens) + _ITEM_COST
         self.predicates -= 1
         if braces:
             self.need("}")
         self.need(")")
 
-        def each(scope: Scope) -> Any:
-            many = list(values(scope) or [])
-            scope[_BUDGET].spend(len(many) * cost)
-            return _EACH[name](many, [test({**scope, "#": one}) for one in many])
+        def evaluate(scope: Scope) -> Any:
+            """Apply the predicate to each item, charge the budget, and return the function's result."""
+            items = list(argument(scope) or [])
+            scope[_BUDGET].spend(len(items) * cost)
+            return _EACH[name](items, [predicate({**scope, "#": item}) for item in items])
 
-        return each
-
-
-def _not(part: Part) -> Part:
-    return lambda scope: not part(scope)
+        return evaluate
 
 
-def _escaped(found: re.Match[str]) -> str:
-    return {"n": "\n", "t": "\t"}.get(found[1], found[1])
+def _not(operand: Part) -> Part:
+    """Return an evaluator for the logical negation of `operand`."""
+    return lambda scope: not operand(scope)
 
 
-def _joined(sign: str, left: Part, right: Part) -> Part:
-    if sign == "&&":
+def _escaped(match: re.Match[str]) -> str:
+    """Return the character that a matched backslash escape stands for: newline, tab, or itself."""
+    return {"n": "\n", "t": "\t"}.get(match[1], match[1])
+
+
+def _joined(op: str, left: Part, right: Part) -> Part:
+    """Return an evaluator for `left op right`. `&&` and `||` short-circuit."""
+    if op == "&&":
         return lambda scope: bool(left(scope)) and bool(right(scope))
-    if sign == "||":
+    if op == "||":
         return lambda scope: bool(left(scope)) or bool(right(scope))
 
-    def both(scope: Scope) -> Any:
+    def evaluate(scope: Scope) -> Any:
+        """Evaluate both operands and return the operator's result; a missing value counts as empty."""
         a, b = left(scope), right(scope)
         # Operators copy or search texts and lists, which predicates can make large.
         scope[_BUDGET].spend(sum(len(side) for side in (a, b) if isinstance(side, (str, list))) // 100)
-        if sign == "in":
+        if op == "in":
             return a in (b or ())
-        if sign in _TEXT:
-            return _TEXT[sign](str(a or ""), str(b))
+        if op in _TEXT:
+            return _TEXT[op](str(a or ""), str(b))
         if a is None and b is not None:
             a = type(b)()
-        elif b is None and a is not None and sign not in ("==", "!="):
+        elif b is None and a is not None and op not in ("==", "!="):
             b = type(a)()
-        if sign in ("==", "!="):
-            return (a == b) is (sign == "==")
-        if sign in _ORDER:
-            return _ORDER[sign](a, b)
-        if sign == "..":
+        if op in ("==", "!="):
+            return (a == b) is (op == "==")
+        if op in _ORDER:
+            return _ORDER[op](a, b)
+        if op == "..":
             scope[_BUDGET].spend(b - a)
             return range(a, b + 1)
-        return _counted(sign, a, b)
+        return _counted(op, a, b)
 
-    return both
+    return evaluate
 
 
-def _counted(sign: str, a: Any, b: Any) -> Any:
-    if sign == "+" and isinstance(a, str) and isinstance(b, str):
+def _counted(op: str, a: Any, b: Any) -> Any:
+    """Return the result of an arithmetic operator; `+` also joins strings.
+
+    Raises TypeError for other operands, and ValueError for an integer above 1024 bits.
+    """
+    if op == "+" and isinstance(a, str) and isinstance(b, str):
         return a + b
     if not isinstance(a, (int, float)) or not isinstance(b, (int, float)):
-        raise TypeError(f"{sign} is for numbers")
-    if sign in ("**", "^"):  # as that language has it, which also keeps the number short
+        raise TypeError(f"{op} is for numbers")
+    if op in ("**", "^"):  # expr returns a float, which also bounds the size
         a, b = float(a), float(b)
-    result = _COUNT[sign](a, b)
+    result = _COUNT[op](a, b)
     if isinstance(result, int) and result.bit_length() > 1024:
         raise ValueError("a number is too large")
     return result
 
 
-def _field(of: Part, name: Part) -> Part:
-    def get(scope: Scope) -> Any:
-        thing, key = of(scope), name(scope)
-        if isinstance(thing, list) and isinstance(key, int):
-            return thing[key] if -len(thing) <= key < len(thing) else None
-        if not isinstance(thing, Mapping):
-            return None
-        if key in thing or not isinstance(key, str) or not key[:1].isupper():
-            return thing.get(key)
-        plain = key.lower()  # as the server's program calls it: FirstSeq is first_seq
-        plain = _GO.get(plain, plain)
-        return next((v for k, v in thing.items() if k.replace("_", "").lower() == plain), None)
+def _field(owner: Part, name: Part) -> Part:
+    """Return an evaluator for `owner[name]`, which gives None if the key or index is missing."""
 
-    return get
+    def evaluate(scope: Scope) -> Any:
+        """Return the list item or mapping field, or None. A capitalised key also matches as a Go name."""
+        container, key = owner(scope), name(scope)
+        if isinstance(container, list) and isinstance(key, int):
+            return container[key] if -len(container) <= key < len(container) else None
+        if not isinstance(container, Mapping):
+            return None
+        if key in container or not isinstance(key, str) or not key[:1].isupper():
+            return container.get(key)
+        normalized = key.lower()  # a Go field name: FirstSeq means first_seq
+        normalized = _GO.get(normalized, normalized)
+        return next((v for k, v in container.items() if k.replace("_", "").lower() == normalized), None)
+
+    return evaluate

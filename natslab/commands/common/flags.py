@@ -1,4 +1,4 @@
-"""The kinds of value that flags and arguments take, and the flags that every verb has."""
+"""The value types of flags and arguments, flag decorators, and the flags common to all commands."""
 
 from __future__ import annotations
 
@@ -18,45 +18,45 @@ from natslab.errors import CommandError
 F = TypeVar("F", bound=Callable[..., Any])
 
 _BETWEEN = re.compile(r"(?<=\d)\s+(?=[^\W\d])|(?<=[^\W\d])\s+(?=\d)")  # 1 h 30 m
-_LONGEST = 1e9  # seconds; more is a slip of the finger
-LARGEST = 2**63 - 1  # the server's largest whole number
-LARGEST_MESSAGE = 2**31 - 1  # the most bytes to which it can limit a message
+_LONGEST = 1e9  # anything longer is a typo
+LARGEST = 2**63 - 1  # the server's largest integer
+LARGEST_MESSAGE = 2**31 - 1  # the largest message size limit it accepts, in bytes
 _SIZES = {"": 1, "K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40}
 _SIZE = re.compile(r"(\d{1,18})\s*([KMGT]?)(?:I?B)?", re.IGNORECASE | re.ASCII)
 
 
 def seconds(text: str) -> float | None:
-    """A duration as the CLI writes it ("100ms", "1m30s", "10" = seconds), or None if it is none."""
+    """Return a CLI duration ("100ms", "1m30s", "10") in seconds; None if invalid or above 1e9."""
     value = parse_duration(_BETWEEN.sub("", text.strip()))
     return value if value is not None and value <= _LONGEST else None
 
 
 def size(text: str) -> int | None:
-    """Bytes, written as the CLI writes sizes ("1MB" = 1024 * 1024, "512", "-1" = no limit), or None."""
+    """Return a CLI size ("512", "1MB" = 1024 * 1024) in bytes: -1 for "-1" (no limit), None if invalid."""
     text = text.strip()
     if text == "-1":
         return -1
-    found = _SIZE.fullmatch(text)
-    return int(found[1]) * _SIZES[found[2].upper()] if found else None
+    match = _SIZE.fullmatch(text)
+    return int(match[1]) * _SIZES[match[2].upper()] if match else None
 
 
 class Duration(click.ParamType[float]):
-    """Seconds, written as the CLI writes durations."""
+    """A click type for a CLI duration such as "1m30s", converted to seconds."""
 
     name = "duration"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
-        """Seconds as a float; fails for what is no duration."""
+        """Return the duration in seconds. Raises click.BadParameter if it is invalid."""
         if isinstance(value, (int, float)):
             return float(value)
-        found = seconds(value)
-        if found is None:
+        secs = seconds(value)
+        if secs is None:
             self.fail(f"{value!r} is not a duration; write 100ms, 2s or 1m30s.", param, ctx)
-        return found
+        return secs
 
 
 class Number(click.ParamType[int]):
-    """A whole number of at least `low`, and at most `high`."""
+    """A click type for an integer from `low` to `high`, inclusive."""
 
     name = "number"
 
@@ -65,7 +65,7 @@ class Number(click.ParamType[int]):
         self.high = high
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The number; fails below `low` and above `high`."""
+        """Return the value as an int. Raises click.BadParameter if it is not one or is out of range."""
         try:
             number = int(str(value)[:32])
         except ValueError:
@@ -80,7 +80,7 @@ class Number(click.ParamType[int]):
 
 
 class Size(click.ParamType[int]):
-    """Bytes, at most `high`, written as the CLI writes sizes: 1MB = 1024 * 1024; -1 is no limit."""
+    """A click type for a CLI size of at most `high` bytes: 1MB is 1024 * 1024, and -1 means no limit."""
 
     name = "size"
 
@@ -88,41 +88,41 @@ class Size(click.ParamType[int]):
         self.high = high
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The bytes; fails for what is no size."""
+        """Return the size in bytes. Raises click.BadParameter if it is invalid or above `high`."""
         if isinstance(value, int):
             return value
-        found = size(value)
-        if found is None:
+        nbytes = size(value)
+        if nbytes is None:
             self.fail(f"{value!r} is not a size; write 512, 10KB or 1MB.", param, ctx)
-        if found > self.high:
+        if nbytes > self.high:
             self.fail(f"{value!r} is too large: {self.high:,} bytes at most.", param, ctx)
-        return found
+        return nbytes
 
 
 class Nanos(click.ParamType[int]):
-    """A duration in nanoseconds, as JetStream's configurations have it; -1 and nothing are none."""
+    """A click type for a CLI duration, converted to nanoseconds as in JetStream's configurations."""
 
     name = "duration"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The nanoseconds; fails for what is no duration."""
+        """Return the duration in nanoseconds; 0 for "" and "-1". Raises click.BadParameter if invalid."""
         if isinstance(value, int):
             return value
         if value.strip() in ("", "-1"):
             return 0
-        found = seconds(value)
-        if found is None:
+        secs = seconds(value)
+        if secs is None:
             self.fail(f"{value!r} is not a duration; write 100ms, 30s or 1h.", param, ctx)
-        return round(found * 1e9)
+        return round(secs * 1e9)
 
 
 class File(click.ParamType[Path]):
-    """A file name; `~` is the home folder. Whether it exists is asked when it is used."""
+    """A click type for a file path. The file's existence is checked only when it is used."""
 
     name = "file"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
-        """The path."""
+        """Return the value as a Path with `~` expanded. Raises click.BadParameter if it contains NUL."""
         if isinstance(value, Path):
             return value
         if "\0" in value:
@@ -134,12 +134,12 @@ class File(click.ParamType[Path]):
 
 
 class Location(click.ParamType[Path | str]):
-    """A file name, or a URI such as env://NAME, which stays text."""
+    """A click type for a file path, or a URI such as env://NAME."""
 
     name = "file"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path | str:
-        """The path or the URI."""
+        """Return a URI unchanged as a string, and anything else as a Path with `~` expanded."""
         return str(value) if scheme_of(value) else FILE.convert(value, param, ctx)
 
 
@@ -153,26 +153,26 @@ FILE = File()
 LOCATION = Location()
 
 
-def flag(*names: str, help: str, **more: Any) -> Callable[[F], F]:
-    """A flag that takes a value."""
-    return click.option(*names, help=help, **more)
+def flag(*names: str, help: str, **options: Any) -> Callable[[F], F]:
+    """Return a decorator that adds a flag with a value to a command; `options` go to `click.option`."""
+    return click.option(*names, help=help, **options)
 
 
-def many(*names: str, help: str, **more: Any) -> Callable[[F], F]:
-    """A flag that may be given several times."""
-    return click.option(*names, help=help, multiple=True, **more)
+def many(*names: str, help: str, **options: Any) -> Callable[[F], F]:
+    """Return a decorator that adds a repeatable flag to a command; its value is a tuple."""
+    return click.option(*names, help=help, multiple=True, **options)
 
 
 def switch(
     name: str, *names: str, help: str, default: bool = False, hidden: bool = False
 ) -> Callable[[F], F]:
-    """A flag without a value, with its `--no-` form."""
+    """Return a decorator that adds a boolean flag, and its `--no-` form, to a command."""
     return click.option(
         f"{name}/--no-{name.removeprefix('--')}", *names, help=help, default=default, hidden=hidden
     )
 
 
-#: The flags that many verbs share. JSON has the CLI's letter; natslab's own --json has none.
+#: Flags that many commands share. JSON has the CLI's -j; the --json that natslab adds has no short form.
 FORCE = switch("--force", "-f", help="do it without being asked")
 JSON = switch("--json", "-j", help="show the facts as JSON")
 
@@ -184,40 +184,44 @@ STREAM_FLAGS = (
 )  # fmt: skip
 
 
-def need_force(force: bool, what: str, how: str) -> None:
-    """What the CLI would ask is a flag here, because a cell has no prompt. Raises CommandError."""
+def need_force(force: bool, message: str, remedy: str) -> None:
+    """Raise CommandError with `message` and `remedy` unless `force` is set.
+
+    This replaces the CLI's confirmation prompt, which a cell cannot show.
+    """
     if not force:
-        raise CommandError(what, f"Nothing was done. To do it: {how}")
+        raise CommandError(message, f"Nothing was done. To do it: {remedy}")
 
 
 def several(texts: Iterable[str]) -> list[str]:
-    """The names in these texts: each has one, or several with commas between them."""
+    """Split each text at commas, and return all non-empty parts, stripped, in one list."""
     return [name.strip() for text in texts for name in text.split(",") if name.strip()]
 
 
 def together(*options: Callable[[Any], Any]) -> Callable[[F], F]:
-    """Flags and arguments that several verbs have, as one decorator; the help lists them in this order."""
+    """Return one decorator that applies these flag and argument decorators; help keeps their order."""
 
-    def add(run: F) -> F:
+    def decorate(run: F) -> F:
         for option in reversed(options):
             run = option(run)
         return run
 
-    return add
+    return decorate
 
 
 def common() -> list[click.Parameter]:
-    """Fresh copies of the flags that may stand before or after every verb of `%nats`.
+    """Return new instances of the flags that may appear before or after any `%nats` command.
 
-    Names, letters and defaults are the CLI's; its environment variables are not read, because the
-    lab of the notebook decides where a line goes. The last four are natslab's own.
+    Names, short forms and defaults are the CLI's. Its environment variables are not read, because the session
+    decides which server a command uses. The last four flags are natslab's own.
     """
 
-    def opt(*names: str, **more: Any) -> click.Option:
-        return click.Option(names, **more)
+    def opt(*names: str, **options: Any) -> click.Option:
+        return click.Option(names, **options)
 
-    def yes(name: str, **more: Any) -> click.Option:
-        return click.Option([f"--{name}/--no-{name}"], default=False, **more)
+    def boolean(name: str, **options: Any) -> click.Option:
+        """Return a `--NAME/--no-NAME` option that is off by default."""
+        return click.Option([f"--{name}/--no-{name}"], default=False, **options)
 
     return [
         opt(
@@ -237,8 +241,8 @@ def common() -> list[click.Parameter]:
         opt("--tlscert", type=LOCATION, help="certificate file"),
         opt("--tlskey", type=LOCATION, help="private key file"),
         opt("--tlsca", type=LOCATION, help="certificate authority file"),
-        yes("tlsfirst", help="TLS before anything else"),
-        yes("tls-first", hidden=True, help="the same as --tlsfirst"),
+        boolean("tlsfirst", help="TLS before anything else"),
+        boolean("tls-first", hidden=True, help="the same as --tlsfirst"),
         opt("--timeout", type=DURATION, default="5s", show_default=True, help="wait so long for an answer"),
         opt("--socks-proxy", help="connect through this SOCKS5 proxy: socks5://HOST:PORT"),
         opt("--js-api-prefix", help="subject prefix of the JetStream API"),
@@ -248,18 +252,18 @@ def common() -> list[click.Parameter]:
         opt("--inbox-prefix", help="subject prefix of inboxes"),
         opt("--colors", type=click.Choice(COLORS), help="accepted; outputs here have no colours"),
         opt("--context", help="use this context, by name or .json file; see `nats context`"),
-        yes("trace", help="show the API requests and replies"),
+        boolean("trace", help="show the API requests and replies"),
         click.Option(
             ["--no-context"], is_flag=True, default=False, help="in a terminal: without the selected context"
         ),
         opt("--as", "as_name", help="the lab's client of this name does it"),
         opt("--on", help="on this server of the lab"),
         click.Option(["--force", "-f"], is_flag=True, default=False, help="do it on an attached NATS too"),
-        yes("explain", help="say what it would do and show the bytes on the wire; do nothing"),
+        boolean("explain", help="say what it would do and show the bytes on the wire; do nothing"),
     ]
 
 
-#: What the environment says where the line does not; the CLI's names.
+#: The CLI's environment variable for each flag, used when the flag is not given.
 ENVIRONMENT = {
     "--server": "NATS_URL", "--user": "NATS_USER", "--password": "NATS_PASSWORD", "--token": "NATS_TOKEN",
     "--creds": "NATS_CREDS", "--nkey": "NATS_NKEY", "--tlscert": "NATS_CERT", "--tlskey": "NATS_KEY",

@@ -1,4 +1,4 @@
-"""The guard of an attached NATS: a line that changes something there has to say -f."""
+"""Protect an attached NATS: a command that could change it must be given -f."""
 
 from __future__ import annotations
 
@@ -18,41 +18,45 @@ if TYPE_CHECKING:
     from natslab.attached import Attached
     from natslab.sources.diagnosis.reports import Round
 
-#: A verb that is a run on the tape changes something, so a new one is guarded by itself. These do so only
-#: with one of their flags.
+#: Every command that is recorded on the tape counts as a change, so new commands are guarded by default.
+#: These change something only with one of the listed flags.
 _ONLY_WITH = {
     "rtt": (),
     "trace": ("deliver",),
-    "subscribe": ("queue", "durable", "ack"),  # it would take what is meant for others
+    "subscribe": ("queue", "durable", "ack"),  # it would take other subscribers' messages
 }
-#: They only look, but by sending any request that the line names.
+#: These are not recorded, but send any request that the user specifies.
 _SEND = ("schema request", "server check request")
 
 
-def changes(verb: Verb, context: Context) -> bool:
-    """Whether the line publishes, takes messages from others, or changes what the servers keep."""
+def changes(command: Verb, context: Context) -> bool:
+    """Return whether the command publishes, takes other clients' messages, or changes stored state."""
     path = context.path.partition(" ")[2]
     if context.values.get("dry_run"):
         return False
     if path in _ONLY_WITH:
         return any(context.values.get(flag) for flag in _ONLY_WITH[path])
-    return bool(verb.records) or path in _SEND
+    return bool(command.records) or path in _SEND
 
 
 def _overhears(context: Context) -> bool:
-    """Whether it listens where that has effects: inboxes of dead clients live on, advisories get made."""
-    said = context.values
-    if context.path not in ("nats subscribe", "nats events") or said.get("stream"):
+    """Return whether the command subscribes to other clients' inboxes or to JetStream advisories.
+
+    That has side effects: the inboxes of dead clients keep interest, and servers start to send advisories.
+    """
+    values = context.values
+    if context.path not in ("nats subscribe", "nats events") or values.get("stream"):
         return False
-    wide = ("all", "js_advisory") if context.path == "nats events" else ("match_replies",)
-    return any(map(said.get, wide)) or any(
-        overlaps(subject, theirs)
-        for subject in said.get("subjects") or ()
-        for theirs in ("_INBOX.anybody.>", "$JS.EVENT.ADVISORY.API")
+    broad_flags = ("all", "js_advisory") if context.path == "nats events" else ("match_replies",)
+    return any(map(values.get, broad_flags)) or any(
+        overlaps(subject, sensitive)
+        for subject in values.get("subjects") or ()
+        for sensitive in ("_INBOX.anybody.>", "$JS.EVENT.ADVISORY.API")
     )
 
 
 def _listens(context: Context) -> bool:
+    """Return whether the command is `subscribe` or `events`, without --direct."""
     return context.path in ("nats subscribe", "nats events") and not context.values.get("direct")
 
 
@@ -63,12 +67,12 @@ async def _takes_messages(context: Context, attached: Attached) -> str:
     values = context.values
     subjects = values.get("subjects") or ()
     if values.get("stream") or (context.path == "nats subscribe" and any(map(values.get, STREAM_FLAGS))):
-        known, account = await _reports(context, attached, all_domains=False)
-        return interference.with_retention(known, account, values.get("stream"), subjects)
+        reports, account = await _reports(context, attached, all_domains=False)
+        return interference.with_retention(reports, account, values.get("stream"), subjects)
     if not subjects:
         return ""
-    known, account = await _reports(context, attached, all_domains=True)
-    return interference.with_push_consumers(known, account, subjects)
+    reports, account = await _reports(context, attached, all_domains=True)
+    return interference.with_push_consumers(reports, account, subjects)
 
 
 async def _reports(context: Context, attached: Attached, *, all_domains: bool) -> tuple[Round, str | None]:
@@ -84,49 +88,54 @@ async def _reports(context: Context, attached: Attached, *, all_domains: bool) -
     sees_all = survey.system is not None and survey.system.may(jetstream.JSZ)
     same_domain = context.common.get("js_domain") == attached.flags.get("js_domain")
     if context.has_attached_login and (sees_all or not context.common.get("js_domain") or same_domain):
-        known = await survey.fresh_round()
-        return await survey.with_all_consumers(known) if all_domains else known, survey.observers[-1].account
-    known = await survey.fresh_round() if sees_all else Round()
-    if sees_all and not (all_domains and known.leafnodes):
-        return known, None
+        reports = await survey.fresh_round()
+        return await survey.with_all_consumers(reports) if all_domains else reports, survey.observers[
+            -1
+        ].account
+    reports = await survey.fresh_round() if sees_all else Round()
+    if sees_all and not (all_domains and reports.leafnodes):
+        return reports, None
     client = await context.open("natslab guard")
     try:
         observer = Observer(client)
         await observer.start(system=False)
         if not sees_all:
-            known.domain = context.common.get("js_domain") or observer.info.get("domain", "")
-            await jetstream.from_api(observer, context.api(client).prefix, known, Round(), whole=True)
+            reports.domain = context.common.get("js_domain") or observer.info.get("domain", "")
+            await jetstream.from_api(observer, context.api(client).prefix, reports, Round(), whole=True)
         if all_domains:
             reachable = domains.reachable(survey.round, observer.account)
-            known = await domains.with_all_consumers(observer, known, reachable)
-        return known, None
-    except ClientError:  # it may not ask who it is
-        return known if sees_all else Round(complete=not client._server_info.get("jetstream")), None
+            reports = await domains.with_all_consumers(observer, reports, reachable)
+        return reports, None
+    except ClientError:  # this user may not request its own account info
+        return reports if sees_all else Round(complete=not client._server_info.get("jetstream")), None
     finally:
         await client.close()
 
 
 def _addresses(urls: str) -> set[str]:
-    """HOST:PORT of each."""
+    """Return the set of lower-case "HOST:PORT" in comma-separated URLs; the port defaults to 4222."""
     hosts = (re.sub(r"^.*(@|://)", "", url).strip(" /").lower() for url in urls.split(",") if url)
     return {host if re.search(r":\d+$", host) else f"{host}:4222" for host in hosts}
 
 
 async def _reaches(context: Context, attached: Attached) -> bool:
-    """Return whether --server or --context leads to a server of the attached NATS, by whatever address."""
+    """Return whether --server or --context leads to a server of the attached NATS, by any address.
+
+    If the address is not a known one, this connects to it briefly to identify the server.
+    """
     from natslab.sources.diagnosis.servers import absent
 
     observers = attached.survey.observers
     advertised = observers[-1].info.get("connect_urls") or []
-    known = _addresses(",".join([attached.flags["server_url"], *advertised]))
-    if known & _addresses(context.common["server_url"]):
+    addresses = _addresses(",".join([attached.flags["server_url"], *advertised]))
+    if addresses & _addresses(context.common["server_url"]):
         return True
     if not context.elsewhere:  # a URL of the lab
         return False
     client = await context.open("natslab guard")
     info = client._server_info
     await client.close()
-    # Ids change with each start, so ask who is there now.
+    # Server ids change on each restart, so request the current ones.
     rolls = await asyncio.gather(*(observer.roll_call("CONNZ") for observer in observers))
     servers = [server for roll in rolls for server in roll]
     if info["server_id"] in {*(s["id"] for s in servers), *(o.info.get("server_id") for o in observers)}:
@@ -142,23 +151,23 @@ async def _reaches(context: Context, attached: Attached) -> bool:
     return cluster in clusters - {None} or (not servers and name in names)
 
 
-def guard(verb: Verb, context: Context) -> None:
+def guard(command: Verb, context: Context) -> None:
     """Raise CommandError for a command without -f that could change the attached NATS."""
     attached = context.attached or context.session.attached
     if attached is None or context.values.get("force") or context.common.get("force"):
         return
-    if changes(verb, context):
-        why = "this line would change something there"
+    if changes(command, context):
+        reason = "this line would change something there"
     elif _overhears(context):
-        why = "listening to all answers or advisories makes its servers send more"
+        reason = "listening to all answers or advisories makes its servers send more"
     elif _listens(context):
-        why = ""
+        reason = ""
     else:
         return
     if context.attached is None and not (
         context.common.get("server_url") and run(_reaches(context, attached))
     ):
         return
-    if why := why or run(_takes_messages(context, attached)):
-        flag = "-f" if any("-f" in param.opts for param in verb.params) else "--force"
-        need_force(False, f"{attached.name} is not ours, and {why}.", f"add {flag} to the line.")
+    if reason := reason or run(_takes_messages(context, attached)):
+        flag = "-f" if any("-f" in param.opts for param in command.params) else "--force"
+        need_force(False, f"{attached.name} is not ours, and {reason}.", f"add {flag} to the line.")

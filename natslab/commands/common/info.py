@@ -1,4 +1,4 @@
-"""What the JetStream verbs return: facts with attributes, and a text that stays the same."""
+"""Results of the JetStream commands: the server's JSON as attributes, with deterministic text."""
 
 from __future__ import annotations
 
@@ -40,19 +40,21 @@ __all__ = [
 
 
 class Info(Result):
-    """Facts about one thing, with headings; `facts` is the server's JSON.
+    """A result that describes one object in sections of labelled values.
 
-    Subclasses say what the fields are (`known`) and which pairs a cell shows (`sections`).
+    `facts` is the server's JSON, whose fields are also attributes. Subclasses set `known`, the schema of
+    those fields, and implement `sections`.
     """
 
     known: Known = {}
 
     def __init__(self, facts: dict[str, Any]) -> None:
         super().__init__()
-        self.heading = ""  # in place of the usual title: what was done
+        self.heading = ""  # replaces the usual title, to report what was done
         self.facts = {k: v for k, v in facts.items() if k != "type"}
 
     def __getattr__(self, name: str) -> Any:
+        """Return the JSON field `name`, or its empty value if it was omitted. Raises AttributeError."""
         if name.startswith("_") or "facts" not in self.__dict__:
             raise AttributeError(name)
         return field(self.__dict__["facts"], name, self.known)
@@ -65,18 +67,19 @@ class Info(Result):
 
     @property
     def title(self) -> str:
-        """The line above."""
+        """The line shown above the sections; "" unless a subclass provides one."""
         return ""
 
     def sections(self) -> dict[str, Pairs]:
-        """Heading -> names and values."""
+        """Return the (label, value) pairs to show, by section heading. Subclasses implement this."""
         raise NotImplementedError
 
     def _pairs(self) -> dict[str, Pairs]:
+        """Return the (label, value) pairs to show, by section heading, as `sections()` gives them."""
         return self.sections()
 
     def text(self) -> str:
-        """Title, headings, names and values."""
+        """Return the title, then each non-empty section as a heading and aligned "label: value" lines."""
         sections = {
             escape_line(heading): [(one_line(name), value) for name, value in pairs]
             for heading, pairs in self._pairs().items()
@@ -96,15 +99,15 @@ class Info(Result):
         return "\n\n".join(parts)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """All pairs."""
+        """Return two blank column headings and a [label, value] row for each pair of every section."""
         return ["", ""], [[n, v] for pairs in self._pairs().values() for n, v in pairs]
 
     def json(self) -> Any:
-        """What the server said."""
+        """Return the server's JSON, `facts`."""
         return self.facts
 
     def terminal(self) -> str:
-        """The same with the date on which it was made."""
+        """Return the text for a terminal, with the creation time added to the title if it is known."""
         date = str(self.facts.get("created") or "")[:19].replace("T", " ")
         if not (date and self.title):
             return repr(self)
@@ -112,11 +115,12 @@ class Info(Result):
         return repr(self).replace(self.title, f"{self.title}{label} {date} UTC", 1)
 
     def _lead(self) -> str:
+        """Return the title, as the caption of the HTML table."""
         return self.title
 
 
 class Facts(Info):
-    """An Info whose `sections` are given, not worked out; its attributes are plain JSON."""
+    """An Info whose `sections` are passed in as a dict. Its attributes are the plain JSON values."""
 
     sections: dict[str, Pairs]  # type: ignore[assignment]
 
@@ -126,18 +130,19 @@ class Facts(Info):
         self.facts = facts
 
     def __getattr__(self, name: str) -> Any:
-        facts = self.__dict__.get("facts", {})
-        return facts[name] if name in facts else super().__getattr__(name)
+        fields = self.__dict__.get("facts", {})
+        return fields[name] if name in fields else super().__getattr__(name)
 
     def _pairs(self) -> dict[str, Pairs]:
+        """Return the `sections` dict that was passed in."""
         return self.sections
 
 
-_OF_THE_ANSWER = ("total", "offset", "limit")  # which page of its subjects it has; not of the stream
+_OF_THE_ANSWER = ("total", "offset", "limit")  # these describe the reply, not the stream
 
 
 class StreamInfo(Info):
-    """A stream: `.config`, `.state`, `.cluster`, `.mirror`, `.sources`, as STREAM.INFO has them."""
+    """A stream's STREAM.INFO reply, with `.config`, `.state`, `.cluster`, `.mirror` and `.sources`."""
 
     known = STREAM_INFO
 
@@ -146,16 +151,16 @@ class StreamInfo(Info):
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The stream's name."""
         return str(self.config.name)
 
     @property
     def title(self) -> str:
-        """Information for Stream NAME, or what was done with it."""
+        """The `heading` if one is set, else "Information for Stream NAME"."""
         return self.heading or f"Information for Stream {one_line(self.name)}"
 
     def sections(self) -> dict[str, Pairs]:
-        """What it holds, how it behaves, its limits, where it copies from, its state."""
+        """Return the stream's basics, options, limits, sources, cluster and state as pairs, by heading."""
         return {
             "": stream_basics(self.config),
             "Options": stream_options(self.config),
@@ -167,7 +172,7 @@ class StreamInfo(Info):
 
 
 class StreamState(Info):
-    """The state of a stream: `.messages`, `.first_seq`, …; the title names the stream."""
+    """A stream's state, with `.messages`, `.first_seq` and so on. `whole` is the full STREAM.INFO reply."""
 
     known = STATE
 
@@ -177,33 +182,33 @@ class StreamState(Info):
         self.whole = info.facts
 
     def cli_json(self) -> Any:
-        """All that the server says of the stream."""
+        """Return the full STREAM.INFO reply, as the nats CLI does."""
         return self.whole
 
     @property
     def title(self) -> str:
-        """State for Stream NAME, or what was done with it."""
+        """The `heading` if one is set, else "State for Stream NAME"."""
         return self.heading or f"State for Stream {one_line(self.stream)}"
 
     def sections(self) -> dict[str, Pairs]:
-        """Messages and sequences."""
+        """Return one untitled section with the stream's counts, size and sequences."""
         return {"": stream_state(Node(self.facts, STATE))}
 
 
 class ConsumerInfo(Info):
-    """A consumer: `.config`, `.delivered`, `.ack_floor`, `.num_pending`, …, as CONSUMER.INFO has them."""
+    """A consumer's CONSUMER.INFO reply, with `.config`, `.delivered`, `.ack_floor` and so on."""
 
     known = CONSUMER_INFO
 
     @property
     def title(self) -> str:
-        """Information for Consumer STREAM > NAME, or what was done with it."""
+        """The `heading` if one is set, else "Information for Consumer STREAM > NAME"."""
         return (
             self.heading or f"Information for Consumer {one_line(self.stream_name)} > {one_line(self.name)}"
         )
 
     def sections(self) -> dict[str, Pairs]:
-        """How it is configured, and how far it is."""
+        """Return the consumer's configuration, cluster and state as pairs, by heading."""
         return {
             "Configuration": consumer_config(self.config),
             "Cluster Information": cluster_pairs(self.cluster),
@@ -212,14 +217,14 @@ class ConsumerInfo(Info):
 
 
 class Listing(Rows):
-    """A table of things; iterating and indexing give the server's facts about each, as attributes.
+    """A table of objects. Iterating and indexing give each object's JSON, with its fields as attributes.
 
     Parameters
     ----------
-    title, columns, rows: what a cell shows; one row for each of `facts`, in the same order.
-    facts: the server's JSON of each, or names.
-    known: the table of the fields of each.
-    empty: the sentence when there is none.
+    title, columns, rows: what a cell shows; one row for each entry of `facts`, in the same order.
+    facts: the server's JSON for each object, or just the names.
+    known: the schema of each object's fields.
+    empty: the text to show when there are no rows.
     """
 
     def __init__(
@@ -236,11 +241,11 @@ class Listing(Rows):
 
     @property
     def names(self) -> list[str]:
-        """The name of each."""
+        """The name of each listed object, in order."""
         return [f if isinstance(f, str) else str(f.get("name") or f["config"]["name"]) for f in self.facts]
 
     def cli_json(self) -> Any:
-        """Of streams and consumers their names."""
+        """Return only the names if the listing has a schema (streams, consumers), else each object's JSON."""
         return self.names if self._known else self.facts
 
     def __iter__(self) -> Iterator[Any]:
@@ -254,30 +259,34 @@ class Listing(Rows):
 
 
 class Reported(Listing):
-    """A listing with figures: everything about each is what other programs want of it."""
+    """A listing with statistics, whose CLI JSON has each object in full instead of only its name."""
 
     def cli_json(self) -> Any:
-        """The server's facts."""
+        """Return the server's JSON for each listed object."""
         return self.facts
 
 
 class Names(Listing):
-    """Only names, one a line: `ls --names`."""
+    """A listing of names only, one per line, as from `ls --names`."""
 
     def __init__(self, names: Sequence[str], empty: str = "") -> None:
         super().__init__("", ["Name"], [[n] for n in names], names, None, empty)
 
     def text(self) -> str:
-        """One a line."""
+        """Return the names, one per line, or the `empty` text if there are none."""
         return "\n".join(map(one_line, self.facts)) or self.empty
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """The names are their own table."""
+        """Return the column heading and no rows, so that a notebook shows the plain text."""
         return self.columns, []
 
 
 class Change(Info):
-    """What an update changed: `.diff` maps a field to its old and new value; facts are the info after it."""
+    """The result of an update.
+
+    `what` names the updated object, `diff` maps each changed field to (old, new), `config_known` is the
+    schema of those fields, and `facts` is the object's info after the update.
+    """
 
     def __init__(
         self,
@@ -294,13 +303,13 @@ class Change(Info):
         self.config_known = known
 
     def text(self) -> str:
-        """One line a field: old -> new."""
+        """Return "… was updated" with a "field: old -> new" line per change, or "…: nothing changed"."""
         if not self.diff:
             return f"{self.what}: nothing changed"
         return "\n".join([f"{self.what} was updated", "", *difference(self.diff, self.config_known)])
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Field, old, new."""
+        """Return the column headings and a [field, old, new] row for each changed field."""
         return ["Field", "Before", "Now"], [
             [name, _shown(name, old, self.config_known), _shown(name, new, self.config_known)]
             for name, (old, new) in sorted(self.diff.items())
@@ -308,39 +317,44 @@ class Change(Info):
 
     @property
     def title(self) -> str:
-        """What was done."""
+        """Either "… was updated" or "…: nothing changed", after the object's name."""
         return f"{self.what} was updated" if self.diff else f"{self.what}: nothing changed"
 
 
-def changes(before: Mapping[str, Any], after: Mapping[str, Any], known: Known) -> dict[str, tuple[Any, Any]]:
-    """The fields that differ; a field that is left out is its empty value."""
-    out: dict[str, tuple[Any, Any]] = {}
-    for name, kind in known.items():
+def changes(before: Mapping[str, Any], after: Mapping[str, Any], schema: Known) -> dict[str, tuple[Any, Any]]:
+    """Return {field: (old, new)} for the schema's fields that differ. An omitted field counts as empty."""
+    diff: dict[str, tuple[Any, Any]] = {}
+    for name, kind in schema.items():
         zero = kind.zero if isinstance(kind, Kind) else None
-        old, new = (_bare(name, one.get(name) or zero) for one in (before, after))
+        old, new = (_bare(name, config.get(name) or zero) for config in (before, after))
         if old != new:
-            out[name] = (old, new)
-    return out
+            diff[name] = (old, new)
+    return diff
 
 
 def _bare(name: str, value: Any) -> Any:
+    """Return a field's value for comparison: -1 for any "no limit", None for an empty list or dict.
+
+    The server's own `_nats.` keys are dropped from metadata.
+    """
     if name.startswith("max_") and isinstance(value, int) and value <= 0:
-        return -1  # no limit, written in one way or another
+        return -1  # 0 and negative values all mean no limit
     if name == "metadata" and isinstance(value, dict):
         value = {k: v for k, v in value.items() if not k.startswith("_nats.")}
     return None if value in ({}, []) else value
 
 
-def difference(diff: Mapping[str, tuple[Any, Any]], known: Known) -> list[str]:
-    """One line a field: `  max_msgs: unlimited -> 100`."""
+def difference(diff: Mapping[str, tuple[Any, Any]], schema: Known) -> list[str]:
+    """Return one aligned line per changed field, sorted, such as `  max_msgs: unlimited -> 100`."""
     width = max((len(name) for name in diff), default=0)
     return [
-        one_line(f"{name.rjust(width + 2)}: {_shown(name, old, known)} -> {_shown(name, new, known)}", 400)
+        one_line(f"{name.rjust(width + 2)}: {_shown(name, old, schema)} -> {_shown(name, new, schema)}", 400)
         for name, (old, new) in sorted(diff.items())
     ]
 
 
-def _shown(name: str, value: Any, known: Known) -> str:
+def _shown(name: str, value: Any, schema: Known) -> str:
+    """Return a field's value as one line of at most 120 characters; "unlimited" for an unset limit."""
     if name.startswith("max_") and isinstance(value, int) and value <= 0:
         return "unlimited"
-    return one_line(shown(value, known.get(name)), 120)
+    return one_line(shown(value, schema.get(name)), 120)

@@ -1,6 +1,6 @@
-"""Streams and consumers in names and values, as the CLI's info shows them.
+"""Format streams and consumers as (label, value) pairs, as the CLI's `info` commands show them.
 
-No times, ids or ports, so that the text stays the same from run to run; names are sorted.
+Times, ids and ports are omitted and names are sorted, so that the text is the same in every run.
 """
 
 from __future__ import annotations
@@ -14,23 +14,24 @@ Pairs = list[tuple[str, str]]
 
 
 def limit(number: int, *, bytes: bool = False) -> str:
-    """A limit; what is not positive is none."""
+    """Return a limit as a count such as "1,000", or with `bytes` as a size; "unlimited" if it is <= 0."""
     if number <= 0:
         return "unlimited"
     return size(number) if bytes else f"{number:,}"
 
 
 def title_case(word: str) -> str:
-    """A word of the API as the CLI shows it: last_per_subject -> Last Per Subject."""
+    """Return an API value as the CLI shows it: "last_per_subject" becomes "Last Per Subject"."""
     return " ".join(part.capitalize() for part in word.split("_"))
 
 
 def _yes(value: Any) -> str:
+    """Return "true" or "false" for the value's truthiness."""
     return "true" if value else "false"
 
 
 def stream_basics(config: Node) -> Pairs:
-    """Description, subjects, replicas, storage, transforms, metadata."""
+    """Return (label, value) pairs for a stream's subjects, replicas, storage, transforms and the like."""
     pairs: Pairs = []
     if config.description:
         pairs.append(("Description", config.description))
@@ -44,30 +45,31 @@ def stream_basics(config: Node) -> Pairs:
     if config.first_seq > 1:
         pairs.append(("First Sequence", f"{config.first_seq:,}"))
     if config.get("placement"):
-        where = config.placement
-        if where.cluster:
-            pairs.append(("Placement Cluster", where.cluster))
-        if where.tags:
-            pairs.append(("Placement Tags", ", ".join(sorted(where.tags))))
+        placement = config.placement
+        if placement.cluster:
+            pairs.append(("Placement Cluster", placement.cluster))
+        if placement.tags:
+            pairs.append(("Placement Tags", ", ".join(sorted(placement.tags))))
     if config.get("subject_transform"):
-        move = config.subject_transform
-        pairs.append(("Subject Transform", f"{move.src or '>'} to {move.dest}"))
+        transform = config.subject_transform
+        pairs.append(("Subject Transform", f"{transform.src or '>'} to {transform.dest}"))
     if config.get("republish"):
-        move = config.republish
-        what = "headers of " if move.headers_only else ""
-        pairs.append(("Republishing", f"{what}{move.src or '>'} to {move.dest}"))
+        transform = config.republish
+        prefix = "headers of " if transform.headers_only else ""
+        pairs.append(("Republishing", f"{prefix}{transform.src or '>'} to {transform.dest}"))
     pairs += _metadata(config)
     return pairs
 
 
 def _metadata(config: Node) -> Pairs:
-    # What begins with _nats. is the server's, with its version.
-    own = {k: v for k, v in config.metadata.items() if not k.startswith("_nats.")}
-    return [(f"Metadata {k}", v) for k, v in sorted(own.items())]
+    """Return a sorted ("Metadata KEY", value) pair for each metadata entry that the user set."""
+    # Keys that start with _nats. are set by the server, and include its version.
+    entries = {k: v for k, v in config.metadata.items() if not k.startswith("_nats.")}
+    return [(f"Metadata {k}", v) for k, v in sorted(entries.items())]
 
 
 def stream_options(config: Node) -> Pairs:
-    """Retention and what is allowed."""
+    """Return (label, value) pairs for a stream's retention, discard policy and enabled features."""
     pairs: Pairs = [
         ("Retention", "WorkQueue" if config.retention == "workqueue" else title_case(config.retention)),
         ("Acknowledgments", _yes(not config.no_ack)),
@@ -98,7 +100,7 @@ def stream_options(config: Node) -> Pairs:
 
 
 def stream_limits(config: Node) -> Pairs:
-    """Every limit."""
+    """Return (label, value) pairs for a stream's limits, including any that it sets for consumers."""
     pairs: Pairs = [
         ("Maximum Messages", limit(config.max_msgs)),
         ("Maximum Per Subject", limit(config.max_msgs_per_subject)),
@@ -116,50 +118,54 @@ def stream_limits(config: Node) -> Pairs:
 
 
 def origins(info: Any) -> Pairs:
-    """What a stream copies from; `info` is its StreamInfo."""
+    """Return (label, value) pairs for the mirror and sources of a StreamInfo, with their lag."""
     pairs: Pairs = []
     if info.config.get("mirror"):
         pairs.append(("Mirror", _origin(info.config.mirror)))
         if "mirror" in info.facts:
             pairs.append(("Mirror Lag", f"{info.mirror.lag:,}"))
     lags = {s.name: s.lag for s in info.sources}
-    for one in sorted(info.config.sources, key=lambda s: (s.name, s.filter_subject)):
-        lag = f", lag {lags[one.name]:,}" if one.name in lags else ""
-        pairs.append(("Source", _origin(one) + lag))
+    for source in sorted(info.config.sources, key=lambda s: (s.name, s.filter_subject)):
+        lag = f", lag {lags[source.name]:,}" if source.name in lags else ""
+        pairs.append(("Source", _origin(source) + lag))
     return pairs
 
 
 def _origin(source: Node) -> str:
-    said = str(source.name)
+    """Return a mirror or source on one line: its name, filter, transforms, start and external API."""
+    text = str(source.name)
     if source.filter_subject:
-        said += f" {source.filter_subject}"
-    for move in source.subject_transforms:
-        said += f", {move.src or '>'} to {move.dest}"
+        text += f" {source.filter_subject}"
+    for transform in source.subject_transforms:
+        text += f", {transform.src or '>'} to {transform.dest}"
     if source.opt_start_seq:
-        said += f", from sequence {source.opt_start_seq:,}"
+        text += f", from sequence {source.opt_start_seq:,}"
     if source.get("external"):
-        said += f", through {source.external.api}"
-    return said
+        text += f", through {source.external.api}"
+    return text
 
 
 def cluster_pairs(cluster: Node) -> Pairs:
-    """Who leads and who follows; nothing where there is one server."""
+    """Return (label, value) pairs for the cluster's name, leader and replicas; [] if not clustered."""
     if not cluster.name:
         return []
     pairs = [("Name", cluster.name), ("Leader", cluster.leader or "none")]
-    for one in sorted(cluster.replicas, key=lambda r: str(r.get("name", ""))):
-        # How many operations, and how long ago it was seen, changes by itself: that is in the facts.
-        state = [str(one.get("name", "")), "current" if one.get("current") else "outdated"]
-        state += [*(["OFFLINE"] if one.get("offline") else []), *(["behind"] if one.get("lag") else [])]
+    for replica in sorted(cluster.replicas, key=lambda r: str(r.get("name", ""))):
+        # The exact lag and the time last seen vary between runs, so only the JSON has them.
+        state = [str(replica.get("name", "")), "current" if replica.get("current") else "outdated"]
+        state += [
+            *(["OFFLINE"] if replica.get("offline") else []),
+            *(["behind"] if replica.get("lag") else []),
+        ]
         pairs.append(("Replica", ", ".join(state)))
-    if wanted := cluster.get("desired"):
-        names = sorted(str(r.get("name", "")) for r in wanted.get("replicas") or [])
+    if desired := cluster.get("desired"):
+        names = sorted(str(r.get("name", "")) for r in desired.get("replicas") or [])
         pairs.append(("Moving", f"to {', '.join(names)}"))
     return pairs
 
 
 def stream_state(state: Node) -> Pairs:
-    """Messages, sequences, subjects, consumers."""
+    """Return (label, value) pairs for a stream's messages, bytes, sequences, consumers and subjects."""
     return [
         ("Messages", f"{state.messages:,}"),
         ("Bytes", size(state.bytes)),
@@ -172,7 +178,7 @@ def stream_state(state: Node) -> Pairs:
 
 
 def consumer_config(config: Node) -> Pairs:
-    """What is configured; limits that are not set are left out where the CLI leaves them out."""
+    """Return (label, value) pairs for a consumer's configuration; unset limits are omitted, as in the CLI."""
     pairs: Pairs = [("Name", config.name or config.durable_name)]
     if config.description:
         pairs.append(("Description", config.description))
@@ -185,13 +191,13 @@ def consumer_config(config: Node) -> Pairs:
         pairs.append(("Filter Subject" + "s" * (len(filters) > 1), ", ".join(filters)))
     if not config.deliver_subject:
         pairs.append(("Pull Mode", "true"))
-    start = config.deliver_policy
-    said = title_case(start)
-    if start == "by_start_sequence":
-        said = f"From Sequence {config.opt_start_seq:,}"
-    elif start == "by_start_time":
-        said = "From a Time"
-    pairs += [("Deliver Policy", said), ("Ack Policy", title_case(config.ack_policy))]
+    policy = config.deliver_policy
+    policy_text = title_case(policy)
+    if policy == "by_start_sequence":
+        policy_text = f"From Sequence {config.opt_start_seq:,}"
+    elif policy == "by_start_time":
+        policy_text = "From a Time"
+    pairs += [("Deliver Policy", policy_text), ("Ack Policy", title_case(config.ack_policy))]
     if config.ack_policy != "none" and config.ack_wait:
         pairs.append(("Ack Wait", duration(config.ack_wait)))
     pairs.append(("Replay Policy", title_case(config.replay_policy)))
@@ -223,7 +229,7 @@ def consumer_config(config: Node) -> Pairs:
 
 
 def consumer_state(info: Any) -> Pairs:
-    """How far a consumer is, from its ConsumerInfo; what changes by itself is not in it."""
+    """Return (label, value) pairs for the progress in a ConsumerInfo, without time-dependent values."""
     config = info.config
     pending = f"{info.num_ack_pending:,}"
     if config.max_ack_pending > 0:
@@ -242,5 +248,6 @@ def consumer_state(info: Any) -> Pairs:
     return pairs
 
 
-def _sequences(at: Node) -> str:
-    return f"Consumer sequence: {at.consumer_seq:,} Stream sequence: {at.stream_seq:,}"
+def _sequences(position: Node) -> str:
+    """Return a position as "Consumer sequence: N Stream sequence: M"."""
+    return f"Consumer sequence: {position.consumer_seq:,} Stream sequence: {position.stream_seq:,}"

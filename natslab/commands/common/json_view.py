@@ -1,7 +1,6 @@
-"""The server's JSON with attributes: `info.state.messages`, `info.config.max_age`.
+"""Attribute access to the server's JSON: `info.state.messages`, `info.config.max_age`.
 
-What the server leaves out because it is empty is there too, as 0, False, "" or []. Durations are
-nanoseconds, as in the JSON.
+Empty fields that the server omits read as 0, False, "" or []. Durations are nanoseconds, as in the JSON.
 """
 
 from __future__ import annotations
@@ -58,11 +57,11 @@ CONSUMER_INFO: Known = {
 
 
 class Node(Mapping[str, Any]):
-    """A JSON object whose fields are attributes too; it compares and iterates as a dict."""
+    """A read-only JSON object whose fields are also attributes. It compares and iterates like a dict."""
 
-    def __init__(self, facts: Mapping[str, Any], known: Known | None = None) -> None:
-        self._facts = facts
-        self._known = known or {}
+    def __init__(self, fields: Mapping[str, Any], schema: Known | None = None) -> None:
+        self._facts = fields
+        self._known = schema or {}
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("__") or "_facts" not in self.__dict__:
@@ -90,23 +89,29 @@ class Node(Mapping[str, Any]):
         return repr(dict(self._facts))
 
 
-def wrapped(value: Any, known: Any = None) -> Any:
-    """A JSON value with its fields as attributes."""
+def wrapped(value: Any, kind: Any = None) -> Any:
+    """Return a JSON value with each dict, also inside lists, wrapped in a JsonObject.
+
+    `kind` is the value's Schema or FieldType, if it is known.
+    """
     if isinstance(value, dict):
-        return Node(value, known if isinstance(known, Mapping) else None)
+        return Node(value, kind if isinstance(kind, Mapping) else None)
     if isinstance(value, list):
-        inner = known.of if isinstance(known, Each) else None
-        return [wrapped(v, inner) for v in value]
+        item_type = kind.of if isinstance(kind, Each) else None
+        return [wrapped(v, item_type) for v in value]
     return value
 
 
-def field(facts: Mapping[str, Any], name: str, known: Known) -> Any:
-    """The field `name`; its empty value when the server left it out. Raises AttributeError."""
-    kind = known.get(name)
-    if name in facts:
-        return wrapped(facts[name], kind)
+def field(fields: Mapping[str, Any], name: str, schema: Known) -> Any:
+    """Return the field `name` wrapped for attribute access, or its empty value if the server omitted it.
+
+    Raises AttributeError if neither `fields` nor the schema has it.
+    """
+    kind = schema.get(name)
+    if name in fields:
+        return wrapped(fields[name], kind)
     if isinstance(kind, Mapping):
         return Node({}, kind)
     if isinstance(kind, Kind):
         return kind.zero.copy() if isinstance(kind.zero, (list, dict)) else kind.zero
-    raise AttributeError(f"there is no {name!r} here; there is {', '.join(sorted({*facts, *known}))}")
+    raise AttributeError(f"there is no {name!r} here; there is {', '.join(sorted({*fields, *schema}))}")

@@ -1,4 +1,4 @@
-"""Who leads a stream or a consumer, and letting another server lead."""
+"""Find the leader of a stream or consumer, and make it step down."""
 
 from __future__ import annotations
 
@@ -13,36 +13,37 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.results import Result, one_line
 from natslab.errors import CommandError, NoResponders, Timeout
 
-#: Seconds for the first look and for a late one: nobody answers while nobody leads, and a question that
-#: came then is never answered.
+#: Seconds to wait for the first and for later info requests. A request that arrives while there is no leader
+#: is never answered, so it must be repeated.
 FIRST, LATE = 0.06, 0.8
 _NO_LEADER = 10008
-PAUSE = 0.02  # seconds between two looks
+PAUSE = 0.02  # seconds
 
 
 @dataclass(frozen=True)
 class Lead:
-    """Who leads a group, since when, and who follows."""
+    """A RAFT group's leader ("" if it has none), the time it was elected, and its peers."""
 
     leader: str = ""
     since: str = ""
-    peers: tuple[str, ...] = ()  # all servers of the group, the leader among them
-    cluster: str = ""  # "" on a server alone
+    peers: tuple[str, ...] = ()  # all servers of the group, including the leader
+    cluster: str = ""  # "" on a standalone server
 
     @classmethod
     def of(cls, cluster: Mapping[str, Any]) -> Lead:
-        """From the field `cluster` of an info."""
+        """Create a Leadership from the `cluster` field of a stream's or consumer's info."""
         leader = str(cluster.get("leader") or "")
-        named = {str(r.get("name", "")) for r in cluster.get("replicas") or []}
-        peers = sorted((named | {leader}) - {""})
+        replicas = {str(r.get("name", "")) for r in cluster.get("replicas") or []}
+        peers = sorted((replicas | {leader}) - {""})
         since, name = str(cluster.get("leader_since") or ""), str(cluster.get("name") or "")
         return cls(leader, since, tuple(peers), name)
 
 
 class Led(Result):
-    """That a server leads now: `.leader`, `.before`, and `.took`, the seconds until it was known.
+    """The result of a step-down.
 
-    0 seconds: it did already.
+    `what` names the group, `before` is the old leader and `leader` the new one. `took` is the seconds until
+    the new leader was known, or 0 if the preferred server already led.
     """
 
     def __init__(self, what: str, before: str, leader: str, took: float) -> None:
@@ -53,11 +54,11 @@ class Led(Result):
         self.took = took
 
     def text(self) -> str:
-        """Who leads; the time is in `.took` and with --json."""
+        """Return "SERVER leads GROUP now", or "… already". The time is only in `.took` and the JSON."""
         return f"{self.leader} leads {self.what} {'now' if self.took else 'already'}"
 
     def json(self) -> Any:
-        """Before and after."""
+        """Return a dict with the group ("of"), the old and the new leader, and the seconds taken."""
         return {
             "of": self.what,
             "before": self.before,
@@ -66,120 +67,123 @@ class Led(Result):
         }
 
 
-def clustered(about: Mapping[str, Any]) -> bool:
-    """Whether the info is of something in a cluster."""
-    return bool((about.get("cluster") or {}).get("name"))
+def clustered(info: Mapping[str, Any]) -> bool:
+    """Return whether a stream's or consumer's info names a cluster."""
+    return bool((info.get("cluster") or {}).get("name"))
 
 
 Look = Callable[[float], Awaitable[Lead]]
 
 
 async def cluster_at(api: Api, subject: str, wait: float) -> dict[str, Any]:
-    """The field `cluster` of the info at `subject` (STREAM.INFO.S, CONSUMER.INFO.S.C).
+    """Request the info at `subject` (STREAM.INFO.S, CONSUMER.INFO.S.C) and return its `cluster` field.
 
-    {} when nobody answers within `wait` seconds, which is nobody leading.
+    Returns {} if there is no reply within `wait` seconds, which means that there is no leader.
     """
     try:
-        said = await api.call(subject, timeout=min(wait, api.timeout))
+        info = await api.call(subject, timeout=min(wait, api.timeout))
     except (Timeout, NoResponders):
         return {}
     except JetStreamError as e:
         if e.code != _NO_LEADER:
             raise
         return {}
-    return said.get("cluster") or {}
+    return info.get("cluster") or {}
 
 
 def look_at(api: Api, subject: str) -> Look:
-    """Asks the info at `subject` who leads."""
+    """Return an async function that takes a timeout and fetches the Leadership from the info `subject`."""
 
-    async def look(wait: float) -> Lead:
+    async def probe(wait: float) -> Lead:
         return Lead.of(await cluster_at(api, subject, wait))
 
-    return look
+    return probe
 
 
-async def until(look: Look, enough: Callable[[Lead], bool], timeout: float) -> Lead | None:
-    """The first look that is `enough`, or None after `timeout` seconds."""
-    end = time.monotonic() + timeout
+async def until(probe: Look, predicate: Callable[[Lead], bool], timeout: float) -> Lead | None:
+    """Poll and return the first Leadership that satisfies `predicate`; None after `timeout` seconds."""
+    deadline = time.monotonic() + timeout
     wait = FIRST
     while True:
-        lead = await look(wait)
-        if enough(lead):
-            return lead
-        if time.monotonic() >= end:
+        leadership = await probe(wait)
+        if predicate(leadership):
+            return leadership
+        if time.monotonic() >= deadline:
             return None
         wait = min(wait * 1.5, LATE)
         await asyncio.sleep(PAUSE)
 
 
 def prefer(server: str | None) -> dict[str, Any] | None:
-    """The body of a step-down: who should lead next, where that is said."""
+    """Return the body of a step-down request that prefers `server` as leader, or None without one."""
     return {"placement": {"preferred": server}} if server else None
 
 
 async def let_another_lead(
     api: Api,
     request: str,
-    look: Look,
-    what: str,
+    probe: Look,
+    label: str,
     preferred: str | None,
-    more: str,
+    replicas_hint: str,
     clustered: bool,
-    patience: float,
+    timeout: float,
 ) -> Led:
-    """Ask the leader to step down, and wait until the next one is known.
+    """Ask the leader to step down, wait for the next one, and return the outcome.
 
     Parameters
     ----------
-    request: the subject of the step-down.
-    look: who leads.
-    what: "stream ORDERS".
-    preferred: the server that should lead next.
-    more: how `what` gets more replicas.
-    clustered: whether its info says that it is in a cluster; a server alone says itself that it is alone.
-    patience: seconds to wait for the next leader.
+    request: the API subject of the step-down.
+    probe: fetches the group's leadership.
+    label: the group's name in messages, such as "stream ORDERS".
+    preferred: the server that should lead next. If it already leads, nothing changes.
+    replicas_hint: how to give the group more replicas.
+    clustered: whether its info names a cluster. If not, the request is sent at once for the server to refuse.
+    timeout: seconds to wait for the next leader.
 
-    Raises CommandError where nobody else can lead, Timeout when nobody does in time.
+    Raises CommandError if no other server can lead, and Timeout if none does in time.
     """
     if not clustered:
         await api.call(request)
-    before = await until(look, lambda lead: bool(lead.leader), api.timeout)
+    before = await until(probe, lambda group: bool(group.leader), api.timeout)
     if before is None:
         raise Timeout(
-            f"Nobody leads {what}, so nobody can step down.", "%natslab status shows the servers.", request
+            f"Nobody leads {label}, so nobody can step down.", "%natslab status shows the servers.", request
         )
-    _refuse(before, what, preferred, more)
+    _refuse(before, label, preferred, replicas_hint)
     if preferred == before.leader:
-        return Led(what, before.leader, before.leader, 0.0)
-    began = time.monotonic()
+        return Led(label, before.leader, before.leader, 0.0)
+    started = time.monotonic()
     await api.call(request, prefer(preferred))
     after = await until(
-        look,
-        lambda lead: bool(lead.leader) and (lead.leader, lead.since) != (before.leader, before.since),
-        patience,
+        probe,
+        lambda group: bool(group.leader) and (group.leader, group.since) != (before.leader, before.since),
+        timeout,
     )
     if after is None:
         raise Timeout(
-            f"{before.leader} stepped down, and nobody leads {what} since.",
+            f"{before.leader} stepped down, and nobody leads {label} since.",
             "An election takes up to 10 s; %js stream info shows who leads.",
             request,
         )
-    made = Led(what, before.leader, after.leader, time.monotonic() - began)
+    result = Led(label, before.leader, after.leader, time.monotonic() - started)
     if preferred and after.leader != preferred:
-        made.notes.append(f"{preferred} was preferred, and the servers elected {after.leader}.")
-    return made
+        result.notes.append(f"{preferred} was preferred, and the servers elected {after.leader}.")
+    return result
 
 
-def _refuse(lead: Lead, what: str, preferred: str | None, more: str) -> None:
-    """Say no to what the server takes without doing it, or refuses in other words."""
-    if len(lead.peers) < 2:
+def _refuse(raft: Lead, name: str, preferred: str | None, replicas_hint: str) -> None:
+    """Raise CommandError if the group has one replica, or has none on the `preferred` server.
+
+    The server would accept such a step-down without effect, or refuse it with an unclear message.
+    """
+    if len(raft.peers) < 2:
         raise CommandError(
-            f"{what[0].upper()}{what[1:]} has one replica, on {lead.leader}, so no other server can lead it.",
-            more,
+            f"{name[0].upper()}{name[1:]} has one replica, on {raft.leader}, so no other server can lead it.",
+            replicas_hint,
         )
-    if preferred is not None and preferred not in lead.peers:
+    if preferred is not None and preferred not in raft.peers:
         raise CommandError(
-            f"{one_line(preferred, 40)} has no replica of {what}, so it cannot lead it.",
-            available(lead.peers),
+            f"{one_line(preferred, 40)} has no replica of {name}, so it cannot lead it.",
+            available(raft.peers),
         )

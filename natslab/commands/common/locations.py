@@ -40,6 +40,10 @@ def stored_path(path: Path) -> str:
 
 
 def _expanded(path: str, flag: str) -> str:
+    """Return the path with `~` and environment variables expanded, unless it names a file as it is.
+
+    Raises ClientError, which names `flag`, if a variable is unset and the result is not a file.
+    """
     if os.path.isfile(path):  # a name such as $SYS.creds
         return path
     expanded = _VARIABLE.sub(lambda match: os.environ.get(match[1] or match[2], ""), path)

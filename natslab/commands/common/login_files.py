@@ -66,6 +66,7 @@ def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
 
 
 def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
+    """Return the "user", "password" and "token" that the flags provide, reading any given as a URI."""
     fields = {}
     if flags.get("user") and (flags.get("password") or flags.get(LITERAL_USER)):
         fields = {"user": str(flags["user"]), "password": locations.secret(flags.get("password"), "password")}
@@ -76,7 +77,7 @@ def _password_or_token(flags: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
-    """Read the JWT and seed that --creds, --nkey or --jwt with --seed provide."""
+    """Return the "jwt" and "seed" that --creds, --nkey or --jwt (`kind`) provides. Raises ClientError."""
     if kind == "jwt":
         token = parts(locations.secret(flags["jwt"], "jwt"))[0]
         if not token:
@@ -103,6 +104,7 @@ def _keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
 
 
 def _user_seed(text: str, source: str) -> str:
+    """Return the user nkey seed in `text`. Raises ClientError, which names `source`, if it has none."""
     from natslab.auth import keys  # slow to import
 
     match = _SEED.search(text)

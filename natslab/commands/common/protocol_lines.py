@@ -1,4 +1,4 @@
-"""Lines of the client protocol as `--explain` shows them; … stands for what is not known before."""
+"""Format client protocol lines for `--explain`. "…" stands for what is not known in advance."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ INBOX = "_INBOX.…"
 
 
 def frame(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload: bytes) -> list[str]:
-    """A message that is published."""
+    """Return the PUB or HPUB protocol lines for a message: control line, any headers, then payload."""
     reply = f" {reply}" if reply else ""
-    shown = one_line(payload)
+    body = one_line(payload)
     if not headers:
-        return [f"PUB {one_line(subject)}{reply} {len(payload)}", shown]
+        return [f"PUB {one_line(subject)}{reply} {len(payload)}", body]
     block = "NATS/1.0\r\n" + "".join(f"{k}: {v}\r\n" for k, v in headers) + "\r\n"
     size = len(block.encode("utf-8", "replace"))
     return [
@@ -25,21 +25,21 @@ def frame(subject: str, reply: str, headers: Sequence[tuple[str, ...]], payload:
         "NATS/1.0",
         *(one_line(f"{k}: {v}") for k, v in headers),
         "",
-        shown,
+        body,
     ]
 
 
 def requested(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
-    """A request with a body of JSON, or without one."""
+    """Return the PUB line and the JSON payload ("" without a body) of a request to `subject`."""
     text = json.dumps(body, ensure_ascii=False) if body else ""
     return [f"PUB {subject} {INBOX} {len(text.encode())}", text]
 
 
 def ask(subject: str, body: Mapping[str, Any] | None = None) -> list[str]:
-    """A request to the JetStream API; `subject` is without its prefix."""
+    """Return the PUB line and the JSON payload of a request to `$JS.API.<subject>`. Nothing is sent."""
     return requested(f"$JS.API.{subject}", body)
 
 
-def value_of(line: Context, name: str, unsaid: str = "…") -> str:
-    """What the line says for an argument or a flag, or `unsaid`."""
-    return one_line(str(line.values.get(name) or unsaid))
+def value_of(context: Context, name: str, default: str = "…") -> str:
+    """Return the value of the command's argument or flag `name` on one line, or `default` if unset."""
+    return one_line(str(context.values.get(name) or default))

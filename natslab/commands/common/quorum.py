@@ -1,4 +1,4 @@
-"""Why too few servers are there to decide anything, and what to do: in a sentence."""
+"""Explain why a RAFT group in a lab has no quorum, and how to restore it."""
 
 from __future__ import annotations
 
@@ -14,88 +14,108 @@ from natslab.servers.cluster.reachability import ASLEEP, middle, reached, states
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-#: Of a leafnode and its hub: each has a system account of its own.
+#: Why a leafnode and its hub cannot reach each other: each has its own system account.
 APART = "a system of its own"
 
 
-def away_from(fleet: Fleet, here: str) -> dict[str, str]:
-    """The servers of a lab that `here` cannot reach, each with the reason."""
-    found = states(fleet)
-    with_me = reached(here, found, wires(fleet))
-    away = APART if fleet.topology.hubs else f"cut off from {here}"
-    return {name: state if state in ASLEEP else away for name, state in found.items() if name not in with_me}
+def away_from(fleet: Fleet, origin: str) -> dict[str, str]:
+    """Return {server: reason} for the lab's servers that `origin` cannot reach, such as {"n2": "down"}."""
+    state_of = states(fleet)
+    reachable = reached(origin, state_of, wires(fleet))
+    reason = APART if fleet.topology.hubs else f"cut off from {origin}"
+    return {
+        name: state if state in ASLEEP else reason
+        for name, state in state_of.items()
+        if name not in reachable
+    }
 
 
-async def voters(fleet: Fleet, names: Sequence[str], here: str) -> list[str]:
-    """Those that `here` counts as peers of the meta group: one that was removed has no vote."""
-    from natslab.sources.raft.codec import peer_id  # not for every line of a terminal
+async def voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[str]:
+    """Return those of `names` that `origin` counts as meta group peers; a removed server has no vote.
+
+    Returns all of `names` if the server's report is unavailable or inconclusive.
+    """
+    from natslab.sources.raft.codec import peer_id  # imported here to keep CLI startup fast
 
     with contextlib.suppress(ServerError, KeyError):
-        group = (await fleet.ask(here, "raftz"))["SYS"]["_meta_"]
-        known = [name for name in names if name == here or peer_id(name) in (group["peers"] or ())]
-        if len(known) == group["size"]:
-            return known
+        group = (await fleet.ask(origin, "raftz"))["SYS"]["_meta_"]
+        peers = [name for name in names if name == origin or peer_id(name) in (group["peers"] or ())]
+        if len(peers) == group["size"]:
+            return peers
     return list(names)
 
 
 def without(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
-    """The error in other words, when nobody leads because too few servers are there; else the error."""
-    here = middle(fleet)
-    away = away_from(fleet, here)
-    clustered = [one for members in fleet.topology.clusters.values() for one in members]
-    found = sentence("JetStream", run(voters(fleet, clustered, here)), away, here)
-    found = found or sentence(error.group, error.members, away, here)
-    if found is None:
+    """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`."""
+    origin = middle(fleet)
+    unreachable = away_from(fleet, origin)
+    clustered = [name for members in fleet.topology.clusters.values() for name in members]
+    explanation = sentence("JetStream", run(voters(fleet, clustered, origin)), unreachable, origin)
+    explanation = explanation or sentence(error.group, error.members, unreachable, origin)
+    if explanation is None:
         return error
-    why, hint = found
-    return NobodyLeads(f"{error.what[:-1]}: {why}", hint, error.group, error.members)
+    reason, hint = explanation
+    return NobodyLeads(f"{error.what[:-1]}: {reason}", hint, error.group, error.members)
 
 
-def sentence(what: str, members: Sequence[str], away: Mapping[str, str], here: str) -> tuple[str, str] | None:
-    """Why so few of these servers can decide nothing, and what to do; None while they can.
+def sentence(
+    label: str, members: Sequence[str], unreachable: Mapping[str, str], origin: str
+) -> tuple[str, str] | None:
+    """Return (reason, hint) if too few of a group's `members` are reachable for a quorum; else None.
 
-    `members` in the lab's order; `away` says why a server is not there for `here`.
+    `label` names the group, `members` is in the lab's order, and `unreachable` maps each server that `origin`
+    cannot reach to the reason.
     """
-    gone = [name for name in members if name in away]
-    need = len(members) // 2 + 1
-    left = len(members) - len(gone)
-    if not gone or left >= need:
+    missing = [name for name in members if name in unreachable]
+    quorum = len(members) // 2 + 1
+    left = len(members) - len(missing)
+    if not missing or left >= quorum:
         return None
-    why = reasons(gone, away)
-    hint = "; ".join(remedies(gone, away))
+    causes = reasons(missing, unreachable)
+    hint = "; ".join(remedies(missing, unreachable))
     if len(members) == 1:
-        return f"{what} is only on {members[0]}: {why}.", hint
+        return f"{label} is only on {members[0]}: {causes}.", hint
     remain = f"only {left} {'is' if left == 1 else 'are'} there" if left else "none is there"
-    if left == 1 and here in members and here not in gone:
-        remain = f"{here} is alone"
-    return f"{what} decides nothing without {need} of its {len(members)} servers, and {remain}: {why}.", hint
+    if left == 1 and origin in members and origin not in missing:
+        remain = f"{origin} is alone"
+    return (
+        f"{label} decides nothing without {quorum} of its {len(members)} servers, and {remain}: {causes}.",
+        hint,
+    )
 
 
-def other_side(fleet: Fleet, members: Sequence[str], here: str) -> str:
-    """What a hint adds when `here` is cut off from a majority of the members: how to ask that."""
-    known, between = states(fleet), wires(fleet)
-    for name in known:
-        if name != here and len(reached(name, known, between) & set(members)) > len(members) // 2:
+def other_side(fleet: Fleet, members: Sequence[str], origin: str) -> str:
+    """Return a hint suffix that suggests `--on` a server with a majority of `members` in reach, or ""."""
+    state_of, links = states(fleet), wires(fleet)
+    for name in state_of:
+        if name != origin and len(reached(name, state_of, links) & set(members)) > len(members) // 2:
             return f"; or ask the others, who decide: --on {name}"
     return ""
 
 
-def reasons(gone: Iterable[str], away: Mapping[str, str]) -> str:
-    """Why each is not there: "n1 is down, and n2 and n3 are cut off from n4"."""
-    by: dict[str, list[str]] = {}
-    for name in gone:
-        by.setdefault(away[name], []).append(name)
-    parts = [f"{listed(names)} {'is' if len(names) == 1 else 'are'} {why}" for why, names in by.items()]
-    several = len(parts) > 1 and any(len(names) > 1 for names in by.values())
-    return ", and ".join(parts) if several else listed(parts)
+def reasons(missing: Iterable[str], unreachable: Mapping[str, str]) -> str:
+    """Return why servers are missing, grouped: "n1 is down, and n2 and n3 are cut off from n4"."""
+    by_reason: dict[str, list[str]] = {}
+    for name in missing:
+        by_reason.setdefault(unreachable[name], []).append(name)
+    parts = [
+        f"{listed(names)} {'is' if len(names) == 1 else 'are'} {reason}"
+        for reason, names in by_reason.items()
+    ]
+    needs_comma = len(parts) > 1 and any(len(names) > 1 for names in by_reason.values())
+    return ", and ".join(parts) if needs_comma else listed(parts)
 
 
-def remedies(gone: Iterable[str], away: Mapping[str, str]) -> list[str]:
-    """The lines that bring them back."""
-    lines = []
-    for name in gone:
-        act = {"down": f"%natslab restart {name}", "frozen": f"%natslab thaw {name}"}.get(away[name])
-        act = act or ("%natslab heal" if away[name].startswith("cut off") else "%natslab status")
-        if act not in lines:
-            lines.append(act)
-    return lines
+def remedies(missing: Iterable[str], unreachable: Mapping[str, str]) -> list[str]:
+    """Return the `%natslab` commands (restart, thaw, heal) that bring servers back, without duplicates."""
+    commands = []
+    for name in missing:
+        command = {"down": f"%natslab restart {name}", "frozen": f"%natslab thaw {name}"}.get(
+            unreachable[name]
+        )
+        command = command or (
+            "%natslab heal" if unreachable[name].startswith("cut off") else "%natslab status"
+        )
+        if command not in commands:
+            commands.append(command)
+    return commands

@@ -1,4 +1,7 @@
-"""The tree of verbs: each declared once, as a function with click parameters. `parse` reads a line."""
+"""The command tree. Each command is declared once, as a function with click parameters.
+
+`parse_command` resolves a command line against the tree.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +20,11 @@ from natslab.errors import CommandError
 from natslab.session import current_session
 
 F = TypeVar("F", bound=Callable[..., Any])
-#: What `--explain` says of a line: a text, or what gives one for the line's Context.
+#: A command's description for `--explain`: a text, or a function from its Context to one.
 Why = str | Callable[[Any], str]
 Wire = Callable[[Any], list[str]]
 
-#: Commands of the nats command line that natslab leaves out, by their group: names, and what to do instead.
+#: The nats CLI commands that natslab omits: group -> their names -> what to do instead.
 LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
     "nats": {
         ("backup",): "All streams of an account: %nats account backup FOLDER",
@@ -54,26 +57,31 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
 
 
 class Help(Exception):
-    """Raised inside the parser when help was asked for, or a group stands there without a verb."""
+    """Raised during parsing for `--help`, or for a group without a command (then `incomplete` is set)."""
 
     def __init__(self, ctx: click.Context, unfinished: bool = False) -> None:
         self.ctx = ctx
         self.unfinished = unfinished
 
 
-def _help(ctx: click.Context, _param: click.Parameter, asked: bool) -> None:
-    if asked and not ctx.resilient_parsing:
+def _help(ctx: click.Context, _param: click.Parameter, given: bool) -> None:
+    """Raise HelpRequested if --help was given, unless click is parsing resiliently."""
+    if given and not ctx.resilient_parsing:
         raise Help(ctx)
 
 
 def _help_flag() -> click.Option:
+    """Return a new `--help`/`-h` option that raises HelpRequested instead of printing."""
     return click.Option(
         ["--help", "-h"], is_flag=True, is_eager=True, expose_value=False, callback=_help, help="this help"
     )
 
 
 class Verb(click.Command):
-    """One verb: what it takes, and the function that does it."""
+    """The declaration of one command: its parameters, its help, and `run`, the function that implements it.
+
+    `Group.verb` creates it and describes the other arguments.
+    """
 
     def __init__(
         self,
@@ -98,7 +106,7 @@ class Verb(click.Command):
         self.why = why
         self.wire = wire
         self.common = {p.name for p in common or []}
-        self.listed_elsewhere = self.common & _COMMON  # in the help of the tree
+        self.listed_elsewhere = self.common & _COMMON  # documented in the root group's help
         super().__init__(
             name,
             params=[*params, *(common or []), _help_flag()],
@@ -109,13 +117,13 @@ class Verb(click.Command):
         )
 
     def format_usage(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """The usage line."""
+        """Write the command's usage line to `formatter`."""
         formatter.write_usage(
             f"%{ctx.command_path}", " ".join([*self.collect_usage_pieces(ctx)[1:], "[FLAGS]"])
         )
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """The verb's own flags; those that all verbs have are in the help of the tree."""
+        """Write the command's own flags, but not the common ones, and its example to `formatter`."""
         _write_flags(formatter, ctx, [p for p in self.params if p.name not in self.listed_elsewhere])
         if self.common:
             formatter.write_paragraph()
@@ -126,41 +134,42 @@ class Verb(click.Command):
 
 
 def flags_of(ctx: click.Context, params: list[click.Parameter]) -> tuple[list[tuple[str, str]], list[str]]:
-    """Each flag with what it does, and the flags of the CLI that are not possible here."""
-    rows, later = [], []
+    """Return the (names, help) row of each visible flag, and separately the names of unsupported flags."""
+    rows, unsupported = [], []
     for param in params:
         record = param.get_help_record(ctx) if isinstance(param, click.Option) else None
         if record is None:
             continue
         names = _NO.sub("", record[0])
         if record[1].startswith("not possible"):
-            later.append(names.split(" ")[0].rstrip(","))
+            unsupported.append(names.split(" ")[0].rstrip(","))
         else:
             rows.append((names, record[1]))
-    return rows, later
+    return rows, unsupported
 
 
 def _write_flags(formatter: click.HelpFormatter, ctx: click.Context, params: list[click.Parameter]) -> None:
-    rows, later = flags_of(ctx, params)
+    """Write the "Flags" section of the help to `formatter`, then a list of the unsupported CLI flags."""
+    rows, unsupported = flags_of(ctx, params)
     with formatter.section("Flags"):
         formatter.write_dl(rows)
-    if later:
+    if unsupported:
         formatter.write_paragraph()
-        formatter.write_text(f"Flags of the CLI that are not possible here yet: {', '.join(later)}")
+        formatter.write_text(f"Flags of the CLI that are not possible here yet: {', '.join(unsupported)}")
 
 
 _NO = re.compile(r" / --no-[\w-]+")
 
 
 def seek(group: Group, name: str) -> None:
-    """Fill a group so far that a verb of that name is in it, and without a name completely.
+    """Do nothing: a placeholder that run.py replaces with `catalogue.load_command`.
 
-    The catalogue of all files puts its own in this place.
+    That one loads the command `name` into `group`, or with an empty name all of its commands.
     """
 
 
 class Group(click.Command):
-    """Verbs under one name, found by their aliases too, and loaded when they are asked for."""
+    """A named group of commands and subgroups, which are found by name or alias and loaded on demand."""
 
     def __init__(
         self,
@@ -179,7 +188,7 @@ class Group(click.Command):
         self.shared = shared
         self.commands: dict[str, Verb | Group] = {}
         self.flags = flags
-        self.within = ""  # the group that it is in
+        self.within = ""  # the parent group's name
         self.path = name  # the words that select it, e.g. "nats stream cluster"
         self.file = ""  # the module that declares it
         self.example = example
@@ -207,17 +216,22 @@ class Group(click.Command):
         why: Why = "",
         wire: Wire | None = None,
     ) -> Callable[[F], F]:
-        """Declare the decorated function, under its click parameters, as a verb of this group.
+        """Return a decorator that registers a function, with its click parameters, as a command of this
+        group.
 
-        Its first parameter is the Context of its line. `records` says what the run is on the tape: run,
-        fault, or "" for what only looks. `takes_body`: whether a cell body means something
-        (`context.body`). `help` is added to that of the function.
+        The function's first parameter is the command's Context, and its docstring is the help.
 
-        For `--explain`: `why` is a paragraph about what happens, and `wire` gives the lines of the protocol
-        that its line would send. Both may be left out; then it says what the help says.
+        Parameters
+        ----------
+        records: how the tape records the command: "run", "fault", or "" for a read-only command.
+        takes_body: whether it accepts a cell body, as `context.body`.
+        help: text to append to the function's docstring.
+        why: for `--explain`, a paragraph about what happens; by default the group's, or else the help.
+        wire: for `--explain`, a function that returns the protocol lines that the command would send.
         """
 
         def declare(run: F) -> F:
+            """Register `run` as a command, with the group's and the common flags, and return it."""
             params: list[click.Parameter] = list(reversed(getattr(run, "__click_params__", [])))
             params += self._owned()
             shared = [*(common() if self.flags else []), *self.shared()]
@@ -225,7 +239,7 @@ class Group(click.Command):
             shared = [p for p in shared if not taken & {*p.opts, *p.secondary_opts}]
             names = {p.name for p in params}
             for param in shared:
-                if param.name in names:  # an argument of the CLI is called like a flag of all verbs
+                if param.name in names:  # one of the command's arguments has the name of a common flag
                     param.name = f"{param.name}_flag"
             if self.flags and "--json" not in taken:
                 params.append(
@@ -238,7 +252,7 @@ class Group(click.Command):
                 )
             for param in params:
                 if isinstance(param.type, click.Choice):
-                    param.type.case_sensitive = False  # tables write them with capitals
+                    param.type.case_sensitive = False  # output tables capitalise the choices
             self.commands[name] = Verb(
                 name, run, params, aliases, example, records, shared, takes_body, help, why or self.why, wire
             )
@@ -255,47 +269,50 @@ class Group(click.Command):
         why: Why = "",
         shared: Callable[[], list[click.Parameter]] | None = None,
     ) -> Group:
-        """Declare a group inside this one.
+        """Create a subgroup, register it in this group, and return it.
 
-        `group_flags` puts flags on what it decorates: each verb of the group gets them, and they may
-        also stand before the verb. `shared` gives further ones, which a verb need not take: they are
-        attributes of its Context, as those of all verbs. `why` is that of its verbs that have none.
+        Parameters
+        ----------
+        group_flags: a decorator that adds flags. Each command of the subgroup gets them as its own, and they
+            may also precede the command's name.
+        shared: returns further flags, which the commands read from their Context like the common flags.
+        why: the `--explain` paragraph for those of its commands that have none.
         """
-        made = self.commands[name] = Group(
+        subgroup = self.commands[name] = Group(
             name, aliases, help, self.flags, group_flags=group_flags, why=why, shared=shared or self.shared
         )
-        made.within = self.name or ""
-        made.path = f"{self.path} {name}"
-        made.file = sys._getframe(1).f_globals["__name__"]
-        return made
+        subgroup.within = self.name or ""
+        subgroup.path = f"{self.path} {name}"
+        subgroup.file = sys._getframe(1).f_globals["__name__"]
+        return subgroup
 
     def _owned(self) -> list[click.Parameter]:
-        """Fresh copies of the flags that all verbs of this group have."""
+        """Return new instances of the flags that `group_flags` declares; [] if there is no such decorator."""
         if self.group_flags is None:
             return []
 
-        def bare() -> None:
+        def dummy() -> None:
             pass
 
-        return list(reversed(getattr(self.group_flags(bare), "__click_params__", [])))
+        return list(reversed(getattr(self.group_flags(dummy), "__click_params__", [])))
 
     def find(self, name: str) -> Verb | Group | None:
-        """The verb or group of that name or alias."""
+        """Return the command or subgroup with this name or alias, importing it if necessary; else None."""
         if self.loaded(name) is None:
             seek(self, name)
         return self.loaded(name)
 
     def loaded(self, name: str) -> Verb | Group | None:
-        """The same, if its file was loaded before."""
+        """Return the already imported command or subgroup with this name or alias, or None."""
         return self.commands.get(name) or next((c for c in self.commands.values() if name in c.aliases), None)
 
     def names(self) -> list[str]:
-        """Every name and alias in it."""
+        """Load all of the group's commands and subgroups, and return their names and aliases."""
         seek(self, "")
         return [n for c in self.commands.values() for n in (c.name or "", *c.aliases)]
 
     def walk(self, path: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Verb]]:
-        """Every verb under it, with its path."""
+        """Load and yield (path of names, command) for every command in the group and its subgroups."""
         seek(self, "")
         for name, command in self.commands.items():
             if isinstance(command, Group):
@@ -304,11 +321,11 @@ class Group(click.Command):
                 yield (*path, name), command
 
     def format_usage(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """The usage line."""
+        """Write the group's usage line to `formatter`."""
         formatter.write_usage(f"%{ctx.command_path}", "VERB …")
 
     def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """Its verbs, then its flags."""
+        """Write the group's commands, a root group's flags, and any example to `formatter`."""
         seek(self, "")
         with formatter.section("Verbs"):
             formatter.write_dl(
@@ -334,12 +351,15 @@ JS = Group(
 )
 ROOTS = {"nats": NATS, "natslab": NATSLAB, "js": JS}
 
-#: The groups of `%js`, and how many names `add` takes there.
+#: The groups of `%js`, and how many name arguments `add` takes in each.
 JETSTREAM = {"stream": 1, "consumer": 2, "kv": 1, "object": 1, "counter": 0}
 
 
 class Parsed:
-    """What a line means: the verb, its values, the flags common to all verbs."""
+    """A parsed command line: the command, its own `values`, and the values of the `common` flags.
+
+    If help was requested, `verb` is None and `help` has the text.
+    """
 
     def __init__(
         self, root: Group, path: str, verb: Verb | None, values: dict[str, Any], common: dict[str, Any]
@@ -349,84 +369,91 @@ class Parsed:
         self.verb = verb
         self.values = values
         self.common = common
-        self.given: frozenset[str] = frozenset()  # the flags and arguments that the line gives
+        self.given: frozenset[str] = frozenset()  # the flags and arguments that the user typed
         self.notes: list[str] = []
         self.help = ""
-        self.unfinished = False  # it is a group without a verb, and the help says which there are
-        self.ran = ""  # the line with the values in place of {=expr}, where it has any
+        self.unfinished = False  # a group without a command; the help lists its commands
+        self.ran = ""  # the command with {=expr} filled in; "" if it has none
 
 
-_PROMPT = re.compile(r"^\s*(?:[$❯]\s+)?")  # of a terminal, when a line is copied from one
+_PROMPT = re.compile(r"^\s*(?:[$❯]\s+)?")  # a shell prompt that was pasted along
 
 
 def read(
     line: str, names: Mapping[str, Any] | None = None, python: bool = True, body: bool = False
 ) -> Parsed:
-    """What the line means, where the trees are filled; nothing is done yet. Raises CommandError.
+    """Parse a command line and return what it means, without running it. Raises CommandError.
 
-    `python`: whether `{=expr}` is Python; `body`: whether a cell body follows, so that `stream NAME`
-    is `stream add NAME`.
+    With `python`, each `{=expr}` is evaluated with `names`, by default the notebook's variables. `has_body`
+    says that a cell body follows, in which case `stream NAME` means `stream add NAME`.
     """
-    line, hidden = shell.unfinished(_PROMPT.sub("", line))
-    for sign in ("%%", "%"):
-        line = line.removeprefix(sign)
-    said = shell.split(line)
+    line, quiet = shell.unfinished(_PROMPT.sub("", line))
+    for prefix in ("%%", "%"):
+        line = line.removeprefix(prefix)
+    args = shell.split(line)
     root = NATS
-    if said and said[0] in ROOTS:
-        root, said = ROOTS[said[0]], said[1:]
-    if root is NATS and said[:1] == ["js"]:
-        root, said = JS, said[1:]
+    if args and args[0] in ROOTS:
+        root, args = ROOTS[args[0]], args[1:]
+    if root is NATS and args[:1] == ["js"]:
+        root, args = JS, args[1:]
     if body and root is not NATSLAB:
-        said = _with_add(said)
-    ran, notes = "", []
+        args = _with_add(args)
+    expanded, notes = "", []
     if python:
-        typed, said = said, [shell.fill(word, names) for word in said]
-        if said != typed:
-            ran = " ".join([root.name or "", *map(shell.quoted, said)])
-        notes = shell.without_sign(typed, current_session().variables() if names is None else names)
+        raw_args, args = args, [shell.fill(arg, names) for arg in args]
+        if args != raw_args:
+            expanded = " ".join([root.name or "", *map(shell.quoted, args)])
+        notes = shell.without_sign(raw_args, current_session().variables() if names is None else names)
     try:
-        parsed = _read(root, said)
-        parsed.ran, parsed.notes = ran, notes
-        parsed.common["quiet"] = hidden or parsed.common["quiet"]
+        parsed = _read(root, args)
+        parsed.ran, parsed.notes = expanded, notes
+        parsed.common["quiet"] = quiet or parsed.common["quiet"]
         return parsed
-    except Help as asked:
-        found = Parsed(root, asked.ctx.command_path, None, {}, {})
-        found.help = asked.ctx.get_help()
-        found.unfinished = asked.unfinished
-        return found
+    except Help as request:
+        help_only = Parsed(root, request.ctx.command_path, None, {}, {})
+        help_only.help = request.ctx.get_help()
+        help_only.unfinished = request.unfinished
+        return help_only
     except CommandError as e:
-        raise _no_shell(said, e) from None
+        raise _no_shell(args, e) from None
     except (click.ClickException, click.Abort, click.exceptions.Exit) as e:
-        raise _no_shell(said, _sentence(root, e, said)) from None
+        raise _no_shell(args, _sentence(root, e, args)) from None
 
 
-def _with_add(said: list[str]) -> list[str]:
-    """`stream NAME` with a body means `stream add NAME`."""
-    group = NATS.find(said[0]) if len(said) > 1 else None
-    if not isinstance(group, Group) or said[1].startswith("-") or group.find(said[1]) or said[1] == "help":
-        return said
-    names = next((i for i, word in enumerate(said[1:]) if word.startswith("-")), len(said) - 1)
+def _with_add(args: list[str]) -> list[str]:
+    """Return `args` with "add" inserted where a cell body implies it, as in `stream NAME`; else unchanged."""
+    group = NATS.find(args[0]) if len(args) > 1 else None
+    if not isinstance(group, Group) or args[1].startswith("-") or group.find(args[1]) or args[1] == "help":
+        return args
+    name_count = next((i for i, arg in enumerate(args[1:]) if arg.startswith("-")), len(args) - 1)
     add = group.find("add")
-    if isinstance(add, Verb) and add.takes_body and names == JETSTREAM.get(group.name or ""):
-        return [said[0], "add", *said[1:]]
-    return said
+    if isinstance(add, Verb) and add.takes_body and name_count == JETSTREAM.get(group.name or ""):
+        return [args[0], "add", *args[1:]]
+    return args
 
 
-def _no_shell(said: list[str], error: CommandError) -> CommandError:
-    sign = shell.shell_sign(said)
-    if not sign:
+def _no_shell(args: list[str], error: CommandError) -> CommandError:
+    """Return a new error that blames a shell operator, such as `|`, if `args` has one; else `error`."""
+    operator = shell.shell_sign(args)
+    if not operator:
         return error
-    return CommandError(f"{error.what} The {sign} is an ordinary word here.", shell.no_shell(sign), sign)
+    return CommandError(
+        f"{error.what} The {operator} is an ordinary word here.", shell.no_shell(operator), operator
+    )
 
 
-def _read(root: Group, said: list[str]) -> Parsed:
+def _read(root: Group, args: list[str]) -> Parsed:
+    """Follow `args` from `root` to a command, parse its flags and arguments, and return the Parsed.
+
+    Raises HelpRequested, CommandError or one of click's errors.
+    """
     command: Verb | Group = root
     ctx: click.Context | None = None
-    rest = said
+    rest = args
     contexts: list[click.Context] = []
     while True:
         if isinstance(command, Group) and rest and not rest[0].startswith("-"):
-            # No flag before the next word: nothing to parse here.
+            # No flag precedes the next name, so this group has nothing to parse.
             ctx = click.Context(command, parent=ctx, info_name=command.name, **command.context_settings)
         else:
             ctx = command.make_context(command.name or "", rest, parent=ctx)
@@ -438,35 +465,35 @@ def _read(root: Group, said: list[str]) -> Parsed:
             raise Help(ctx, unfinished=command is not root)
         if rest[0] == "help":
             raise Help(_context_of(command, ctx, rest[1:]))
-        found = command.find(rest[0])
-        if found is None:
+        child = command.find(rest[0])
+        if child is None:
             raise _unknown(command, rest[0])
-        command, rest = found, rest[1:]
+        command, rest = child, rest[1:]
     if rest:
         raise _too_many(command, ctx, rest)
     values = dict(ctx.params)
     shared: dict[str, Any] = {}
-    for each in contexts[:-1]:
-        said_before = (n for n in each.params if n in values and _said(each, n) and not _said(ctx, n))
-        values |= {n: each.params[n] for n in said_before}
-    for each in contexts:
-        for param in each.command.params:
+    for level in contexts[:-1]:
+        given_earlier = (n for n in level.params if n in values and _said(level, n) and not _said(ctx, n))
+        values |= {n: level.params[n] for n in given_earlier}
+    for level in contexts:
+        for param in level.command.params:
             name = param.name or ""
-            if name not in _COMMON | command.common or (each is ctx and name not in command.common):
+            if name not in _COMMON | command.common or (level is ctx and name not in command.common):
                 continue
-            if name not in shared or _said(each, name):
-                shared[name] = each.params.get(name)
+            if name not in shared or _said(level, name):
+                shared[name] = level.params.get(name)
     for name in command.common:
         values.pop(name or "", None)
     shared["json"] = values.pop("json", False) if "json" in values else False
     shared["quiet"] = values.pop("quiet", False) if "quiet" in values else False
     parsed = Parsed(root, ctx.command_path, command, values, shared)
-    parsed.given = frozenset(n for each in contexts for n in each.params if _said(each, n))
+    parsed.given = frozenset(n for level in contexts for n in level.params if _said(level, n))
     return parsed
 
 
 def _said(ctx: click.Context, name: str) -> bool:
-    """Whether the line gives the flag there."""
+    """Return whether the user typed the parameter `name` at this level, rather than leaving its default."""
     return ctx.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE
 
 
@@ -474,13 +501,17 @@ _COMMON = {p.name or "" for p in common()}
 
 
 def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> click.Context:
+    """Return the click context of the command at `path` below `command`, for `help NAME…`.
+
+    Raises CommandError for an unknown name.
+    """
     for name in path:
         if not isinstance(command, Group):
             break
-        found = command.find(name)
-        if found is None:
+        child = command.find(name)
+        if child is None:
             raise _unknown(command, name)
-        command = found
+        command = child
         ctx = click.Context(
             command, parent=ctx, info_name=command.name, terminal_width=100, resilient_parsing=True
         )
@@ -488,7 +519,8 @@ def _context_of(command: Verb | Group, ctx: click.Context, path: list[str]) -> c
 
 
 def _unknown(group: Group, name: str) -> CommandError:
-    left_out = {one: why for names, why in LEFT_OUT.get(group.name or "", {}).items() for one in names}
+    """Return the error for a command that `group` does not have, with the best available suggestion."""
+    left_out = {alias: hint for names, hint in LEFT_OUT.get(group.name or "", {}).items() for alias in names}
     if name in left_out:
         return CommandError(f"natslab has no `{group.path} {name}`.", left_out[name], name)
     if group is NATSLAB and name == "isolate":
@@ -497,42 +529,47 @@ def _unknown(group: Group, name: str) -> CommandError:
             "To cut all wires of a server: %natslab cut --isolate n1",
             name,
         )
-    other = NATSLAB if group is NATS else NATS
-    if name in other.names():
+    other_root = NATSLAB if group is NATS else NATS
+    if name in other_root.names():
         return CommandError(
             f"There is no verb {_quoted(name)} in {group.path}.",
-            f"Did you mean %{other.name} {name}?",
+            f"Did you mean %{other_root.name} {name}?",
             name,
         )
-    # Short aliases are like almost anything.
-    named = [n for n in group.names() if len(n) > 2 or n in group.commands]
-    hint = did_you_mean(name, [*named, "help"], 0.65) or f"What there is: %{group.path} --help"
+    # Short aliases are similar to almost anything, so do not suggest them.
+    candidates = [n for n in group.names() if len(n) > 2 or n in group.commands]
+    hint = did_you_mean(name, [*candidates, "help"], 0.65) or f"What there is: %{group.path} --help"
     return CommandError(f"There is no verb {_quoted(name)} in {group.path}.", hint, name)
 
 
 def _quoted(text: str) -> str:
+    """Return the repr of the text, cut to 60 characters with an ellipsis."""
     return repr(text if len(text) <= 60 else text[:59] + "…")
 
 
-def _too_many(verb: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
-    spare = " ".join(rest)
-    what = f"{verb.name} cannot use the words {_quoted(spare)}."
-    first = next((v for k, v in ctx.params.items() if k in ("body", "payload") and isinstance(v, str)), "")
+def _too_many(command: Verb, ctx: click.Context, rest: list[str]) -> CommandError:
+    """Return the error for the surplus arguments `rest`, with a hint at the most likely mistake."""
+    extra = " ".join(rest)
+    message = f"{command.name} cannot use the words {_quoted(extra)}."
+    payload = next((v for k, v in ctx.params.items() if k in ("body", "payload") and isinstance(v, str)), "")
     texts = (*(v for v in ctx.params.values() if isinstance(v, str)), *rest)
-    if long := next((text for text in texts if text[:1] in ("–", "—")), ""):  # as text programs write them
-        return CommandError(what, f"A flag begins with two dashes: --{long.lstrip('–—-')[:20]}", rest[0])
-    measured = any(p.type.name in ("duration", "size") and _said(ctx, p.name or "") for p in verb.params)
-    if measured and rest[0].isalpha() and (seconds(f"1{rest[0]}") or size(f"1{rest[0]}")):
-        return CommandError(what, f"A number and its unit are one word: 10{rest[0]}", rest[0])
-    if looks_eaten(" ".join([first, *rest])):
-        return CommandError(what, EATEN, rest[0])
-    if verb.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
-        return CommandError(what, f"One at a time: %natslab {verb.name} {rest[0]}", rest[0])
-    if verb.name == "term":
-        return CommandError(what, f"The reason goes after a flag: --reason {_quoted(spare)}", rest[0])
-    if first:
-        return CommandError(what, "Put quotes around a text with blanks: 'like this'", rest[0])
-    return CommandError(what, f"Help: %{ctx.command_path} --help", rest[0])
+    # word processors turn -- into these
+    if dashed := next((text for text in texts if text[:1] in ("–", "—")), ""):
+        return CommandError(message, f"A flag begins with two dashes: --{dashed.lstrip('–—-')[:20]}", rest[0])
+    has_unit_flag = any(
+        p.type.name in ("duration", "size") and _said(ctx, p.name or "") for p in command.params
+    )
+    if has_unit_flag and rest[0].isalpha() and (seconds(f"1{rest[0]}") or size(f"1{rest[0]}")):
+        return CommandError(message, f"A number and its unit are one word: 10{rest[0]}", rest[0])
+    if looks_eaten(" ".join([payload, *rest])):
+        return CommandError(message, EATEN, rest[0])
+    if command.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
+        return CommandError(message, f"One at a time: %natslab {command.name} {rest[0]}", rest[0])
+    if command.name == "term":
+        return CommandError(message, f"The reason goes after a flag: --reason {_quoted(extra)}", rest[0])
+    if payload:
+        return CommandError(message, "Put quotes around a text with blanks: 'like this'", rest[0])
+    return CommandError(message, f"Help: %{ctx.command_path} --help", rest[0])
 
 
 EATEN = (
@@ -543,46 +580,47 @@ _EATEN = re.compile(r"^\s*[\[{]+\s*[A-Za-z_][\w-]*\s*:")
 
 
 def looks_eaten(text: str) -> bool:
-    """Whether the text looks like JSON that lost its double quotes to the splitting."""
+    """Return whether the text looks like JSON whose double quotes were removed by shell splitting."""
     return _EATEN.match(text) is not None
 
 
-def _sentence(root: Group, error: Exception, said: list[str]) -> CommandError:
+def _sentence(root: Group, error: Exception, args: list[str]) -> CommandError:
+    """Return a CommandError with a message and a hint for one of click's parsing errors."""
     ctx = getattr(error, "ctx", None)
     command = ctx.command if ctx is not None else root
     name = command.name or ""
     path = ctx.command_path if ctx is not None else name
     hint = f"Help: %{path} --help"
     if isinstance(error, click.NoSuchOption):
-        bare = error.option_name
-        maker = ctx.parent.command.find("add") if ctx and ctx.parent and name == "edit" else None
-        if maker is not None and any(bare in p.opts for p in maker.params):
+        option = error.option_name
+        add_command = ctx.parent.command.find("add") if ctx and ctx.parent and name == "edit" else None
+        if add_command is not None and any(option in p.opts for p in add_command.params):
             return CommandError(
-                f"{bare} cannot be changed: it stays as it was when it was made.",
+                f"{option} cannot be changed: it stays as it was when it was made.",
                 f"Make another one: %{path.removesuffix('edit')}add --help",
-                bare,
+                option,
             )
-        near = _near_flag(command, bare)
-        if root is NATSLAB and bare in _CONNECTING:
+        suggestions = _near_flag(command, option)
+        if root is NATSLAB and option in _CONNECTING:
             return CommandError(
-                f"{name} has no {bare}: %natslab works on servers of its own.",
-                f"A line for another server says where: %nats {bare} … rtt",
-                bare,
+                f"{name} has no {option}: %natslab works on servers of its own.",
+                f"A line for another server says where: %nats {option} … rtt",
+                option,
             )
-        if near:
-            hint = f"Did you mean {near[0]}?"
+        if suggestions:
+            hint = f"Did you mean {suggestions[0]}?"
         elif isinstance(command, Verb) and any(p.name in ("body", "payload") for p in command.params):
-            hint = f"A text that begins with a dash goes after --: %{path} … -- {bare[:20]}"
-        return CommandError(f"There is no flag {_quoted(bare)} for {name}.", hint, bare)
+            hint = f"A text that begins with a dash goes after --: %{path} … -- {option[:20]}"
+        return CommandError(f"There is no flag {_quoted(option)} for {name}.", hint, option)
     if isinstance(error, click.MissingParameter):
         param = error.param
-        what = param.name if param is not None else "an argument"
+        param_name = param.name if param is not None else "an argument"
         if isinstance(command, Verb) and command.example:
             hint = f"For example: {command.example}"
         if isinstance(param, click.Option):
             return CommandError(f"{name} needs {max(param.opts, key=len)}.", hint)
-        article = "an" if what and what[0] in "aeiou" else "a"
-        return CommandError(f"{name} needs {article} {what}.", hint)
+        article = "an" if param_name and param_name[0] in "aeiou" else "a"
+        return CommandError(f"{name} needs {article} {param_name}.", hint)
     if isinstance(error, click.BadParameter):
         param = error.param
         flag = ""
@@ -590,58 +628,59 @@ def _sentence(root: Group, error: Exception, said: list[str]) -> CommandError:
             flag = max(param.opts, key=len)
         elif param is not None:
             flag = param.name or ""
-        return CommandError(f"{flag}: {_plain(error.message)}", hint, _of_value(error, param, said))
-    if isinstance(error, click.BadOptionUsage):  # which says no verb
-        wants = "needs" if "requires" in error.message else "takes no"
-        of = " ".join([root.name or "", *_verb(root, said)])
+        return CommandError(f"{flag}: {_plain(error.message)}", hint, _of_value(error, param, args))
+    if isinstance(error, click.BadOptionUsage):  # click does not attach the command to it
+        requirement = "needs" if "requires" in error.message else "takes no"
+        command_path = " ".join([root.name or "", *_verb(root, args)])
         return CommandError(
-            f"{error.option_name} {wants} {'a ' if wants == 'needs' else ''}value.",
-            f"Help: %{of} --help",
+            f"{error.option_name} {requirement} {'a ' if requirement == 'needs' else ''}value.",
+            f"Help: %{command_path} --help",
             error.option_name,
         )
     if isinstance(error, click.ClickException):
         return CommandError(f"{name}: {_plain(error.message)}", hint)
-    return CommandError(f"{_quoted(' '.join(said))} cannot be understood.", hint)
+    return CommandError(f"{_quoted(' '.join(args))} cannot be understood.", hint)
 
 
-def _verb(root: Group, said: list[str]) -> list[str]:
-    """The words of the line that lead to its verb."""
-    at: Verb | Group | None = root
-    words = []
-    for word in said:
-        at = at.find(word) if isinstance(at, Group) else None
-        if at is None:
+def _verb(root: Group, args: list[str]) -> list[str]:
+    """Return the leading `args` that name groups and a command below `root`, as they were typed."""
+    node: Verb | Group | None = root
+    names = []
+    for arg in args:
+        node = node.find(arg) if isinstance(node, Group) else None
+        if node is None:
             break
-        words.append(word)
-    return words
+        names.append(arg)
+    return names
 
 
-def _of_value(error: click.BadParameter, param: click.Parameter | None, said: list[str]) -> str:
-    """The word that a complaint about a value is about: the value where it is named, or its flag."""
-    named = [word for word in said if repr(word) in error.message]
-    if named:
-        return named[-1]
+def _of_value(error: click.BadParameter, param: click.Parameter | None, args: list[str]) -> str:
+    """Return the argument that a BadParameter is about: the value it quotes, else its flag, else ""."""
+    quoted_args = [arg for arg in args if repr(arg) in error.message]
+    if quoted_args:
+        return quoted_args[-1]
     flags = param.opts if isinstance(param, click.Option) else []
-    return next((w for w in reversed(said) if w.partition("=")[0] in flags), "")
+    return next((w for w in reversed(args) if w.partition("=")[0] in flags), "")
 
 
-def _near_flag(command: click.Command, bare: str) -> list[str]:
-    """The flag that was meant: first of the verb's own, then of those that all have."""
-    own = [p for p in command.params if not isinstance(command, Verb) or p.name not in command.common]
-    for params, least in ((own, 0.7), (command.params, 0.8)):
-        known = [o for p in params for o in (*p.opts, *p.secondary_opts)]
-        if not bare.startswith("--"):
-            return [o for o in known if o == bare.swapcase()]
-        if near := closest(bare, [o for o in known if len(o) > 4], least):
-            return [near]
+def _near_flag(command: click.Command, option: str) -> list[str]:
+    """Return, in a list, the flag most similar to the unknown `option`, or []. Own flags are preferred."""
+    own_params = [p for p in command.params if not isinstance(command, Verb) or p.name not in command.common]
+    for params, cutoff in ((own_params, 0.7), (command.params, 0.8)):
+        flags = [o for p in params for o in (*p.opts, *p.secondary_opts)]
+        if not option.startswith("--"):
+            return [o for o in flags if o == option.swapcase()]
+        if best := closest(option, [o for o in flags if len(o) > 4], cutoff):
+            return [best]
     return []
 
 
-#: Flags of the nats command line that say where a line goes, and as whom.
+#: The nats CLI's flags that choose the server and the credentials.
 _CONNECTING = ("--server", "-s", "--context", "--creds", "--user", "--password", "--token", "--nkey")
 
 
 def _plain(text: str) -> str:
+    """Return the text on one line, cut to 200 characters, and ending in punctuation."""
     text = " ".join(text.split())
     text = text if len(text) <= 200 else text[:199] + "…"
     return text if text.endswith((".", "?", "!", "…")) else text + "."
@@ -650,6 +689,6 @@ def _plain(text: str) -> str:
 Doing = Callable[..., Awaitable[Any] | Any]
 
 
-def impossible(what: str, hint: str) -> NoReturn:
-    """Refuse, in a verb: this makes no sense or is not there yet."""
-    raise CommandError(what, hint)
+def impossible(message: str, hint: str) -> NoReturn:
+    """Raise CommandError with this message and hint, for a request that is invalid or unsupported."""
+    raise CommandError(message, hint)

@@ -1,4 +1,4 @@
-"""Waiting until replicas have what was just made, changed or published."""
+"""Wait for replicas to catch up after a create, an update or a publish."""
 
 from __future__ import annotations
 
@@ -11,36 +11,39 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.common.leadership import FIRST, LATE, PAUSE
 from natslab.errors import NoResponders, Timeout
 
-NEW = 3.0  # seconds in which the replicas of what was just made come up
-SOON = 0.5  # seconds in which they have what was just published
-_SEEN = 2e9  # nanoseconds since a replica was heard of, after which it is not just catching up
+NEW = 3.0  # seconds for the replicas of a new stream or consumer to come up
+SOON = 0.5  # seconds for them to store a new message
+_SEEN = 2e9  # nanoseconds; a replica silent for longer is not merely catching up
 
 
 async def calm(
-    api: Api, subject: str, said: dict[str, Any], patience: float, replicas: int = 0
+    api: Api, subject: str, info: dict[str, Any], timeout: float, replicas: int = 0
 ) -> dict[str, Any]:
-    """The info `said`, taken again until its replicas have caught up: what was just made or published.
+    """Request `info` again from `subject` until its replicas have caught up, and return the latest.
 
-    `subject` gives that info; `replicas` is how many there are to be, where that has just changed.
-    After `patience` seconds it is shown as it is.
+    `replicas` is the expected count, if it has just changed. After `timeout` seconds the info is returned as
+    it is.
     """
-    end = time.monotonic() + patience
+    deadline = time.monotonic() + timeout
     wait = FIRST
-    while _restless(said.get("cluster") or {}, replicas) and time.monotonic() < end:
+    while _restless(info.get("cluster") or {}, replicas) and time.monotonic() < deadline:
         await asyncio.sleep(PAUSE)
         try:
-            again = await api.call(subject, timeout=min(wait, api.timeout))
+            latest = await api.call(subject, timeout=min(wait, api.timeout))
         except (Timeout, NoResponders, JetStreamError):
             wait = min(wait * 1.5, LATE)
             continue
-        said = {**said, **again}
-    return said
+        info = {**info, **latest}
+    return info
 
 
-def _restless(cluster: Mapping[str, Any], wanted: int) -> bool:
-    """Whether a replica is catching up, and not merely gone."""
-    found = 1 + len(cluster.get("replicas") or [])
-    if cluster.get("name") and wanted and (found != wanted or cluster.get("desired")):
+def _restless(cluster: Mapping[str, Any], expected: int) -> bool:
+    """Return whether a group has no leader, a live replica that lags, or not yet `expected` replicas.
+
+    Offline and long-silent replicas are ignored. `expected` 0 means any number.
+    """
+    count = 1 + len(cluster.get("replicas") or [])
+    if cluster.get("name") and expected and (count != expected or cluster.get("desired")):
         return True
     if not cluster.get("raft_group"):
         return False
@@ -51,6 +54,6 @@ def _restless(cluster: Mapping[str, Any], wanted: int) -> bool:
 
 
 async def made_of(api: Api, config: dict[str, Any]) -> dict[str, Any]:
-    """Make the stream; its info once its replicas are there."""
+    """Create a stream from `config`, wait up to 3 seconds for its replicas, and return its info."""
     name = config["name"]
     return await calm(api, f"STREAM.INFO.{name}", await api.call(f"STREAM.CREATE.{name}", config), NEW)

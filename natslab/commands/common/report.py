@@ -1,4 +1,4 @@
-"""Tables of reports: which columns are shown, and in which order the rows stand."""
+"""Report tables: choosing their columns and sorting their rows."""
 
 from __future__ import annotations
 
@@ -15,16 +15,16 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Column:
-    """One column of a report about things of one kind.
+    """One column of a report.
 
     Parameters
     ----------
-    head: the CLI's heading.
-    cell: what it shows of a thing.
-    steady: whether equal lines give equal cells; times, ports, ids and traffic are not, and are shown
+    heading: its heading, as in the CLI.
+    cell: returns the cell's text for an item.
+    stable: whether it is the same in every run. Times, ports, ids and traffic are not; they are shown only
         with --full, or when the report is sorted by them.
-    keys: the names of --sort that mean it.
-    rank: what it is sorted by, where that is not the cell.
+    keys: the values of --sort that select it.
+    sort_key: returns an item's sort key; by default the cell's text is used.
     """
 
     head: str
@@ -35,53 +35,57 @@ class Column:
 
 
 def full(run: F) -> F:
-    """The flag --full."""
+    """Decorate a command function with the flag --full, which also shows the unstable columns."""
     return switch("--full", help="show also the columns that differ from run to run")(run)
 
 
 def shown(columns: Sequence[Column], full: bool, sort: str | None = None) -> list[Column]:
-    """Those that are always shown, or all of them; the one sorted by in any case."""
+    """Return the stable columns and the one that `sort` selects, or with `full` all columns."""
     return [c for c in columns if c.steady or full or (sort and sort in c.keys)]
 
 
 def ordered(
-    things: Iterable[T], columns: Sequence[Column], sort: str | None, reverse: bool, ties: Callable[[T], Any]
+    items: Iterable[T], columns: Sequence[Column], sort: str | None, reverse: bool, ties: Callable[[T], Any]
 ) -> list[T]:
-    """By the column that `sort` means, the least first, as the CLI; equal ones by `ties`."""
+    """Return the items sorted by the column that `sort` selects, ascending as in the CLI unless `reverse`.
+
+    `tiebreak` is the key for equal items, and for all items if no column is selected.
+    """
     column = next((c for c in columns if sort and sort in c.keys), None)
-    found = sorted(things, key=ties)
+    result = sorted(items, key=ties)
     if column is not None:
-        found.sort(key=column.rank or column.cell, reverse=reverse)
+        result.sort(key=column.rank or column.cell, reverse=reverse)
     elif reverse:
-        found.reverse()
-    return found
+        result.reverse()
+    return result
 
 
-def largest(rows: Sequence[T], most: int, reverse: bool) -> list[T]:
-    """The `most` largest of rows that are in order."""
-    if most <= 0 or most >= len(rows):
+def largest(rows: Sequence[T], limit: int, reverse: bool) -> list[T]:
+    """Return the `limit` largest of sorted rows: the last ones, or with `reverse` the first. 0 keeps all."""
+    if limit <= 0 or limit >= len(rows):
         return list(rows)
-    return list(rows[:most] if reverse else rows[-most:])
+    return list(rows[:limit] if reverse else rows[-limit:])
 
 
 @dataclass(frozen=True)
 class Part:
-    """One table of a report."""
+    """One table of a report: its title, column headings and rows of text."""
 
     title: str
     columns: list[str]
     rows: list[list[str]]
 
     @classmethod
-    def of(cls, title: str, columns: Sequence[Column], things: Iterable[Any]) -> Part:
-        """Each thing is a row."""
-        return cls(title, [c.head for c in columns], [[c.cell(one) for c in columns] for one in things])
+    def of(cls, title: str, columns: Sequence[Column], items: Iterable[Any]) -> Part:
+        """Create a table with one row per item, formatted by `columns`."""
+        return cls(title, [c.head for c in columns], [[c.cell(item) for c in columns] for item in items])
 
 
 class Report(Rows):
-    """Tables one below the other; `parts` are those that have a row, and `rows` is that of the first.
+    """A result of several tables, one below the other.
 
-    `facts` is everything, as JSON; `empty` is the sentence when there is nothing to show.
+    `parts` are the tables that have rows, and `rows` belongs to the first. `facts` is the complete JSON, and
+    `empty` the text to show when all tables are empty.
     """
 
     def __init__(self, parts: Sequence[Part], facts: Any, empty: str = "") -> None:
@@ -90,7 +94,7 @@ class Report(Rows):
         super().__init__(first.title, first.columns, first.rows, facts, empty)
 
     def text(self) -> str:
-        """Titles and aligned columns."""
+        """Return each table's title and aligned rows, or the `empty` text if there are none."""
         if not self.parts:
             return self.empty
         return "\n\n".join(
@@ -98,15 +102,15 @@ class Report(Rows):
         )
 
     def tables(self) -> list[tuple[str, list[str], list[list[str]]]]:
-        """All of them."""
+        """Return (title, column headings, rows) for each table that has rows."""
         return [(p.title, p.columns, p.rows) for p in self.parts]
 
 
 _WIDTH = 30
 
 
-def bar(part: float, whole: float) -> str:
-    """A bar of text, full when `part` is `whole`; the least thing that is not nothing is seen."""
-    filled = min(_WIDTH, round(_WIDTH * part / whole)) if whole > 0 else 0
-    filled = max(filled, 1) if part > 0 else 0
+def bar(value: float, total: float) -> str:
+    """Return a bar of 30 block characters filled to `value / total`; any positive value fills one."""
+    filled = min(_WIDTH, round(_WIDTH * value / total)) if total > 0 else 0
+    filled = max(filled, 1) if value > 0 else 0
     return "█" * filled + "░" * (_WIDTH - filled)

@@ -1,15 +1,16 @@
-"""What commands return. Their text is stable: no times, ports, ids or credentials unless asked for.
+"""The objects that commands return.
 
-A result is compared with a stored notebook by its text and HTML; its attributes hold everything.
-Subjects, payloads and headers are foreign text: escaped in HTML, control characters made visible.
+Their text and HTML are deterministic, so that stored notebooks can be compared: they have no times, ports,
+ids or credentials unless requested. The attributes hold everything. Subjects, payloads and headers are
+untrusted input, so they are escaped in HTML and their control characters are made visible.
 
-What a verb returns is one of these, or its own kind of one:
+A command returns one of these classes, or a subclass:
 
-- `Text`: a sentence.
-- `Rows`: a table; `Listing` (info.py) when its things are the server's JSON, `Report` (report.py) for several
-  tables.
-- `Info` (info.py): facts about one thing, as names and values; `Facts` when there is no class for that thing.
-- `Handle` (jobs/job.py): something that goes on in the background.
+- `Text`: a message.
+- `Rows`: a table. `Listing` (info.py) lists the server's JSON objects, and `Report` (report.py) has several
+    tables.
+- `Info` (info.py): labelled values about one object. `Facts` serves objects without a class of their own.
+- `Handle` (jobs/job.py): a job that keeps running in the background.
 """
 
 from __future__ import annotations
@@ -25,40 +26,44 @@ from natslab._util.escaping import escape_controls, escape_line, json_text
 from natslab._util.files import load_json
 
 _LONG = 200  # characters of one payload in a list
-_LONGEST = 10_000  # of one that stands alone
-# Runs in which repr changes nothing but what is not printable; it is far faster than a loop over characters.
+_LONGEST = 10_000  # characters of a payload that is shown on its own
+# Runs in which repr escapes only unprintable characters; far faster than a loop over the characters.
 _IN_LINE = re.compile(r"[^\\']+")
 _IN_TEXT = re.compile(r"[^\\'\n\t]+")
 
 
 def _escaped(text: str, runs: re.Pattern[str]) -> str:
+    """Return the text with unprintable characters backslash-escaped, inside the matches of `runs`."""
     return text if text.isprintable() else runs.sub(lambda run: repr(run[0])[1:-1], text)
 
 
 def plain(text: str) -> str:
-    """Foreign text with control characters written out; line breaks and tabs stay."""
+    """Return untrusted text with control characters backslash-escaped, except line feeds and tabs."""
     return _escaped(text, _IN_TEXT)
 
 
 def one_line(data: bytes | str, limit: int = _LONG) -> str:
-    """A payload as one line; bytes that are no text are written out."""
+    """Return a payload or text as one printable line, cut to `limit` characters with an ellipsis.
+
+    Control characters and invalid UTF-8 are backslash-escaped.
+    """
     text = decoded(data) if isinstance(data, bytes) else data
     text = _escaped(text[: limit + 1], _IN_LINE)
     return text if len(text) <= limit else text[: limit - 1] + "…"
 
 
 def decoded(data: bytes) -> str:
-    """Bytes as text, those that are none as escapes."""
+    """Decode bytes as UTF-8, writing invalid bytes as backslash escapes."""
     return data.decode("utf-8", "backslashreplace")
 
 
-def counted(n: int, what: str) -> str:
-    """A number with its noun, as the CLI writes numbers: 1 message, 1,000 messages."""
-    return f"{n:,} {what}{'' if n == 1 else 's'}"
+def counted(n: int, noun: str) -> str:
+    """Return a count with its noun, as the CLI writes it: "1 message", "1,000 messages"."""
+    return f"{n:,} {noun}{'' if n == 1 else 's'}"
 
 
 def rows_text(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """Aligned columns."""
+    """Return the headings and rows as plain text in aligned columns, each cell on one line."""
     from natslab.views._contract import Table
 
     return Table(
@@ -66,30 +71,52 @@ def rows_text(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     ).text()
 
 
-_FIGURE = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # with its unit; or nothing
+_FIGURE = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # a number with an optional unit, or empty
 _LEFT = ' style="text-align:left"'
 
 
 def rows_html(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
-    """The same as an HTML table. Jupyter aligns every cell right, which suits only columns of figures."""
-    words = {n for row in rows for n, cell in enumerate(row) if not _FIGURE.fullmatch(cell)}
+    """Return the headings and rows as an escaped HTML table.
 
-    def cells(tag: str, row: Sequence[str]) -> str:
+    Text columns are aligned left, because Jupyter's default of right alignment suits only numbers.
+    """
+    text_columns = {n for row in rows for n, cell in enumerate(row) if not _FIGURE.fullmatch(cell)}
+
+    def format_cells(tag: str, row: Sequence[str]) -> str:
+        """Return the HTML of one row's cells, each escaped and wrapped in `tag`."""
         return "".join(
-            f"<{tag}{_LEFT if n in words else ''}>{html.escape(one_line(cell))}</{tag}>"
+            f"<{tag}{_LEFT if n in text_columns else ''}>{html.escape(one_line(cell))}</{tag}>"
             for n, cell in enumerate(row)
         )
 
-    head, body = cells("th", columns), "".join(f"<tr>{cells('td', row)}</tr>" for row in rows)
+    head, body = format_cells("th", columns), "".join(f"<tr>{format_cells('td', row)}</tr>" for row in rows)
     return f'<table class="natslab-result"><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>'
 
 
 def _note(text: str) -> str:
+    """Return "Note: " followed by the text, escaped to a single line."""
     return f"Note: {escape_line(text)}"
 
 
 class Result:
-    """What every command returns: text, perhaps a table, facts as JSON."""
+    """The base class of what commands return. It displays itself as text, as a table, or as JSON.
+
+    The text is deterministic: times, ports and ids are only in the attributes and in `json()`.
+
+    Attributes
+    ----------
+    notes: remarks that are shown below the result.
+    wire: the API requests and replies, if the command had --trace.
+    quiet: whether the command had --quiet, so that a cell shows only warnings.
+
+    Examples
+    --------
+    >>> result = lab.run("pub orders.new hello")
+    >>> result.text()
+    'Published 5 bytes to orders.new'
+    >>> result.json()
+    {'subject': 'orders.new', 'count': 1, 'bytes': 5}
+    """
 
     def __init__(self) -> None:
         self.notes: list[str] = []
@@ -98,75 +125,77 @@ class Result:
         self._show_json = False
         self._exits = 0
         self._warnings: list[str] = []
-        self.for_programs: Any = None  # what cli_json gives, where a verb makes it itself
+        self.for_programs: Any = None  # overrides what cli_json returns
 
     def warn(self, *notes: str) -> None:
-        """Add notes that are shown with --quiet too, because it is likely that something else was meant."""
+        """Add notes that are shown even with --quiet, because the user probably meant something else."""
         self.notes += notes
         self._warnings += notes
 
     def text(self) -> str:
-        """What a cell shows."""
+        """Return the result as deterministic plain text, without its notes. Subclasses implement this."""
         raise NotImplementedError
 
     def table(self) -> tuple[list[str], list[list[str]]] | None:
-        """Columns and rows, where the result is a table."""
+        """Return (column headings, rows) if the result is a table; by default None."""
         return None
 
     def tables(self) -> list[tuple[str, list[str], list[list[str]]]]:
-        """The line above, columns and rows of each table, where the result is several."""
+        """Return (caption, column headings, rows) for each of the result's tables; [] if it has none."""
         table = self.table()
         return [] if table is None else [(self._lead(), *table)]
 
     def json(self) -> Any:
-        """The facts: dicts, lists, strings and numbers."""
+        """Return the result's data as dicts, lists, strings and numbers. Subclasses implement this."""
         raise NotImplementedError
 
-    # in a terminal
+    # Terminal output
 
     @property
     def exit_status(self) -> int:
-        """What `natslab nats` exits with."""
+        """The exit status of the `natslab` program for this result; 0 unless `exits` changed it."""
         return self._exits
 
     def exits(self, status: int) -> None:
-        """Let `natslab nats` exit with that."""
+        """Set the exit status of the `natslab` program for this result. It does not exit."""
         self._exits = status
 
     @property
     def shown_as_json(self) -> bool:
-        """Whether the line asks for JSON."""
+        """Whether the result is displayed as JSON, as with --json."""
         return self._show_json
 
     def terminal(self) -> str:
-        """What a terminal shows: also what differs from run to run."""
+        """Return the text for a terminal: by default the repr. Subclasses add what varies between runs."""
         return repr(self)
 
     def cli_json(self) -> Any:
-        """The facts in the shape that the nats command line gives them, which other programs read."""
+        """Return the data in the shape of the nats CLI's JSON: `for_programs` if it is set, else `json()`."""
         return self.json() if self.for_programs is None else self.for_programs
 
     def raw_bytes(self) -> bytes | None:
-        """With --raw the payload and nothing else, as it is; else None."""
+        """Return the exact bytes to print for --raw, or None (the default) to print the text."""
         return None
 
     def show(self, *, as_json: bool = False, quiet: bool = False) -> None:
-        """How a cell shows it: as JSON, or not at all."""
+        """Choose how the result is displayed: as JSON, or if `quiet` only its warnings. Prints nothing."""
         self._show_json = as_json
         self.quiet = quiet
         if quiet:
             self._ipython_display_ = self._only_warnings
 
     def _only_warnings(self) -> None:
+        """Print each warning as a note; this replaces the display of a quiet result."""
         for note in self._warnings:
             print(_note(note))
 
     def aside(self) -> list[str]:
-        """What a terminal shows apart from the result, which may go into a pipe: notes, and the wire."""
+        """Return the lines that a terminal keeps out of a pipe: trace and notes (only warnings if quiet)."""
         notes = self._warnings if self.quiet else self.notes
         return [*(plain(w) for w in self.wire), *map(_note, notes)]
 
     def __repr__(self) -> str:
+        """Return the JSON for --json; otherwise the trace, the text and the notes."""
         if self._show_json:
             return json_text(self.json())
         return "\n".join(
@@ -179,23 +208,42 @@ class Result:
         ).rstrip("\n")
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        """Return Jupyter's MIME bundle: plain text, and HTML if there are table rows and no --json."""
         bundle = {"text/plain": repr(self)}
-        shown = [] if self._show_json else [t for t in self.tables() if t[2]]
-        if shown:
+        tables = [] if self._show_json else [t for t in self.tables() if t[2]]
+        if tables:
             parts = [
-                (f"<p>{html.escape(escape_controls(lead))}</p>" if lead else "") + rows_html(columns, rows)
-                for lead, columns, rows in shown
+                (f"<p>{html.escape(escape_controls(caption))}</p>" if caption else "")
+                + rows_html(columns, rows)
+                for caption, columns, rows in tables
             ]
             notes = "".join(f"<p>{html.escape(_note(n))}</p>" for n in self.notes)
             bundle["text/html"] = f'<div class="natslab-result">{"".join(parts)}{notes}</div>'
         return bundle
 
     def _lead(self) -> str:
+        """Return the caption of the result's table; "" by default."""
         return ""
 
 
 class Message:
-    """One message as it arrived."""
+    """A received NATS message.
+
+    Attributes
+    ----------
+    subject: the subject it was published to.
+    data: the payload, as bytes. `text` decodes it, and `json()` parses it.
+    headers: its headers; {} if it has none.
+    reply: its reply subject, or "".
+    pattern: the subject of the subscription that received it, which may have wildcards.
+    at: when it arrived, as from `time.time()`.
+
+    Examples
+    --------
+    >>> message = Message("orders.new", b'{"id": 7}')
+    >>> message.text, message.json()
+    ('{"id": 7}', {'id': 7})
+    """
 
     __slots__ = ("at", "data", "headers", "pattern", "reply", "subject")
 
@@ -212,16 +260,16 @@ class Message:
         self.data = data
         self.headers = headers or {}
         self.reply = reply
-        self.pattern = pattern  # what the subscription asked for
+        self.pattern = pattern  # the subscription's subject, which may have wildcards
         self.at = at  # time.time() of its arrival
 
     @property
     def text(self) -> str:
-        """The payload as text."""
+        """The payload decoded as UTF-8, with invalid bytes written as backslash escapes."""
         return decoded(self.data)
 
     def json(self) -> Any:
-        """The payload, read as JSON. Raises ValueError if it is invalid or nested too deeply."""
+        """Return the payload parsed as JSON. Raises ValueError if it is invalid or nested too deeply."""
         return load_json(self.data)
 
     def __repr__(self) -> str:
@@ -229,7 +277,7 @@ class Message:
         return f"Message({self.subject!r}, {self.data!r}{headers})"
 
     def facts(self) -> dict[str, Any]:
-        """For JSON."""
+        """Return a JSON-ready dict with "subject" and "data" (as text), and "headers" and "reply" if set."""
         return {
             "subject": self.subject,
             "data": self.text,
@@ -239,16 +287,16 @@ class Message:
 
 
 def with_headers(message: Message, hide: Sequence[str] = ()) -> str:
-    """One line: the payload, and its headers behind it, but for those to `hide`."""
+    """Return a message's payload on one line, followed in parentheses by its headers not in `hide`."""
     text = one_line(message.data)
     if not message.headers:
         return text
-    shown = [one_line(f"{k}: {v}", 80) for k, v in message.headers.items() if k not in hide]
-    return f"{text}  ({', '.join(shown)})" if shown else text
+    headers = [one_line(f"{k}: {v}", 80) for k, v in message.headers.items() if k not in hide]
+    return f"{text}  ({', '.join(headers)})" if headers else text
 
 
 class Text(Result):
-    """Words."""
+    """A result that is a plain message, `words`. Keyword arguments become `facts`, its JSON."""
 
     def __init__(self, words: str, **facts: Any) -> None:
         super().__init__()
@@ -256,71 +304,71 @@ class Text(Result):
         self.facts = facts
 
     def text(self) -> str:
-        """The words."""
+        """Return the message, `words`."""
         return self.words
 
     def json(self) -> Any:
-        """The facts behind the words."""
+        """Return `facts`, or {"text": message} if there are none."""
         return self.facts or {"text": self.words}
 
 
 class Help(Text):
-    """The help of a verb or a group."""
+    """A result whose text is the help of a command or group."""
 
 
 @dataclass
 class Ack:
-    """The server's answer to a JetStream publish."""
+    """The server's acknowledgement of a JetStream publish."""
 
     stream: str
     seq: int
     duplicate: bool = False
     domain: str = ""
-    value: str = ""  # of a counter
+    value: str = ""  # the new value, in a counter stream
 
 
 @dataclass(repr=False)
 class Published(Result):
-    """What was published."""
+    """The result of `publish`: how many messages and bytes were sent, and any JetStream acks."""
 
     subject: str
     count: int
-    bytes: int  # of all payloads
+    bytes: int  # the sum of the payload sizes
     acks: list[Ack] = field(default_factory=list)
-    preview: Traced | None = None  # of a dry run
-    batch: str = ""  # the id of an atomic batch; its one acknowledgement is of the last message
-    plan: str = ""  # what the stream is to do with it later, as a sentence
+    preview: Traced | None = None  # the trace of a dry run
+    batch: str = ""  # the id of an atomic batch; its only ack is for the last message
+    plan: str = ""  # describes the schedule of a scheduled message
 
     def __post_init__(self) -> None:
         super().__init__()
 
     @property
     def stream(self) -> str:
-        """The stream that stored the last one."""
+        """The name of the stream that stored the last message; "" if there are no acks."""
         return self.acks[-1].stream if self.acks else ""
 
     @property
     def seq(self) -> int:
-        """Its sequence there; 0 when no stream stored it."""
+        """The stream sequence of the last message; 0 if there are no acks."""
         return self.acks[-1].seq if self.acks else 0
 
     @property
     def duplicate(self) -> bool:
-        """Whether the stream had it already."""
+        """Whether the stream acknowledged the last message as a duplicate."""
         return bool(self.acks) and self.acks[-1].duplicate
 
     def text(self) -> str:
-        """The CLI's sentence, and where it was stored."""
+        """Return the CLI's "Published …" line and where the messages were stored, or a dry run's trace."""
         if self.preview is not None:
             return "Nothing was delivered or stored (dry run).\n" + self.preview.text()
         size = f"{self.bytes} byte{'s' if self.bytes != 1 else ''}"
         subject = one_line(self.subject)
-        said = (
+        summary = (
             f"Published {size} to {subject}"
             if self.count == 1
             else f"Published {self.count} messages to {subject}"
         )
-        lines = [said]
+        lines = [summary]
         if self.batch:
             first = self.seq - self.count + 1
             span = f"sequences {first} to {self.seq}" if self.count > 1 else f"sequence {self.seq}"
@@ -328,20 +376,21 @@ class Published(Result):
         elif len(self.acks) <= 10:
             lines += [self._one(ack) for ack in self.acks]
         else:
-            old = sum(ack.duplicate for ack in self.acks)
-            kept = [ack.seq for ack in self.acks if not ack.duplicate]
-            if kept:
+            duplicates = sum(ack.duplicate for ack in self.acks)
+            stored = [ack.seq for ack in self.acks if not ack.duplicate]
+            if stored:
                 lines.append(
-                    f"Stored in stream {one_line(self.stream)} with sequences {kept[0]} to {kept[-1]}"
+                    f"Stored in stream {one_line(self.stream)} with sequences {stored[0]} to {stored[-1]}"
                 )
-            if old:
-                lines.append(f"{old} were duplicates and not stored again")
+            if duplicates:
+                lines.append(f"{duplicates} were duplicates and not stored again")
         if self.plan:
             lines.append(f"Scheduled: {self.plan}")
         return "\n".join(lines)
 
     @staticmethod
     def _one(ack: Ack) -> str:
+        """Return one line with the stream and sequence of a stored or duplicate message."""
         stream = one_line(ack.stream)
         domain = f", domain {ack.domain}" if ack.domain else ""
         if ack.duplicate:
@@ -350,7 +399,7 @@ class Published(Result):
         return f"Stored in stream {stream} with sequence {ack.seq}{domain}{value}"
 
     def json(self) -> Any:
-        """Subject, count, bytes and acknowledgements."""
+        """Return a dict with "subject", "count" and "bytes", and "acks" if there are any."""
         return {
             "subject": self.subject,
             "count": self.count,
@@ -361,41 +410,42 @@ class Published(Result):
 
 @dataclass(repr=False)
 class Reply(Result):
-    """The answers to one or several requests, in the order in which they came."""
+    """The result of `request`: the replies to one or more requests, in order of arrival."""
 
     subject: str
     replies: list[Message]
-    times: list[float]  # seconds from the request to each answer
+    times: list[float]  # seconds from the request to each reply
     raw: bool = False
-    wanted: int = 1  # answers to each request; 0 = as many as come in time
+    wanted: int = 1  # replies expected per request; 0 = all that arrive in time
 
     def __post_init__(self) -> None:
         super().__init__()
 
     @property
     def data(self) -> bytes:
-        """The payload of the first answer."""
+        """The payload of the first reply."""
         return self.replies[0].data
 
     @property
     def headers(self) -> dict[str, str]:
-        """The headers of the first answer."""
+        """The headers of the first reply."""
         return self.replies[0].headers
 
     @property
     def value(self) -> Any:
-        """The first answer read as JSON. Raises ValueError when it is none."""
+        """The payload of the first reply, parsed as JSON. Raises ValueError if it is not valid JSON."""
         return self.replies[0].json()
 
     def raw_bytes(self) -> bytes | None:
-        """With --raw the exact payloads, each followed by a line feed."""
+        """Return the exact payloads, each followed by a line feed, for --raw without --json; else None."""
         return b"".join(m.data + b"\n" for m in self.replies) if self.raw and not self._show_json else None
 
     def text(self) -> str:
-        """Headers and payload of each answer."""
+        """Return the headers and payload of each reply, one reply below the other."""
         return "\n".join(self._one(m) for m in self.replies)
 
     def _one(self, message: Message) -> str:
+        """Return a reply's headers (unless --raw) and its escaped payload, cut to 10,000 characters."""
         body = plain(message.text)
         if len(body) > _LONGEST:
             body = body[:_LONGEST] + "…"
@@ -404,7 +454,7 @@ class Reply(Result):
         return "\n".join([*(one_line(f"{k}: {v}") for k, v in message.headers.items()), "", body])
 
     def json(self) -> Any:
-        """Every answer with the seconds it took."""
+        """Return a dict with "subject" and "replies", each with the seconds it "took"."""
         return {
             "subject": self.subject,
             "replies": [
@@ -421,14 +471,14 @@ class Reply(Result):
 
 @dataclass
 class Hop:
-    """One step of a traced message in one server."""
+    """One step of a traced message inside one server."""
 
     server: str
     step: str  # in map export import store egress
     kind: str = "client"  # client route gateway leafnode jetstream system account
     name: str = ""  # of the client or server on the other side
     cid: int = 0
-    subject: str = ""  # as published, or what the subscription that matched asked for
+    subject: str = ""  # as published, or that of the matching subscription
     queue: str = ""
     to: str = ""  # map, export, import: the new subject
     account: str = ""
@@ -436,7 +486,7 @@ class Hop:
     error: str = ""
     depth: int = 0  # servers between the publisher and this one
     cluster: str = ""
-    at: float = 0.0  # seconds after the message came in
+    at: float = 0.0  # seconds since the first server received the message
 
 
 _ARROW = {"client": "--C", "route": "-->", "gateway": "==>", "leafnode": "~~>", "jetstream": "--J"}
@@ -445,7 +495,7 @@ LEGEND = "Legend: Client: --C Router: --> Gateway: ==> Leafnode: ~~> JetStream: 
 
 @dataclass(repr=False)
 class Traced(Result):
-    """The way of one message through the servers, as they reported it."""
+    """The result of `trace`: the path of one message through the servers, as they reported it."""
 
     subject: str
     hops: list[Hop]
@@ -460,24 +510,24 @@ class Traced(Result):
 
     @property
     def egress(self) -> list[Hop]:
-        """Every subscription or server that it left to."""
+        """The hops in which the message was sent to a subscription or to another server."""
         return [h for h in self.hops if h.step == "egress"]
 
     @property
     def stored(self) -> list[Hop]:
-        """Every stream that took it."""
+        """The hops in which a stream stored the message, or would have."""
         return [h for h in self.hops if h.step == "store"]
 
     def text(self) -> str:
-        """The CLI's arrows; times with --timestamp only."""
-        how = "and delivering it" if self.delivered else "without delivering it"
-        lines = [f"Tracing a message to {one_line(self.subject)} {how}", ""]
+        """Return the hops with the CLI's arrows, a legend and egress counts; times only with --timestamp."""
+        mode = "and delivering it" if self.delivered else "without delivering it"
+        lines = [f"Tracing a message to {one_line(self.subject)} {mode}", ""]
         for hop in self.hops:
             stamp = f"[{hop.at * 1e6:.0f}µs] " if self.timestamps else ""
-            pad = " " * 4 * hop.depth
-            lines.append(f"{pad}{stamp}{self._step(hop)}")
+            indent = " " * 4 * hop.depth
+            lines.append(f"{indent}{stamp}{self._step(hop)}")
             if hop.error:
-                lines.append(f"{pad}{stamp}  --X Error: {one_line(hop.error)}")
+                lines.append(f"{indent}{stamp}  --X Error: {one_line(hop.error)}")
         entry = next((h for h in self.hops if h.step == "in"), None)
         if entry is not None and not entry.error and not self.egress and not self.stored:
             lines.append("--X No active interest")
@@ -491,10 +541,11 @@ class Traced(Result):
         return "\n".join(lines)
 
     def _step(self, hop: Hop) -> str:
+        """Return one hop as a line in the format of the CLI's trace."""
         name = f' "{one_line(hop.name)}"' if hop.name else ""
         if hop.step == "in":
-            where = f' cluster:"{one_line(hop.cluster)}"' if hop.cluster else ""
-            return f'{hop.kind.capitalize()}{name}{where} server:"{one_line(hop.server)}"'
+            cluster = f' cluster:"{one_line(hop.cluster)}"' if hop.cluster else ""
+            return f'{hop.kind.capitalize()}{name}{cluster} server:"{one_line(hop.server)}"'
         if hop.step == "map":
             return f'    Mapping subject:"{one_line(hop.to)}"' if hop.to else "    Mapping: lost here"
         if hop.step == "export":
@@ -503,15 +554,15 @@ class Traced(Result):
             return f'    Service import to:"{one_line(hop.to)}" account:"{one_line(hop.account)}"'
         if hop.step == "store":
             return f'--J JetStream stream:"{one_line(hop.stream)}" subject:"{one_line(hop.subject)}"'
-        said = f"{_ARROW.get(hop.kind, '---')} {hop.kind.capitalize()}{name}"
+        line = f"{_ARROW.get(hop.kind, '---')} {hop.kind.capitalize()}{name}"
         if hop.subject:
-            said += f' subject:"{one_line(hop.subject)}"'
+            line += f' subject:"{one_line(hop.subject)}"'
         if hop.queue:
-            said += f' queue:"{one_line(hop.queue)}"'
-        return said
+            line += f' queue:"{one_line(hop.queue)}"'
+        return line
 
     def json(self) -> Any:
-        """Every step."""
+        """Return a dict with "subject", "delivered" and "hops", each hop without its empty fields."""
         return {
             "subject": self.subject,
             "delivered": self.delivered,
@@ -521,7 +572,7 @@ class Traced(Result):
 
 @dataclass(repr=False)
 class RoundTrips(Result):
-    """Round trips to one server."""
+    """The result of `rtt`: the measured round-trip times to one server."""
 
     server: str
     times: list[float]  # seconds
@@ -530,16 +581,16 @@ class RoundTrips(Result):
         super().__init__()
 
     def text(self) -> str:
-        """How many; the times are in `.times` and with --json."""
+        """Return "N round trips to SERVER". The times are only in `.times` and the JSON."""
         return f"{len(self.times)} round trip{'s' if len(self.times) != 1 else ''} to {self.server}"
 
     def terminal(self) -> str:
-        """The same with the mean, and each time."""
-        each = ", ".join(f"{1000 * t:.3f} ms" for t in self.times)
-        return f"{self.text()}: {1000 * sum(self.times) / len(self.times):.3f} ms on average ({each})"
+        """Return the summary line with the mean and each round-trip time, in milliseconds."""
+        samples = ", ".join(f"{1000 * t:.3f} ms" for t in self.times)
+        return f"{self.text()}: {1000 * sum(self.times) / len(self.times):.3f} ms on average ({samples})"
 
     def json(self) -> Any:
-        """The times in seconds, and their mean."""
+        """Return a dict with "server", and the "times" and their "mean" in seconds."""
         return {
             "server": self.server,
             "times": [round(t, 6) for t in self.times],
@@ -548,14 +599,15 @@ class RoundTrips(Result):
 
 
 class Rows(Result):
-    """A table.
+    """A result that is one table.
 
     Parameters
     ----------
-    title: a line above it.
-    columns, rows: what a cell shows.
-    facts: everything, for JSON; iterating and indexing give its entries.
-    empty: the sentence when there is no row.
+    title: the line above the table.
+    columns, rows: the headings and cells that a notebook shows.
+    facts: the complete data, as JSON. If it is a list, iterating and indexing give its entries; otherwise
+        they give the rows.
+    empty: the text to show when there are no rows.
     """
 
     def __init__(
@@ -567,10 +619,10 @@ class Rows(Result):
         self.columns = columns
         self.rows = rows
         self.facts = facts
-        self.at_length: tuple[list[str], list[list[str]]] | None = None  # for a terminal
+        self.at_length: tuple[list[str], list[list[str]]] | None = None  # a terminal's columns and rows
 
     def terminal(self) -> str:
-        """With the columns that differ from run to run."""
+        """Return the text for a terminal, using the longer table in `at_length` if there is one."""
         if self.at_length is None:
             return repr(self)
         longer = copy(self)
@@ -578,20 +630,21 @@ class Rows(Result):
         return repr(longer)
 
     def text(self) -> str:
-        """Title and aligned columns, or the sentence that there is nothing."""
+        """Return the title and the aligned table, or the `empty` text, if set, when there are no rows."""
         if self.empty and not self.rows:
             return self.empty
         return "\n\n".join(part for part in (self.title, rows_text(self.columns, self.rows)) if part)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Columns and rows."""
+        """Return (column headings, rows)."""
         return self.columns, self.rows
 
     def json(self) -> Any:
-        """Everything."""
+        """Return the complete data behind the table, `facts`."""
         return self.facts
 
     def _lead(self) -> str:
+        """Return the title, as the caption of the HTML table."""
         return self.title
 
     def __len__(self) -> int:

@@ -1,7 +1,7 @@
-"""Which server a word means: its name, or what it does: leader(ORDERS), follower(ORDERS), meta.
+"""Resolve a server argument, which is a name or a role: leader(ORDERS), follower(ORDERS), meta.
 
-A server that was called by what it does is named first: "n2, the leader of ORDERS, is dead." It is another
-one on another day; the lessons' `sanitize.cfg` passes over such lines.
+A message about a server chosen by role gives both: "n2, the leader of ORDERS, is dead." The name varies
+between runs, so the lessons' `sanitize.cfg` masks such lines.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from natslab.session import current_lab
 if TYPE_CHECKING:
     from natslab.lab import Lab, LabServer
 
-#: What the help says about a server.
+#: The help text for a server argument.
 SAYS = "a server's name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
 
 _WHO = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\)", re.IGNORECASE)
@@ -26,25 +26,28 @@ _WHO = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\
 
 @dataclass(frozen=True)
 class Place:
-    """A server, and how it was called."""
+    """A lab server, and its `label`: its name, or the role or state by which it was chosen."""
 
     server: LabServer
     said: str
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The server's name."""
         return self.server.name
 
     @property
     def begins(self) -> str:
-        """Its name, and how it was called, at the beginning of a sentence."""
+        """The server as the subject of a sentence: "n2", or "n2, the leader of ORDERS," if chosen by role."""
         return self.name if self.said == self.name else f"{self.name}, {self.said},"
 
 
 @dataclass(frozen=True)
 class Side:
-    """Where wires end: a server, or all servers of a cluster; and how it was called."""
+    """One end of a set of links: a server or a whole cluster.
+
+    `label` is its name or the role by which it was chosen, and `names` lists its servers.
+    """
 
     name: str  # of the server or cluster
     said: str
@@ -52,78 +55,93 @@ class Side:
 
     @property
     def begins(self) -> str:
-        """Its name, and how it was called, before a verb."""
+        """The server or cluster as the subject of a sentence: "n2", or "n2, the leader of ORDERS,"."""
         return self.name if self.said == self.name else f"{self.name}, {self.said},"
 
 
-def side(word: str, lab: Lab) -> Side:
-    """The server or cluster that a word means, a server first. Raises as `place`."""
+def side(spec: str, lab: Lab) -> Side:
+    """Return the server or cluster that a name or role refers to; a server wins if both have the name.
+
+    Raises CommandError if there is none, and NobodyLeads if the role is vacant.
+    """
     clusters = lab.fleet.topology.clusters
-    if word in clusters and word not in lab.fleet.servers:
-        return Side(word, word, clusters[word])
-    if len(clusters) > 1 and word not in lab.fleet.servers and not is_role(word):
+    if spec in clusters and spec not in lab.fleet.servers:
+        return Side(spec, spec, clusters[spec])
+    if len(clusters) > 1 and spec not in lab.fleet.servers and not is_role(spec):
         names = [*clusters, *lab.fleet.servers]
         raise CommandError(
-            f"There is neither a server nor a cluster called {word!r} in this lab.",
+            f"There is neither a server nor a cluster called {spec!r} in this lab.",
             available(names, len(names)),
         )
-    one = place(word, lab)
-    return Side(one.name, one.said, (one.name,))
+    server = place(spec, lab)
+    return Side(server.name, server.said, (server.name,))
 
 
-def is_role(word: str) -> bool:
-    """Whether the word says what a server does, and not how it is called."""
-    return word.lower() == "meta" or "(" in word
+def is_role(spec: str) -> bool:
+    """Return whether a server argument is a role, such as `meta` or `leader(ORDERS)`, and not a name."""
+    return spec.lower() == "meta" or "(" in spec
 
 
-def place(word: str, lab: Lab | None = None) -> Place:
-    """The server that a word means. Raises CommandError, NobodyLeads when nobody leads that now."""
+def place(spec: str, lab: Lab | None = None) -> Place:
+    """Return the server that a name or role refers to, by default in the current lab.
+
+    Raises CommandError if there is none, and NobodyLeads, with the reason, if the role is vacant.
+    """
     lab = lab or current_lab()
     try:
-        return _place(word, lab)
+        return _place(spec, lab)
     except NobodyLeads as e:
         raise without(lab.fleet, e) from None
 
 
-def _place(word: str, lab: Lab) -> Place:
-    if word in lab.fleet.servers or not is_role(word):
-        return Place(lab.server(word), word)
-    if word.lower() == "meta":
+def _place(spec: str, lab: Lab) -> Place:
+    """Return the lab server for a name or role; for `follower(…)` a running one is preferred.
+
+    Raises CommandError for an invalid role, and NobodyLeads if the role is vacant.
+    """
+    if spec in lab.fleet.servers or not is_role(spec):
+        return Place(lab.server(spec), spec)
+    if spec.lower() == "meta":
         return Place(lab.server(lab.leader()), "the meta leader")
-    found = _WHO.fullmatch(word.strip())
-    if found is None:
-        raise CommandError(f"{word!r} says no server.", f"Write {SAYS}.")
-    role, stream, consumer = found[1].lower(), found[2], found[3]
-    of = f"{stream} > {consumer}" if consumer else stream
+    match = _WHO.fullmatch(spec.strip())
+    if match is None:
+        raise CommandError(f"{spec!r} says no server.", f"Write {SAYS}.")
+    role, stream, consumer = match[1].lower(), match[2], match[3]
+    group = f"{stream} > {consumer}" if consumer else stream
     if role == "leader":
-        return Place(lab.server(lab.leader(stream, consumer)), f"the leader of {of}")
+        return Place(lab.server(lab.leader(stream, consumer)), f"the leader of {group}")
     followers = lab.followers(stream, consumer)
     if not followers:
         raise CommandError(
-            f"{of} has no followers: only {lab.leader(stream, consumer)} has it.",
+            f"{group} has no followers: only {lab.leader(stream, consumer)} has it.",
             f"Give it more replicas: {command('%js stream edit', stream, flags='--replicas 3')}",
         )
-    awake = [name for name in followers if lab.fleet.servers[name].state in ("up", "lame duck")]
-    return Place(lab.server((awake or followers)[0]), f"a follower of {of}")
+    running = [name for name in followers if lab.fleet.servers[name].state in ("up", "lame duck")]
+    return Place(lab.server((running or followers)[0]), f"a follower of {group}")
 
 
-def only(word: str | None, doing: tuple[str, ...] = ()) -> Place:
-    """The server that a word means; without a word the only one, or the only one in a state of `doing`."""
+def only(spec: str | None, states: tuple[str, ...] = ()) -> Place:
+    """Return the server that `spec` refers to; if it is None, the only server, or the only one in `states`.
+
+    Raises CommandError if that is ambiguous.
+    """
     lab = current_lab()
-    if word is not None:
-        return place(word, lab)
+    if spec is not None:
+        return place(spec, lab)
     servers = list(lab.fleet.servers.values())
-    fitting = [server.name for server in servers if server.state in doing] if doing else []
+    candidates = [server.name for server in servers if server.state in states] if states else []
     if len(servers) == 1:
         return Place(lab.server(servers[0].name), servers[0].name)
-    if len(fitting) == 1:
-        state = lab.fleet.servers[fitting[0]].state
-        return Place(lab.server(fitting[0]), f"which was {state}")
-    if len(fitting) > 1:
-        raise CommandError(f"Which server? {listed(fitting)} are {servers_state(lab, fitting)}.", "Name one.")
+    if len(candidates) == 1:
+        state = lab.fleet.servers[candidates[0]].state
+        return Place(lab.server(candidates[0]), f"which was {state}")
+    if len(candidates) > 1:
+        raise CommandError(
+            f"Which server? {listed(candidates)} are {servers_state(lab, candidates)}.", "Name one."
+        )
     raise CommandError("Which server?", available(lab.fleet.servers))
 
 
 def servers_state(lab: Lab, names: list[str]) -> str:
-    """The state of servers, in a sentence."""
+    """Return the distinct states of these servers as a phrase, such as "down and frozen"."""
     return listed(sorted({lab.fleet.servers[name].state for name in names}))

@@ -1,8 +1,8 @@
-"""A line becomes words, split as a POSIX shell splits them; nothing else of a shell happens.
+r"""Split a command line into words as a POSIX shell does, and evaluate `{=expr}` in them.
 
-`shlex` is close but not it: in double quotes it leaves the backslash of `\\$`, which documented lines
-write, and its comments begin inside words. What text programs and web pages make of blanks and quotes
-counts as these.
+There are no other shell features. `shlex` is close, but it keeps the backslash of `\$` in double quotes,
+which documented commands use, and it starts comments inside words. The curly quotes and no-break spaces of
+word processors and web pages count as plain quotes and spaces.
 """
 
 from __future__ import annotations
@@ -18,9 +18,9 @@ from typing import Any
 from natslab.errors import CommandError
 from natslab.session import current_session
 
-LONGEST = 200  # characters of a value in the record of a line
+LONGEST = 200  # characters of a value in a recorded command
 _BLANKS = " \t\r\n\N{NO-BREAK SPACE}"
-#: Quotes as text programs write them, by the one that opens; a word ends behind the one that closes.
+#: For each curly opening quote, the pattern of its closing quote, which must end a word.
 _CURLY = {
     **dict.fromkeys("“”„‟", re.compile(r"[“”‟\"](?=\s|$)")),
     **dict.fromkeys("‘’‚‛", re.compile(r"[‘’‛'](?=\s|$)")),
@@ -31,44 +31,49 @@ _SHELL = re.compile(r"\||\|\||&|&&|;|\d?>>?|<<?|\d?>&\d|\d?>>?[\w./~-]+")
 
 
 def split(line: str) -> list[str]:
-    """The words of one line; a word that begins with `#` ends it.
+    """Split a command line into words, removing quotes. A word that starts with `#` begins a comment.
 
-    Raises CommandError for a quote that is not closed.
+    Raises CommandError for an unclosed quote or a trailing backslash.
     """
-    if (said := sentence(line)) is not None:
-        return ["natslab", "proves", said]
-    return [word for words in _commands(line, newline=False) for word in words[1]]
+    if (claim := sentence(line)) is not None:
+        return ["natslab", "proves", claim]
+    return [word for command in _commands(line, newline=False) for word in command[1]]
 
 
 def sentence(line: str) -> str | None:
-    """What a line `natslab proves …` says: a sentence as it stands, with its apostrophes; None for others."""
-    found = _SENTENCE.fullmatch(line)
-    return found[1] if found else None
+    """Return the text after `natslab proves` verbatim, with its apostrophes; None for other commands."""
+    match = _SENTENCE.fullmatch(line)
+    return match[1] if match else None
 
 
 def script(text: str) -> list[tuple[int, str]]:
-    """The commands of several lines, each with the number of its first line, from 1.
+    """Split a script into commands, and return (first line number, source text) for each, counting from 1.
 
-    As in a shell, quotes may span lines and a backslash at the end of a line joins it with the next.
-    Raises CommandError for a quote that is not closed.
+    As in a shell, quotes may span lines, and a trailing backslash joins two lines. Raises CommandError for an
+    unclosed quote.
     """
     return [(number, source) for number, _, source in _commands(text, newline=True)]
 
 
 def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str]]:
+    """Yield (first line number, words, source text) for each non-empty command in `text`.
+
+    With `newline`, a line break ends a command; otherwise it is whitespace. Raises CommandError for an
+    unclosed quote or a trailing backslash.
+    """
     words: list[str] = []
     word: list[str] | None = None
-    number, begun, start, i = 1, 1, 0, 0
+    lineno, first_line, start, i = 1, 1, 0, 0
     while i < len(text):
         c = text[i]
         i += 1
         if c == "\n":
-            number += 1
+            lineno += 1
         if c == "\n" and newline:
             if word is not None:
                 words.append("".join(word))
             if words:
-                yield begun, words, text[start : i - 1]
+                yield first_line, words, text[start : i - 1]
             words, word, start = [], None, i
             continue
         if c in _BLANKS:
@@ -85,14 +90,14 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
         if word is None:
             word = []
             if not words:
-                begun = number
+                first_line = lineno
         if c == "\\":
             if i == len(text):
                 raise CommandError("The line ends in a backslash.", "Take it away, or write two to mean one.")
             if text.startswith("\r\n", i):
                 i += 1
             if text[i] == "\n":
-                number += 1
+                lineno += 1
                 if not word:
                     word = None
             else:
@@ -103,15 +108,15 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
             if end < 0:
                 raise _unclosed("'", text[i:])
             word.append(text[i:end])
-            number += text.count("\n", i, end)
+            lineno += text.count("\n", i, end)
             i = end + 1
         elif c == "{" and text[i : i + 1] == "=" and (end := _python(text, i + 1)):
-            word.append(text[i - 1 : end])  # its quotes and blanks are Python's
-            number += text.count("\n", i, end)
+            word.append(text[i - 1 : end])  # its quotes and spaces belong to Python
+            lineno += text.count("\n", i, end)
             i = end
         elif c in _CURLY and _begins(word) and (closing := _CURLY[c].search(text, i)) is not None:
             word.append(text[i : closing.start()])
-            number += text.count("\n", i, closing.start())
+            lineno += text.count("\n", i, closing.start())
             i = closing.end()
         elif c == '"':
             opened = i
@@ -119,10 +124,10 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
                 if text[i] == "\\" and i + 1 < len(text) and text[i + 1] in '$`"\\\n':
                     i += 1
                     if text[i] == "\n":
-                        number += 1
+                        lineno += 1
                         i += 1
                         continue
-                number += text[i] == "\n"
+                lineno += text[i] == "\n"
                 word.append(text[i])
                 i += 1
             if i >= len(text):
@@ -133,11 +138,11 @@ def _commands(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
     if word is not None:
         words.append("".join(word))
     if words:
-        yield begun, words, text[start:]
+        yield first_line, words, text[start:]
 
 
 def _python(text: str, start: int) -> int:
-    """The end of the expression of `{=expr}` that begins there; 0 when it is none."""
+    """Return the index after the `}` of the `{=expr}` whose code begins at `start`; 0 if it is invalid."""
     try:
         return _expression(text, start)[1]
     except CommandError:
@@ -145,18 +150,19 @@ def _python(text: str, start: int) -> int:
 
 
 def _begins(word: list[str]) -> bool:
-    """Whether a text begins here: at the beginning of a word, or behind `--flag=`."""
+    """Return whether the characters read so far are none or just `--flag=`, so that a value starts here."""
     return not word or _FLAG.fullmatch("".join(word)) is not None
 
 
 def unfinished(line: str) -> tuple[str, bool]:
-    """The line without the semicolon that ends it, and whether there was one: then its output is hidden."""
-    bare = line.rstrip()
-    ends = re.search(r"(?<!\\)(?:\\\\)*;$", bare) is not None
-    return (bare[:-1], True) if ends else (line, False)
+    """Return the line without a trailing unescaped `;`, and whether it had one, which hides the output."""
+    stripped = line.rstrip()
+    has_semicolon = re.search(r"(?<!\\)(?:\\\\)*;$", stripped) is not None
+    return (stripped[:-1], True) if has_semicolon else (line, False)
 
 
 def _unclosed(quote: str, rest: str) -> CommandError:
+    """Return the error for a quote that is opened before `rest` and never closed."""
     name = "single" if quote == "'" else "double"
     return CommandError(
         f"A {name} quote is opened before {_short(rest)} and never closed.",
@@ -166,101 +172,109 @@ def _unclosed(quote: str, rest: str) -> CommandError:
 
 
 def _short(text: str) -> str:
+    """Return the repr of the text cut to 30 characters, or "the end of the line" if it is blank."""
     text = " ".join(text.split())
     return repr(text if len(text) <= 30 else text[:29] + "…") if text else "the end of the line"
 
 
 def shell_sign(words: list[str]) -> str:
-    """The first word that only a shell would understand (a pipe, a redirection, ...), or ""."""
+    """Return the first word that is a shell operator, such as a pipe or a redirection, or ""."""
     return next((w for w in words if _SHELL.fullmatch(w)), "")
 
 
-def no_shell(sign: str) -> str:
-    """What to do instead of what that sign does in a shell."""
-    if ">" in sign:
+def no_shell(operator: str) -> str:
+    """Return a hint that a magic has no shell, and what to do instead of this operator."""
+    if ">" in operator:
         return "There is no shell behind the magic. Into a file: x = %nats …, and write str(x) there."
     return "There is no shell behind the magic: no pipes, redirections or &&; one command a line."
 
 
 def fill(word: str, names: Mapping[str, Any] | None = None) -> str:
-    """The word with every `{=expr}` replaced by its value in the person's notebook.
+    """Return the word with each `{=expr}` evaluated with `names`, by default the notebook's variables.
 
-    Bytes stay the bytes they are, dicts and lists become JSON, the rest `str(value)`.
-    Raises CommandError when there is no notebook or the expression fails.
+    Bytes are preserved, dicts and lists become JSON, and anything else becomes `str(value)`. Raises
+    CommandError if there is no notebook or an expression fails.
     """
-    at = word.find("{=")
-    if at < 0:
+    start = word.find("{=")
+    if start < 0:
         return word
     if names is None:
         if (namespace := current_session().namespace) is None:
             raise CommandError(
-                f"{_short(word[at:])} is Python, and there is no notebook here to evaluate it in.",
+                f"{_short(word[start:])} is Python, and there is no notebook here to evaluate it in.",
                 "Write the value itself; {=expr} works in a cell.",
             )
         names = namespace()
-    around, expressions = _parted(word)
+    literals, expressions = _parted(word)
     values = [*(_text(_value(code, names)) for code in expressions), ""]
-    return "".join(text + value for text, value in zip(around, values, strict=True))
+    return "".join(text + value for text, value in zip(literals, values, strict=True))
 
 
 def expressions(line: str) -> list[str]:
-    """The Python of each `{=expr}` in a line."""
+    """Return the Python source of each `{=expr}` in a command line."""
     return _parted(line)[1]
 
 
 def owners(line: str, attribute: str) -> Iterator[Any]:
-    """What each `{=expr}` of a line reads that attribute of: `routing` for `{=routing.state.last}`.
+    """Yield each object whose `attribute` a `{=expr}` in the line reads.
 
-    Only names and `lab.view(…)` are looked up again, for that does nothing.
+    For "state" and `{=routing.state.last}`, that is the value of `routing`. Only plain names and `….view(…)`
+    calls are evaluated again, because they have no side effects.
     """
     for code in expressions(line):
         for node in ast.walk(ast.parse(code, mode="eval")):
             if not isinstance(node, ast.Attribute) or node.attr != attribute:
                 continue
-            one = node.value
-            if isinstance(one, ast.Name) or (
-                isinstance(one, ast.Call) and isinstance(one.func, ast.Attribute) and one.func.attr == "view"
+            owner = node.value
+            if isinstance(owner, ast.Name) or (
+                isinstance(owner, ast.Call)
+                and isinstance(owner.func, ast.Attribute)
+                and owner.func.attr == "view"
             ):
-                with contextlib.suppress(CommandError):  # a name of the expression itself
-                    yield _value(ast.unparse(one), current_session().variables())
+                with contextlib.suppress(CommandError):  # a variable local to the expression
+                    yield _value(ast.unparse(owner), current_session().variables())
 
 
 def _parted(word: str) -> tuple[list[str], list[str]]:
-    """The texts around the `{=expr}` of a word, and the expressions, which are one fewer."""
-    around, expressions = [], []
-    while (at := word.find("{=")) >= 0:
-        code, end = _expression(word, at + 2)
-        around.append(word[:at])
+    """Split a word into (literal texts, `{=expr}` sources); there is one more literal than expressions."""
+    literals, expressions = [], []
+    while (start := word.find("{=")) >= 0:
+        code, end = _expression(word, start + 2)
+        literals.append(word[:start])
         expressions.append(code)
         word = word[end:]
-    return [*around, word], expressions
+    return [*literals, word], expressions
 
 
-#: What stands for a value elsewhere: {order}, and IPython's $order; $KV and its like are subjects.
+#: Other interpolation syntaxes: {order}, and IPython's $order. $KV and the like are subjects.
 _BARE = re.compile(r"(?<!\{)\{([A-Za-z]\w*)\}(?!\})|\$([a-z]\w*)")
 _IN_BODY = re.compile(r"\{=\s*([A-Za-z]\w*)")
 
 
 def without_sign(words: list[str], names: Mapping[str, Any]) -> list[str]:
-    """A note for each `{name}` and `$name` that was taken as it is, where the notebook has that name."""
+    """Return a note for each `{name}` or `$name` that was taken literally although `names` defines it."""
     texts = [text for word in words for text in _parted(word)[0]]
-    found = {m[0]: m[1] or m[2] for text in texts for m in _BARE.finditer(text)}
+    references = {m[0]: m[1] or m[2] for text in texts for m in _BARE.finditer(text)}
     return [
         f"{typed} was taken as it is; the value of {name} is {{={name}}}."
-        for typed, name in found.items()
+        for typed, name in references.items()
         if name in names
     ]
 
 
 def in_body(body: str, names: Mapping[str, Any]) -> list[str]:
-    """A note when `{=name}` stands in a cell body, which is taken as it is."""
+    """Return, in a list, a note that a cell body is literal if it has `{=name}` for a variable; else []."""
     if any(name in names for name in _IN_BODY.findall(body)):
         return ["a cell body is taken as it is, {=…} too; in the line it gives the value."]
     return []
 
 
 def _expression(word: str, start: int) -> tuple[str, int]:
-    # The expression ends at the first brace with which it is one: it may hold braces itself.
+    """Return the source of the `{=expr}` whose code begins at `start`, and the index after its `}`.
+
+    Raises CommandError if it is not a Python expression.
+    """
+    # It may contain braces, so it ends at the first brace at which it parses.
     end = word.find("}", start)
     while end >= 0:
         code = word[start:end].strip()
@@ -277,6 +291,7 @@ def _expression(word: str, start: int) -> tuple[str, int]:
 
 
 def _value(code: str, names: Mapping[str, Any]) -> Any:
+    """Evaluate a Python expression with the variables `names` and return its value. Raises CommandError."""
     try:
         return eval(compile(code, "<{=expr}>", "eval"), dict(names))
     except Exception as e:
@@ -290,6 +305,7 @@ def _value(code: str, names: Mapping[str, Any]) -> Any:
 
 
 def _text(value: Any) -> str:
+    """Return a value as command text: bytes losslessly, dicts and lists as JSON, the rest by `str`."""
     if isinstance(value, (bytes, bytearray, memoryview)):
         return bytes(value).decode("utf-8", "surrogateescape")
     if isinstance(value, (dict, list)):
@@ -301,15 +317,15 @@ def _text(value: Any) -> str:
 
 
 def quoted(word: str) -> str:
-    """The word as one would type it, cut where it is long."""
+    """Return the word shell-quoted and cut to 200 characters; a leading `--flag=` stays unquoted."""
     word = word.encode(errors="replace").decode()
-    flag = found[0] if (found := _FLAG.match(word)) is not None else ""
+    flag = match[0] if (match := _FLAG.match(word)) is not None else ""
     word = word.removeprefix(flag)
     return flag + shlex.quote(word if len(word) <= LONGEST else f"{word[: LONGEST - 1]}…")
 
 
 def as_bytes(text: str) -> bytes:
-    """The bytes of a payload. Raises CommandError for half a character (a lone surrogate)."""
+    """Encode a payload as UTF-8, restoring interpolated bytes. Raises CommandError for a lone surrogate."""
     try:
         return text.encode("utf-8", "surrogateescape")
     except UnicodeEncodeError:

@@ -1,7 +1,7 @@
-"""Contexts: where to connect and as whom, by a name; kept in the files of the nats command line.
+"""Read and write the nats CLI's contexts: named sets of an address and credentials.
 
-One JSON file each in `nats/context` of the person's configuration; two more say which one is selected,
-and which one was before.
+Each is a JSON file in `nats/context` in the user's configuration folder. Two more files name the selected
+context and the previous one.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from natslab.commands.common.results import one_line
 from natslab.errors import ClientError, CommandError
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
-OF_LAB = "natslab_folder"  # the field that tells a lab's own context from a person's
+OF_LAB = "natslab_folder"  # the field that marks a context as created for a lab
 EMBEDDED = "data:;base64,"
 
 #: The file's field for each flag; its empty value is "", for a switch False.
@@ -35,12 +35,12 @@ FIELDS = {
     "js_event_prefix": "jetstream_event_prefix", "inbox_prefix": "inbox_prefix", "jwt": "user_jwt",
     "seed": "user_seed", "colors": "color_scheme", "tlsfirst": "tls_first",
 }  # fmt: skip
-#: The flags that say who connects, by the kind of login.
+#: The credential flags, grouped by authentication method.
 LOGINS = (("user", "password"), ("token",), ("creds",), ("nkey",), ("jwt", "seed"))
 #: The flags that would be ignored beside credentials in a URL. A JWT is sent along with those.
 SHADOWED_BY_URL = frozenset({"user", "token", "nkey"})
 FILES = ("creds", "nkey", "tlscert", "tlskey", "tlsca")
-#: What a file of the CLI has besides.
+#: The other fields of the CLI's context files, with their empty values.
 _MORE = {
     "description": "", "nsc": "", "windows_cert_store": "", "windows_cert_match_by": "",
     "windows_cert_match": "", "windows_ca_certs_match": None,
@@ -48,18 +48,19 @@ _MORE = {
 
 
 def _folder() -> Path:
+    """Return the nats CLI's configuration folder, `$XDG_CONFIG_HOME/nats`."""
     return xdg_home("CONFIG") / "nats"
 
 
 def path_of(name: str) -> Path:
-    """The file of that context. Raises CommandError for what cannot be a name."""
+    """Return the path of a context's JSON file, which need not exist. Raises CommandError for a bad name."""
     if not name or ".." in name or not name.isprintable() or any(c in name for c in "/\\") or len(name) > 100:
         raise CommandError(f"{one_line(name, 60)!r} cannot be the name of a context.", "Use a short word.")
     return _folder() / "context" / f"{name}.json"
 
 
 def names() -> list[str]:
-    """All contexts."""
+    """Return the names of all stored contexts, sorted."""
     return sorted(p.stem for p in (_folder() / "context").glob("*.json") if p.is_file() and p.stat().st_size)
 
 
@@ -79,8 +80,12 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     try:
         content = read_json(path, MB)
     except FileNotFoundError:
-        known = names()
-        hint = available(known) if known else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
+        existing = names()
+        hint = (
+            available(existing)
+            if existing
+            else "Make it: nats context add NAME --server nats://127.0.0.1:4222"
+        )
         raise CommandError(f"There is no context {one_line(name, 200)}.", hint) from None
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Look who may read it.") from None
@@ -100,36 +105,39 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     return fields
 
 
-def save(name: str, facts: dict[str, Any]) -> Path:
-    """Write the context, readable only by its owner. Raises CommandError."""
-    # What a person has changed is theirs, and outlives a lab.
-    _write({path_of(name): text_of({field: value for field, value in facts.items() if field != OF_LAB})})
+def save(name: str, fields: dict[str, Any]) -> Path:
+    """Write a context, readable only by its owner, and return its path. Raises CommandError.
+
+    The field that marks it as a lab's is dropped.
+    """
+    # A context that the user has edited is theirs, and outlives the lab.
+    _write({path_of(name): text_of({field: value for field, value in fields.items() if field != OF_LAB})})
     return path_of(name)
 
 
-def text_of(facts: dict[str, Any]) -> str:
-    """The file of a context, with all fields that the CLI writes."""
+def text_of(fields: dict[str, Any]) -> str:
+    """Return the JSON text of a context file, with empty values for the CLI's fields that are missing."""
     empty = {**dict.fromkeys(FIELDS.values(), ""), "tls_first": False}
-    return json.dumps({**_MORE, **empty, **facts})
+    return json.dumps({**_MORE, **empty, **fields})
 
 
 def remove(name: str) -> None:
-    """Take the context away."""
+    """Delete a context's file, if it exists."""
     path_of(name).unlink(missing_ok=True)
 
 
 def selected() -> str:
-    """The context that a terminal uses when a line names none; "" when there is none."""
+    """Return the name of the selected context, which a terminal command uses by default; "" if none."""
     return _said("context.txt")
 
 
 def previous() -> str:
-    """The one that was selected before."""
+    """Return the name of the previously selected context; "" if there is none."""
     return _said("previous-context.txt")
 
 
 def select(name: str) -> None:
-    """Select the context, or with "" none."""
+    """Store `name` as the selected context, or unselect with ""; the old one becomes the previous."""
     files = {_folder() / "context.txt": name} if name else {}
     if before := selected():
         files[_folder() / "previous-context.txt"] = before
@@ -139,6 +147,7 @@ def select(name: str) -> None:
 
 
 def _said(file: str) -> str:
+    """Return the context name stored in this file of the configuration folder; "" if it is unreadable."""
     try:
         return decoded(read_bytes(_folder() / file, MB)).strip()
     except (OSError, ValueError):
@@ -146,7 +155,10 @@ def _said(file: str) -> str:
 
 
 def _write(files: Mapping[Path, str]) -> None:
-    """Write all files in full before the first one replaces its old version."""
+    """Write each text to its path, readable only by the owner. Raises CommandError.
+
+    All files are written in full before the first one replaces its old version.
+    """
     try:
         with contextlib.ExitStack() as pending:
             for path, text in files.items():
@@ -188,12 +200,15 @@ def inherited(defaults: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str
 
 
 def from_variables(variables: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, Any]:
-    """As `inherited`, for the values of the CLI's variables; NATS_PASSWORD also serves a user in `flags`."""
+    """Return the CLI's environment `variables` (by flag name) that still apply beside `flags`.
+
+    The rules are those of `inherited`, except that NATS_PASSWORD also serves a user given in `flags`.
+    """
     return inherited({k: v for k, v in variables.items() if not (k == "user" and flags.get("user"))}, flags)
 
 
-def flags_of(name: str, said: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
-    """Return what a context, given by name or file, adds to the flags in `said`. Raises NatslabError.
+def flags_of(name: str, given: Mapping[str, Any], *, environment: bool = True) -> dict[str, Any]:
+    """Return the flag values that a context, given by name or file, adds to `given`. Raises NatslabError.
 
     With `environment`, the CLI's variables supply credentials that the context lacks. Paths and URIs stay as
     they are written; they are read when connecting.
@@ -208,27 +223,29 @@ def flags_of(name: str, said: Mapping[str, Any], *, environment: bool = True) ->
     if fields.get("nsc"):
         uri = "nsc://" + re.sub("(?i)^nsc://", "", fields["nsc"])
         stored.setdefault("creds", uri)
-        if "server_url" not in stored and not said.get("server_url"):
+        if "server_url" not in stored and not given.get("server_url"):
             from natslab.auth import profile  # slow to import
 
             stored["server_url"] = profile.service_urls(uri) or DEFAULT_URL
     stored.setdefault("server_url", DEFAULT_URL)
-    environment = environment and (bool(said.get("server_url")) or _is_default_server(stored["server_url"]))
-    flags = inherited((_missing_from_environment(stored) if environment else {}) | stored, said)
-    if stored.get("user") and (flags.get("user") or said.get("user")) == stored["user"]:
+    environment = environment and (bool(given.get("server_url")) or _is_default_server(stored["server_url"]))
+    flags = inherited((_missing_from_environment(stored) if environment else {}) | stored, given)
+    if stored.get("user") and (flags.get("user") or given.get("user")) == stored["user"]:
         flags[LITERAL_USER] = True
     return flags
 
 
 def _is_default_server(urls: str) -> bool:
-    """Whether the environment's credentials may be meant for `urls`: NATS_URL is unset, or names them all."""
+    """Return whether the environment's credentials apply to `urls`: NATS_URL is unset or names them all."""
     if not (default := os.environ.get("NATS_URL")):
         return True
     try:
-        own, listed = ({(server.host, server.port) for server in parse_addresses(u)} for u in (urls, default))
+        servers, default_servers = (
+            {(server.host, server.port) for server in parse_addresses(u)} for u in (urls, default)
+        )
     except ClientError:
         return False
-    return own <= listed
+    return servers <= default_servers
 
 
 def _missing_from_environment(stored: Mapping[str, Any]) -> dict[str, str]:

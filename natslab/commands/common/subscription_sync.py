@@ -1,6 +1,6 @@
-"""That a subscription is known to the other servers of a lab, so that a publish in the next line reaches it.
+"""Wait until a subscription has reached a lab's other servers, so that the next publish finds it.
 
-A server tells its neighbours at once what its clients ask for; they know it a millisecond or two later.
+A server announces its clients' interest to its neighbours at once; they have it a millisecond or two later.
 """
 
 from __future__ import annotations
@@ -15,51 +15,57 @@ from natslab.errors import NatslabError
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-WITHIN = 1.0  # seconds; a server that does not know of it by then is cut off in a way of its own
-_PAUSE = 0.005  # seconds between two looks
+WITHIN = 1.0  # seconds; a server that still lacks the interest is cut off somehow
+_PAUSE = 0.005  # seconds
 _REPORTS = {"route": ("routez", "routes", "remote_name"), "leafnode": ("leafz", "leafs", "name")}
 
 
-async def spread(fleet: Fleet, place: str, subjects: Iterable[str]) -> None:
-    """Wait, at most a second, until the servers that `place` reaches know that it asks for `subjects`.
+async def spread(fleet: Fleet, origin: str, subjects: Iterable[str]) -> None:
+    """Wait up to a second until the servers that `origin` reaches know of its interest in `subjects`.
 
-    Gateways are left out: they pass everything on until they are told that it is not asked for (server).
+    Gateways are skipped, because they forward everything until told that there is no interest.
     """
-    if not fleet.links or place not in fleet.servers:
+    if not fleet.links or origin not in fleet.servers:
         return
-    wanted, seen, left = set(subjects), {place}, deque([(place, "")])
+    wanted, seen, pending = set(subjects), {origin}, deque([(origin, "")])
     try:
         async with asyncio.timeout(WITHIN):
-            while left:
-                teller, came_by = left.popleft()
+            while pending:
+                sender, via = pending.popleft()
                 for link in fleet.links.values():
-                    if teller not in link.names or not link.connected or link.type not in _REPORTS:
+                    if sender not in link.names or not link.connected or link.type not in _REPORTS:
                         continue
-                    told = link.b if teller == link.a else link.a
-                    if told in seen or link.state not in ("open", "delayed"):
+                    receiver = link.b if sender == link.a else link.a
+                    if receiver in seen or link.state not in ("open", "delayed"):
                         continue
-                    if came_by == link.type == "route":
+                    if via == link.type == "route":
                         continue  # interest takes one route at most, as a message does
-                    seen.add(told)
-                    if fleet.servers[told].state == "up" and await _told(
-                        fleet, link.type, teller, told, wanted
+                    seen.add(receiver)
+                    if fleet.servers[receiver].state == "up" and await _told(
+                        fleet, link.type, sender, receiver, wanted
                     ):
-                        left.append((told, link.type))
+                        pending.append((receiver, link.type))
     except TimeoutError:
         return
 
 
-async def _told(fleet: Fleet, type: str, teller: str, told: str, wanted: set[str]) -> bool:
-    """Wait until `told` says that `teller` asks for all that is wanted; False when it cannot be asked."""
-    what, rows, name = _REPORTS[type]
+async def _told(fleet: Fleet, link_type: str, sender: str, receiver: str, wanted: set[str]) -> bool:
+    """Poll `receiver` until it lists all `wanted` subjects on its link to `sender`, and return True.
+
+    Returns False if its monitoring request fails.
+    """
+    endpoint, rows_key, name_key = _REPORTS[link_type]
     while True:
         try:
-            report = await fleet.ask(told, what, subscriptions=True)
+            report = await fleet.ask(receiver, endpoint, subscriptions=True)
         except NatslabError:
             return False
-        known = {
-            s for row in report[rows] or [] if row[name] == teller for s in row.get("subscriptions_list", ())
+        subjects = {
+            s
+            for row in report[rows_key] or []
+            if row[name_key] == sender
+            for s in row.get("subscriptions_list", ())
         }
-        if wanted <= known:
+        if wanted <= subjects:
             return True
         await asyncio.sleep(_PAUSE)

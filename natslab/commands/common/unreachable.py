@@ -1,7 +1,7 @@
-"""Who of several servers cannot be reached, why, and what JetStream cannot do without them.
+"""Explain JetStream failures that are caused by unreachable servers of a lab.
 
-A request that fails because servers are missing gets one sentence that names them, in place of the
-server's own words, which are a timeout, "no responders" or "no leader".
+The server's own error is a timeout, "no responders" or "no leader". It is replaced by a message that names
+the missing servers.
 """
 
 from __future__ import annotations
@@ -28,25 +28,25 @@ from natslab.servers.cluster.reachability import ASLEEP, middle, states
 from natslab.tape.event import Snap, Store
 from natslab.tape.subject import matches
 
-#: JetStream's codes for what servers that are missing cause.
+#: JetStream's error codes for failures that missing servers cause.
 _LOST = (10007, 10008, 10009, 10118, 10119, 10194, 10195)
 _NO_PEERS = 10005
-#: Requests that change nothing; what a leader has taken of others it does once it has a majority again.
+#: Requests that change nothing. A leader may still apply any other request once it has a quorum again.
 _ONLY_ASKS = re.compile(
     r"(STREAM|CONSUMER)\.(LIST|NAMES|INFO|MSG\.(GET|NEXT)|LEADER\.STEPDOWN)\b|INFO$|DIRECT\.|META\."
 )
-FULL = 1 << 20  # bytes; with less left a disk is full
-#: The verbs that ask JetStream.
+FULL = 1 << 20  # a disk with less free space counts as full
+#: The command groups that use JetStream.
 _GROUPS = ("stream", "consumer", "kv", "object", "counter")
 
 
 def states_of(context: Context) -> dict[str, str]:
-    """The servers of the lab, when the line is about them, and their states."""
+    """Return {name: state} for the lab's servers; {} if the command has an external target."""
     return {} if context.elsewhere else states(context.lab.fleet)
 
 
 def here_of(context: Context) -> str:
-    """The server that the line speaks with, or would; one that is awake, if there is any."""
+    """Return the name of the lab server that the command uses, or if that is not running, of one that is."""
     used = str(context.common.get("on") or context.place)
     if states_of(context).get(used, ASLEEP[0]) not in ASLEEP:
         return used
@@ -54,12 +54,12 @@ def here_of(context: Context) -> str:
 
 
 def absent(context: Context) -> dict[str, str]:
-    """The servers of the lab that the line's own server cannot reach, each with the reason."""
+    """Return {server: reason} for the lab servers that the command's server cannot reach; {} if external."""
     return away_from(context.lab.fleet, here_of(context)) if states_of(context) else {}
 
 
 async def because(context: Context, error: NatslabError) -> NatslabError | None:
-    """The error in other words, when it comes from servers of the lab that are missing or too few."""
+    """Return a clearer error if `error` was caused by missing lab servers or a full disk; else None."""
     try:
         if not context.elsewhere and (full := _full(context, error)) is not None:
             return full
@@ -78,146 +78,160 @@ async def because(context: Context, error: NatslabError) -> NatslabError | None:
 
 
 def _full(context: Context, error: NatslabError) -> NatslabError | None:
-    """That the disk is full: then a stream stores nothing, and tells nobody (2.15.1)."""
+    """Return an error naming the server with a full disk, if a JetStream request got no reply; else None.
+
+    On a full disk a stream stores nothing and reports nothing (nats-server 2.15.1).
+    """
     if not isinstance(error, (Timeout, NoResponders)) or not _of_jetstream(context, error):
         return None
     for server in context.lab.fleet.servers.values():
         store = server.config.store
         if store.exists() and shutil.disk_usage(store).free < FULL:
-            what = f"The disk of {server.name} is full: nothing more can be stored."
-            return type(error)(what, f"Free some space where {store} is, and do it again.")
+            message = f"The disk of {server.name} is full: nothing more can be stored."
+            return type(error)(message, f"Free some space where {store} is, and do it again.")
     return None
 
 
 async def doubt(context: Context) -> str:
-    """Why an answer of JetStream may be old: who gave it is cut off from a majority. "" when it is not.
+    """Return a note that a JetStream result may be stale because its server has no quorum; else "".
 
-    A server notices that it is alone only after some seconds, and answers direct gets also then (measured).
+    A server notices its isolation only after some seconds, and even then answers direct gets (measured).
     """
     try:
         if context.path.split(" ")[1:2] not in [[group] for group in _GROUPS] or len(states_of(context)) < 2:
             return ""
-        here, away = here_of(context), absent(context)
-        cluster = context.lab.fleet.topology.cluster_of
-        members = [name for name in states_of(context) if cluster(name) and cluster(name) == cluster(here)]
-        cut = [name for name in members if away.get(name, "").startswith("cut off")]
+        origin, unreachable = here_of(context), absent(context)
+        cluster_of = context.lab.fleet.topology.cluster_of
+        members = [
+            name for name in states_of(context) if cluster_of(name) and cluster_of(name) == cluster_of(origin)
+        ]
+        cut = [name for name in members if unreachable.get(name, "").startswith("cut off")]
         if cut and (stream := _named(context)):
-            held_by = (await _group(context, stream, "", here)).members
-            members = [name for name in members if name in held_by]
-        left = [name for name in members if name not in away]
-        if len(left) > len(members) // 2 or not set(members) & set(cut):
+            replicas = (await _group(context, stream, "", origin)).members
+            members = [name for name in members if name in replicas]
+        reachable = [name for name in members if name not in unreachable]
+        if len(reachable) > len(members) // 2 or not set(members) & set(cut):
             return ""
-        return f"{here} reaches {len(left)} of {len(members)} servers: what it says may be old."
+        return f"{origin} reaches {len(reachable)} of {len(members)} servers: what it says may be old."
     except (LabError, ClientError, nats.errors.Error):
-        return ""  # the answer itself is there
+        return ""  # the command itself succeeded
 
 
 def _of_jetstream(context: Context, error: NatslabError) -> bool:
-    """Whether JetStream was asked, and not a responder of the learner's."""
+    """Return whether the failed request went to JetStream, and not to one of the user's responders."""
     group = context.path.split(" ")[1:2]
     return bool(getattr(error, "subject", "")) or group[0] in _GROUPS if group else False
 
 
 def _domain(context: Context, error: NatslabError) -> NatslabError | None:
-    """Why the JetStream domain that the line names does not answer."""
-    asked = str(context.common.get("js_domain") or context.common.get("domain") or "")
+    """Return an error if the command's JetStream domain is unknown, down or cut off; else None."""
+    domain = str(context.common.get("js_domain") or context.common.get("domain") or "")
     topology = context.lab.fleet.topology
     domains = {topology.domain_of(n): n for n in states_of(context) if topology.domain_of(n)}
-    if not asked or isinstance(error, JetStreamError):
+    if not domain or isinstance(error, JetStreamError):
         return None
-    if asked not in domains:
+    if domain not in domains:
         hint = available(domains) if domains else "Leave out --js-domain: this lab has none."
-        return type(error)(f"There is no JetStream domain {asked!r}.", hint)
-    name = domains[asked]
+        return type(error)(f"There is no JetStream domain {domain!r}.", hint)
+    name = domains[domain]
     state = states_of(context)[name]
     if state in ASLEEP:
         return type(error)(
-            f"The JetStream domain {asked} is that of {name}, which is {state}.",
+            f"The JetStream domain {domain} is that of {name}, which is {state}.",
             remedies([name], {name: state})[0],
         )
     for link in context.lab.fleet.links.values():
         if name in (link.a, link.b) and link.state in ("cut", "held"):
             return type(error)(
-                f"The JetStream domain {asked} is that of {name}, and {link.said} is {link.state}.",
+                f"The JetStream domain {domain} is that of {name}, and {link.said} is {link.state}.",
                 f"%natslab heal {link.a} {link.b}; or ask there: --on {name}",
             )
     return None
 
 
 async def _missing(context: Context, error: NatslabError) -> NatslabError | None:
-    there_are = states_of(context)
-    here = here_of(context)
-    away = absent(context)
+    """Return an error that blames a frozen server, a lost quorum or an election; None if none applies.
+
+    Queries the lab's monitoring endpoints to find the cause.
+    """
+    lab_states = states_of(context)
+    origin = here_of(context)
+    unreachable = absent(context)
     used = str(context.common.get("on") or context.place)
-    if there_are.get(used) == "frozen":
-        others = [n for n in there_are if n not in away]
-        more = f"; or use another server: --on {others[0]}" if others else ""
+    if lab_states.get(used) == "frozen":
+        reachable = [n for n in lab_states if n not in unreachable]
+        suffix = f"; or use another server: --on {reachable[0]}" if reachable else ""
         return ServerError(
             f"{used} is frozen, and this client is connected to it.",
-            f"Let it go on: %natslab thaw {used}{more}",
+            f"Let it go on: %natslab thaw {used}{suffix}",
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
     domain_of = context.lab.fleet.topology.domain_of
-    all_of = await voters(context.lab.fleet, [n for n in there_are if domain_of(n) == domain_of(here)], here)
-    group = await _group(context, *_about(context, error), here)
-    members = [n for n in there_are if n in group.members]
-    lost = sentence("JetStream", all_of, away, here)
-    if lost is not None and not (members and set(members) <= set(away)):
-        lost = lost[0], lost[1] + other_side(context.lab.fleet, all_of, here)
-    elif (lost := sentence(f"Stream {group.stream}", members, away, here)) is not None:
-        lost = lost[0], lost[1] + other_side(context.lab.fleet, members, here)
+    meta_peers = await voters(
+        context.lab.fleet, [n for n in lab_states if domain_of(n) == domain_of(origin)], origin
+    )
+    group = await _group(context, *_about(context, error), origin)
+    members = [n for n in lab_states if n in group.members]
+    diagnosis = sentence("JetStream", meta_peers, unreachable, origin)
+    if diagnosis is not None and not (members and set(members) <= set(unreachable)):
+        diagnosis = diagnosis[0], diagnosis[1] + other_side(context.lab.fleet, meta_peers, origin)
+    elif (diagnosis := sentence(f"Stream {group.stream}", members, unreachable, origin)) is not None:
+        diagnosis = diagnosis[0], diagnosis[1] + other_side(context.lab.fleet, members, origin)
     elif members:
-        lost = _election(context, group, [n for n in members if n in away], away)
-    if lost is None and await _leaderless(context, here):
-        lost = (
+        diagnosis = _election(context, group, [n for n in members if n in unreachable], unreachable)
+    if diagnosis is None and await _leaderless(context, origin):
+        diagnosis = (
             "JetStream has no leader at the moment.",
             "Its servers elect one, which takes up to 10 s after a failure; then do it again.",
         )
-    if lost is None and group.stream and isinstance(error, NoResponders):
-        lost = (
+    if diagnosis is None and group.stream and isinstance(error, NoResponders):
+        diagnosis = (
             f"Stream {group.stream} is there, and no leader of it answers yet.",
             "When its servers come back, this takes them some seconds; then do it again.",
         )
-    if lost is None and away and isinstance(error, Timeout):
-        back = "; ".join(remedies(away, away))
-        lost = f"{error.what[:-1]}: {reasons(away, away)}.", f"Do it again; or first: {back}"
-    if lost is None:
+    if diagnosis is None and unreachable and isinstance(error, Timeout):
+        recovery = "; ".join(remedies(unreachable, unreachable))
+        diagnosis = (
+            f"{error.what[:-1]}: {reasons(unreachable, unreachable)}.",
+            f"Do it again; or first: {recovery}",
+        )
+    if diagnosis is None:
         return None
-    what, hint = lost
+    message, hint = diagnosis
     if isinstance(error, Timeout) and error.subject and not _ONLY_ASKS.match(error.subject):
         hint = f"{hint.removesuffix('.')}. What was asked may still be done."
-    return type(error)(*_arguments(error, what[:-1] + code + ".", hint))
+    return type(error)(*_arguments(error, message[:-1] + code + ".", hint))
 
 
 def _election(
-    context: Context, group: Group, gone: Sequence[str], away: Mapping[str, str]
+    context: Context, group: Group, missing: Sequence[str], unreachable: Mapping[str, str]
 ) -> tuple[str, str] | None:
-    """That nobody leads the stream, or nobody did when it was asked."""
-    after = f", {gone[0]} being {away[gone[0]]}" if gone else ""
-    if not group.leader or group.leader in away:
+    """Return (message, hint) if the stream has no leader, or had none during the request; else None."""
+    cause = f", {missing[0]} being {unreachable[missing[0]]}" if missing else ""
+    if not group.leader or group.leader in unreachable:
         return (
-            f"Stream {group.stream} has no leader at the moment{after}.",
+            f"Stream {group.stream} has no leader at the moment{cause}.",
             "Its servers elect one, which takes up to 10 s after a failure; then do it again.",
         )
     if group.since and time.time() - group.since < context.timeout + 0.5:
         return (
-            f"Stream {group.stream} had no leader when it was asked{after}; now {group.leader} leads it.",
+            f"Stream {group.stream} had no leader when it was asked{cause}; now {group.leader} leads it.",
             "Do it again.",
         )
     return None
 
 
-async def _leaderless(context: Context, here: str) -> bool:
-    """Whether `here` knows of nobody who leads the meta group."""
-    meta = (await context.lab.fleet.ask(here, "jsz")).get("meta_cluster") or {}
+async def _leaderless(context: Context, origin: str) -> bool:
+    """Return whether the server `origin` is in a meta group that it reports as having no leader."""
+    meta = (await context.lab.fleet.ask(origin, "jsz")).get("meta_cluster") or {}
     return bool(meta) and not meta.get("leader")
 
 
 async def _meta(context: Context) -> set[str]:
-    """The servers that take part in the meta group, as its leader says; none where nobody can say."""
-    away = absent(context)
+    """Return the meta group's servers as its leader reports them; empty if no leader is reachable."""
+    unreachable = absent(context)
     for name in states_of(context):
-        if name in away:
+        if name in unreachable:
             continue
         meta = (await context.lab.fleet.ask(name, "jsz")).get("meta_cluster") or {}
         if meta.get("leader") == name:
@@ -225,18 +239,19 @@ async def _meta(context: Context) -> set[str]:
     return set()
 
 
-def _arguments(error: NatslabError, what: str, hint: str) -> tuple[Any, ...]:
+def _arguments(error: NatslabError, message: str, hint: str) -> tuple[Any, ...]:
+    """Return the constructor arguments for an error of the same type with a new message and hint."""
     if isinstance(error, JetStreamError):
-        return what, hint, error.code, error.status, error.description
-    return what, hint
+        return message, hint, error.code, error.status, error.description
+    return message, hint
 
 
-# --- which stream it is about ----------------------------------------------------------------------
+# --- finding the stream of a request ---------------------------------------------------------------
 
 
 @dataclass(frozen=True)
 class Group:
-    """A stream, the servers that hold it, and who leads."""
+    """A stream's RAFT group: the servers with a replica, its leader, and when that was elected."""
 
     stream: str = ""
     members: tuple[str, ...] = ()
@@ -245,146 +260,155 @@ class Group:
 
 
 def _about(context: Context, error: NatslabError) -> tuple[str, str]:
-    """The stream that was asked, or the subject that was published to."""
+    """Return (stream, "") for a failed request about a stream, else ("", the subject published to)."""
     subject = str(getattr(error, "subject", ""))
     stream = named_in(subject)[0] or _named(context)
     return stream, "" if stream else subject
 
 
 def _named(context: Context) -> str:
-    """The stream that the line names, or that is behind its bucket; "" for none."""
+    """Return the stream that the command names, or the one behind its bucket; "" if it names neither."""
     stream = str(context.values.get("stream") or "")
     if not stream and context.values.get("bucket"):
         stream = ("OBJ_" if " object " in f" {context.path} " else "KV_") + str(context.values["bucket"])
     return stream
 
 
-async def _group(context: Context, stream: str, subject: str, here: str) -> Group:
-    """The stream, or the one that takes `subject`, by the monitoring of `here` or of another server.
+async def _group(context: Context, stream: str, subject: str, origin: str) -> Group:
+    """Return the RAFT group of `stream`, or of the stream that captures `subject`; empty if unknown.
 
-    Not by the API, whose requests need a leader and are told to everybody.
+    Uses the servers' monitoring, starting with `origin`, and then the tape. API requests would need a leader
+    and cause advisories.
     """
     fleet = context.lab.fleet
-    away = absent(context)
-    known: Group | None = None
-    # Who is cut off knows too of what only they have.
-    for name in sorted(states_of(context), key=lambda n: (n in away, n != here)):
+    unreachable = absent(context)
+    fallback: Group | None = None
+    # Ask cut-off servers last: they may hold a stream's only replica.
+    for name in sorted(states_of(context), key=lambda n: (n in unreachable, n != origin)):
         if states_of(context)[name] in ASLEEP or not (stream or subject):
             continue
         try:
             streams = await fleet.streams(name, config=True)
         except LabError:
             continue
-        for one in streams:
-            takes = (one.get("config") or {}).get("subjects") or []
-            if one["name"] == stream or (subject and any(matches(s, subject) for s in takes)):
-                cluster = one.get("cluster") or {}
-                named = {r["name"] for r in cluster.get("replicas") or []}
+        for info in streams:
+            subjects = (info.get("config") or {}).get("subjects") or []
+            if info["name"] == stream or (subject and any(matches(s, subject) for s in subjects)):
+                cluster = info.get("cluster") or {}
+                replicas = {r["name"] for r in cluster.get("replicas") or []}
                 leader = cluster.get("leader", "")
-                found = Group(
-                    one["name"], tuple(sorted(named | {name})), leader, unix_time(cluster.get("leader_since"))
+                group = Group(
+                    info["name"],
+                    tuple(sorted(replicas | {name})),
+                    leader,
+                    unix_time(cluster.get("leader_since")),
                 )
                 if leader == name:
-                    return found  # only the leader says since when it leads
-                known = known or found
-    return known or _remembered(context, stream, subject)
+                    return group  # only the leader reports when it was elected
+                fallback = fallback or group
+    return fallback or _remembered(context, stream, subject)
 
 
 def _remembered(context: Context, stream: str, subject: str) -> Group:
-    """The same of a stream whose only server is down or frozen: as the tape has it."""
-    asleep = [name for name, state in states_of(context).items() if state in ASLEEP]
-    if not asleep or not (stream or subject):
+    """Return the group of a stream whose only server is down or frozen, from the tape; else an empty one."""
+    stopped = [name for name, state in states_of(context).items() if state in ASLEEP]
+    if not stopped or not (stream or subject):
         return Group()
-    tape, newer = context.lab.tape, set()
+    tape, seen = context.lab.tape, set()
     for event in reversed(tape.between(tape.first, tape.head)):
-        if isinstance(event, Snap) and event.what == "stream" and event.data["name"] not in newer:
+        if isinstance(event, Snap) and event.what == "stream" and event.data["name"] not in seen:
             name, config = event.data["name"], event.data.get("config") or {}
-            newer.add(name)
-            alone = event.place in asleep and config.get("num_replicas", 1) == 1
-            takes = subject and any(matches(s, subject) for s in config.get("subjects") or [])
-            if alone and (name == stream or takes) and not event.data.get("gone"):
+            seen.add(name)
+            is_stranded = event.place in stopped and config.get("num_replicas", 1) == 1
+            captures = subject and any(matches(s, subject) for s in config.get("subjects") or [])
+            if is_stranded and (name == stream or captures) and not event.data.get("gone"):
                 return Group(name, (event.place,), event.place)
-        if not isinstance(event, Store) or event.code or event.stream in newer or len(asleep) > 1:
+        if not isinstance(event, Store) or event.code or event.stream in seen or len(stopped) > 1:
             continue
-        # Stored a moment ago, and nobody who is awake has such a stream.
+        # It stored a message recently, and no running server has such a stream.
         if event.stream == stream or event.subject == subject:
-            return Group(event.stream, (asleep[0],), asleep[0])
+            return Group(event.stream, (stopped[0],), stopped[0])
     return Group()
 
 
-# --- where there is no room ------------------------------------------------------------------------
+# --- placement failures ----------------------------------------------------------------------------
 
 _TAGS = re.compile(r"tags not matched (\[.*\])")
 
 
 async def _unplaceable(context: Context, error: JetStreamError) -> JetStreamError | None:
-    """No suitable peers, in numbers of this lab."""
+    """Return a "no suitable peers" error restated with the lab's servers, clusters and tags; else None."""
     if "no suitable peers" not in error.description:
         return None
-    there_are = states_of(context)
+    lab_states = states_of(context)
     config = error.body.get("config") or error.body
-    place = config.get("placement") or {}
-    asked = int(config.get("num_replicas") or 1)
-    away = absent(context)
+    placement = config.get("placement") or {}
+    count = int(config.get("num_replicas") or 1)
+    unreachable = absent(context)
     stream = named_in(error.subject)[0]
-    what = f"Stream {stream}" if stream else "The stream"
-    clusters = {n: context.lab.fleet.topology.cluster_of(n) for n in there_are}
-    wanted = place.get("cluster", "")
+    name = f"Stream {stream}" if stream else "The stream"
+    clusters = {n: context.lab.fleet.topology.cluster_of(n) for n in lab_states}
+    wanted_cluster = placement.get("cluster", "")
     # All replicas of a stream are in one cluster.
-    one = wanted or max(clusters.values(), key=list(clusters.values()).count)
-    in_it = await _meta(context)
-    names = [n for n in there_are if clusters[n] == one and (n in in_it or not in_it)]
-    if wanted and not names:
-        known = sorted({c for c in clusters.values() if c})
-        said = f"{what} is to be in the cluster {wanted}, and there is no such cluster"
-        return _again(error, said, available(known))
-    if place.get("tags"):
-        found = _TAGS.search(error.description)
-        tags = found[1].strip("[]").replace("'", "") if found else ", ".join(place["tags"])
+    cluster = wanted_cluster or max(clusters.values(), key=list(clusters.values()).count)
+    meta_peers = await _meta(context)
+    names = [n for n in lab_states if clusters[n] == cluster and (n in meta_peers or not meta_peers)]
+    if wanted_cluster and not names:
+        existing = sorted({c for c in clusters.values() if c})
+        message = f"{name} is to be in the cluster {wanted_cluster}, and there is no such cluster"
+        return _again(error, message, available(existing))
+    if placement.get("tags"):
+        match = _TAGS.search(error.description)
+        tags = match[1].strip("[]").replace("'", "") if match else ", ".join(placement["tags"])
         return _again(
             error,
-            f"{what} is to have {_replicas(asked)} on servers with the tag {tags}, and there are not as many",
+            f"{name} is to have {_replicas(count)} on servers with the tag {tags}, and there are not as many",
             "Leave out --tag, or give the servers that tag in their configuration (server_tags).",
         )
-    if asked > len(names):
-        have = f"{len(names)} server{'s' if len(names) != 1 else ''}"
-        several = len(set(clusters.values())) > 1
-        lab = "JetStream" if in_it and len(in_it) < len(there_are) else "this lab"
-        of = f"cluster {one}" if wanted else "no cluster" if several else lab
-        more = "more than " if several and not wanted else ""
+    if count > len(names):
+        size = f"{len(names)} server{'s' if len(names) != 1 else ''}"
+        multi_cluster = len(set(clusters.values())) > 1
+        scope = "JetStream" if meta_peers and len(meta_peers) < len(lab_states) else "this lab"
+        owner = f"cluster {cluster}" if wanted_cluster else "no cluster" if multi_cluster else scope
+        over = "more than " if multi_cluster and not wanted_cluster else ""
         return _again(
             error,
-            f"{what} is to have {_replicas(asked)}, each on a server of its own, and {of} has {more}{have}",
+            f"{name} is to have {_replicas(count)}, each on a server of its own, "
+            f"and {owner} has {over}{size}",
             f"Ask for fewer: --replicas {_odd(len(names))}; or add servers: %natslab add",
         )
-    gone = [n for n in names if n in away]
-    if gone:
-        why = reasons(gone, away)
+    down = [n for n in names if n in unreachable]
+    if down:
+        causes = reasons(down, unreachable)
         return _again(
             error,
-            f"{what} is to have {_replicas(asked)}, and only {len(names) - len(gone)} of the {len(names)} "
-            f"servers are there: {why}",
-            "; ".join(remedies(gone, away)),
+            f"{name} is to have {_replicas(count)}, and only {len(names) - len(down)} of the {len(names)} "
+            f"servers are there: {causes}",
+            "; ".join(remedies(down, unreachable)),
         )
     if "offline" in error.description:
         return _again(
             error,
-            f"{what} is to have {_replicas(asked)}, and the leader has not seen all servers again yet",
+            f"{name} is to have {_replicas(count)}, and the leader has not seen all servers again yet",
             "After a fault that takes up to 20 s; then do it again.",
         )
     return None
 
 
-def _again(error: JetStreamError, what: str, hint: str) -> JetStreamError:
-    made = JetStreamError(f"{what} (error {error.code}).", hint, error.code, error.status, error.description)
-    made.subject, made.body = error.subject, error.body
-    return made
+def _again(error: JetStreamError, message: str, hint: str) -> JetStreamError:
+    """Return a copy of a JetStreamError with a new message, which includes its code, and a new hint."""
+    reworded = JetStreamError(
+        f"{message} (error {error.code}).", hint, error.code, error.status, error.description
+    )
+    reworded.subject, reworded.body = error.subject, error.body
+    return reworded
 
 
 def _replicas(n: int) -> str:
+    """Return "1 replica" or "N replicas"."""
     return f"{n} replica{'s' if n != 1 else ''}"
 
 
 def _odd(n: int) -> int:
-    """The most replicas that make sense on `n` servers: an even one more fails no later."""
+    """Return the largest odd number from 1 to 5 that fits `n` servers; an even count adds no resilience."""
     return max(1, min(5, n if n % 2 else n - 1))

@@ -1,4 +1,4 @@
-"""A permissions violation ends a line with its reason, where it would look like a timeout."""
+"""Report a permissions violation as a command's error, where it would otherwise look like a timeout."""
 
 from __future__ import annotations
 
@@ -25,33 +25,38 @@ _LIMIT = "maximum subscriptions exceeded"  # nats-py closes the connection on it
 
 
 async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
-    """Do the work. Raises ClientError as soon as one of its connections is refused something."""
+    """Await `work` and return its result, unless the server denies one of its connections something.
+
+    Then `work` is cancelled, and a ClientError explains the permissions violation.
+    """
     task = asyncio.ensure_future(work)
     refusals: list[tuple[Plain, str]] = []
     used: list[Plain] = []
 
-    def refused(client: Plain, said: str) -> None:
+    def on_refused(client: Plain, text: str) -> None:
+        """Record the first refusal, and schedule the command's cancellation in 0.1 seconds."""
         if not refusals:
-            refusals.append((client, said))
-            # Not at once: a verb that looks for itself ends in good order.
+            refusals.append((client, text))
+            # Cancel after a delay, so that a command that checks for errors itself can end cleanly.
             stack.callback(asyncio.get_running_loop().call_later(0.1, task.cancel).cancel)
 
     def watch(client: Plain) -> None:
+        """Add a connection to those that the command used, and listen for its refusals."""
         used.append(client)
-        stack.callback(client.refused.add(refused))
+        stack.callback(client.refused.add(on_refused))
 
     with contextlib.ExitStack() as stack:
         stack.callback(context.connected.add(watch))
         try:
             result = await task
         except (Exception, asyncio.CancelledError) as e:
-            own = asyncio.current_task()
-            if not refusals or (own is not None and own.cancelling()):
+            current = asyncio.current_task()
+            if not refusals or (current is not None and current.cancelling()):
                 if context.path.startswith("nats bench") and _VIOLATION.search(str(e)):
-                    # Its connections are in other processes; this one has the same login.
-                    async with context.client() as twin:
-                        raise await _error(context, cast(Plain, twin), str(e)) from None
-                if isinstance(e, Exception) and any(_LIMIT in str(one.last_error) for one in used):
+                    # Bench's connections are in other processes; this one has the same credentials.
+                    async with context.client() as stand_in:
+                        raise await _error(context, cast(Plain, stand_in), str(e)) from None
+                if isinstance(e, Exception) and any(_LIMIT in str(client.last_error) for client in used):
                     raise _at_limit(context) from None
                 if isinstance(e, Timeout):
                     _blame_responder(e, used)
@@ -62,6 +67,7 @@ async def explained(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
 
 
 def _at_limit(context: Context) -> ClientError:
+    """Return the error for a connection that has reached its maximum number of subscriptions."""
     return ClientError(
         f"{context.where} allows this connection no further subscription ({_LIMIT}).",
         "Use a wildcard or a second connection, or raise the limit of its user, account or server.",
@@ -69,16 +75,23 @@ def _at_limit(context: Context) -> ClientError:
 
 
 def _blame_responder(error: Timeout, used: list[Plain]) -> None:
-    """Where the answer to this line's request was refused, say so."""
+    """If the responder was denied publishing its reply, update the Timeout's message and hint to say so."""
     replies = [f'"{client.last_reply}"' for client in used if client.last_reply]
     lab = current_session().lab
-    for one in lab.permissions.violations if lab is not None and replies else ():
-        if any(reply in one.said for reply in replies):
-            error.args = error.what, error.hint = f"{error.what} {plain(one.what)}", plain(one.hint)
+    for violation in lab.permissions.violations if lab is not None and replies else ():
+        if any(reply in violation.said for reply in replies):
+            error.args = error.what, error.hint = (
+                f"{error.what} {plain(violation.what)}",
+                plain(violation.hint),
+            )
             return
 
 
-async def _error(context: Context, client: Plain, said: str) -> ClientError:
+async def _error(context: Context, client: Plain, text: str) -> ClientError:
+    """Return a ClientError that explains the server's violation `text` from the user's permissions.
+
+    Also records the violation in the lab, and closes the client if its inbox subscription was denied.
+    """
     from natslab.sources.permissions.users import User, of_client
     from natslab.sources.permissions.violations import explain
 
@@ -86,16 +99,18 @@ async def _error(context: Context, client: Plain, said: str) -> ClientError:
     user = of_client(client, lab.fleet if lab else None)
     if user.permissions is None and context.attached is None:
         user = User(user.name, await _asked(context))
-    found = explain(said, client, user)
+    violation = explain(text, client, user)
     if lab and not context.common.get("server_url"):
-        lab.permissions.record(found)  # as the newest, which is what its hint mends
-    if found.kind == "inbox":
-        await client.close()  # one that is kept would take itself for subscribed
-    return ClientError(plain(found.what), plain(found.hint).replace("the inbox prefix", "--inbox-prefix"))
+        lab.permissions.record(violation)  # as the newest violation, which its hint refers to
+    if violation.kind == "inbox":
+        await client.close()  # a shared client would wrongly assume that its inbox is subscribed
+    return ClientError(
+        plain(violation.what), plain(violation.hint).replace("the inbox prefix", "--inbox-prefix")
+    )
 
 
 async def _asked(context: Context) -> Permissions | None:
-    """The server tells a user its permissions, if they allow the question."""
+    """Request the user's own permissions from the server, and return them; None if that fails."""
     from natslab.sources.survey.user_info import USER_INFO, request_user_info
     from natslab.tape.permissions import Permissions
 
@@ -103,6 +118,7 @@ async def _asked(context: Context) -> Permissions | None:
         async with context.client() as client:
 
             async def request() -> dict[str, Any]:
+                """Request the connection's user info from the server, and return the reply as a dict."""
                 return dict(load_json((await client.request(USER_INFO, timeout=0.5)).data))
 
             reply = await request_user_info(request, client._server_info.get("server_id", ""))
