@@ -1,1 +1,1 @@
-"""Core NATS: publish, subscribe, request, reply, trace."""
+"""Core NATS commands: publish, subscribe, request, reply, trace."""

@@ -1,4 +1,4 @@
-"""`nats account`: the account that a line runs in."""
+"""`nats account info`: the account of the current connection."""
 
 from __future__ import annotations
 
@@ -29,37 +29,39 @@ ACCOUNT = NATS.group("account", "a", help="The account that a line runs in.")
 async def info(context: Context) -> Facts:
     """Show the account, its permissions, and what it uses of JetStream."""
     async with context.client() as client:
-        said = getattr(client, "_server_info", {})
-        reply = await request_user_info(lambda: _ask(context, client, USER_INFO), said.get("server_id", ""))
+        server_info = getattr(client, "_server_info", {})
+        reply = await request_user_info(
+            lambda: _ask(context, client, USER_INFO), server_info.get("server_id", "")
+        )
         user = context.accounts.named(reply).get("data") or {}
         prefix = (context.js_api_prefix or "").rstrip(".")
         domain = context.js_domain or context.domain
         api = prefix or (f"$JS.{domain}.API" if domain else "$JS.API")
         js = await _ask(context, client, f"{api}.INFO")
-    facts: dict[str, Any] = {
+    fields: dict[str, Any] = {
         "user": user.get("user", ""),
         "account": user.get("account", ""),
         "permissions": user.get("permissions") or {},
-        "server": said.get("server_name", ""),
-        "max_payload": said.get("max_payload", 0),
-        "client_id": said.get("client_id", 0),
+        "server": server_info.get("server_name", ""),
+        "max_payload": server_info.get("max_payload", 0),
+        "client_id": server_info.get("client_id", 0),
     }
     sections: dict[str, list[tuple[str, str]]] = {
         "Connection": [
-            ("User", str(facts["user"])),
-            ("Account", str(facts["account"])),
+            ("User", str(fields["user"])),
+            ("Account", str(fields["account"])),
             ("Expires", "never" if not user.get("expires") else f"in {user['expires'] / 1e9:.0f} s"),
-            ("Headers supported", "yes" if said.get("headers") else "no"),
-            ("Maximum payload", size(facts["max_payload"])),
-            ("Connected server", str(facts["server"])),
+            ("Headers supported", "yes" if server_info.get("headers") else "no"),
+            ("Maximum payload", size(fields["max_payload"])),
+            ("Connected server", str(fields["server"])),
         ]
     }
     pairs = []
-    for act in ("publish", "subscribe"):
+    for operation in ("publish", "subscribe"):
         for rule in ("allow", "deny"):
-            subjects = (facts["permissions"].get(act) or {}).get(rule) or []
+            subjects = (fields["permissions"].get(operation) or {}).get(rule) or []
             if subjects:
-                pairs.append((f"{act.capitalize()} {rule}", ", ".join(map(one_line, sorted(subjects)))))
+                pairs.append((f"{operation.capitalize()} {rule}", ", ".join(map(one_line, sorted(subjects)))))
     if pairs:
         sections["Permissions"] = pairs
     if js and "error" not in js:
@@ -70,32 +72,40 @@ async def info(context: Context) -> Facts:
             ("Streams", f"{js.get('streams', 0)} of {_many(limits.get('max_streams', -1))}"),
             ("Consumers", f"{js.get('consumers', 0)} of {_many(limits.get('max_consumers', -1))}"),
         ]
-        facts["jetstream"] = js
+        fields["jetstream"] = js
     else:
-        why = (js.get("error") or {}).get("description", "it is not there") if js else "nobody answers for it"
-        sections["JetStream"] = [("Available", f"no: {why}")]
-    return Facts(sections, facts)
+        reason = (
+            (js.get("error") or {}).get("description", "it is not there") if js else "nobody answers for it"
+        )
+        sections["JetStream"] = [("Available", f"no: {reason}")]
+    return Facts(sections, fields)
 
 
 async def _ask(context: Context, client: Any, subject: str) -> dict[str, Any]:
+    """Send an empty request to `subject` and return the reply's JSON object, recording both for --trace.
+
+    Returns {} if there are no responders or the reply is not a JSON object.
+    """
     if context.trace_on:
         context.trace.append(f">>> {subject}: (nothing)")
     try:
-        answer = await client.request(subject, b"", timeout=context.timeout)
+        reply = await client.request(subject, b"", timeout=context.timeout)
     except nats.errors.NoRespondersError:
         return {}
     if context.trace_on:
-        context.trace.append(f"<<< {answer.data.decode('utf-8', 'replace')[:2000]}")
+        context.trace.append(f"<<< {reply.data.decode('utf-8', 'replace')[:2000]}")
     try:
-        said = load_json(answer.data)
+        content = load_json(reply.data)
     except ValueError:
         return {}
-    return said if isinstance(said, dict) else {}
+    return content if isinstance(content, dict) else {}
 
 
 def _limit(number: int) -> str:
+    """Return a limit in bytes as a size with its unit, or "unlimited" if it is negative."""
     return "unlimited" if number < 0 else size(number)
 
 
 def _many(number: int) -> str:
+    """Return a limit as a number such as "1,000", or "unlimited" if it is negative."""
     return "unlimited" if number < 0 else f"{number:,}"

@@ -1,4 +1,4 @@
-"""`nats cheat`: a line for everything, from the verbs themselves."""
+"""`nats cheat`: a cheat sheet built from each command's example."""
 
 from __future__ import annotations
 
@@ -33,21 +33,23 @@ def cheat(context: Context, label: str | None, list: bool, save: Path | None) ->
         return Help(f"{len(topics)} files are in {one_line(str(save), 200)}.")
     if label is None:
         return Help("\n\n".join(_lines(group, name, "%nats") for name, group in topics.items()))
-    found = NATS.find(label)
-    if not isinstance(found, Group):
+    topic = NATS.find(label)
+    if not isinstance(topic, Group):
         raise CommandError(f"There is no cheat for {one_line(label, 60)}.", available(topics, most=30))
-    return Help(_lines(found, found.name or "", "%nats"))
+    return Help(_lines(topic, topic.name or "", "%nats"))
 
 
-def _lines(group: Group, name: str, sign: str) -> str:
+def _lines(group: Group, name: str, prefix: str) -> str:
+    """Return each example of a group under a comment with its summary, using `prefix` for the magic."""
     return "\n\n".join(
-        f"# {verb.short_help}\n{verb.example.replace('%nats', sign).replace('%js', sign)}"
-        for _, verb in group.walk((name,))
-        if verb.example
+        f"# {command.short_help}\n{command.example.replace('%nats', prefix).replace('%js', prefix)}"
+        for _, command in group.walk((name,))
+        if command.example
     )
 
 
 def _write(path: Path, text: str) -> None:
+    """Write the text to `path`, creating its folder if necessary. Raises CommandError."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with rewriting(path) as out:

@@ -1,4 +1,4 @@
-"""`nats errors` and `%natslab explain`: what an error code of JetStream means."""
+"""`nats errors` and `%natslab explain`: look up JetStream error codes."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ ERRORS = NATS.group("errors", "err", "error", help="What JetStream's error codes
 
 
 class Meaning(Info):
-    """One code: `.code`, `.means`, `.do`."""
+    """The explanation of one error code: `.code`, its meaning in `.means`, and the remedy in `.do`."""
 
     @property
     def title(self) -> str:
-        """The code."""
+        """The heading "NATS Error Code N"."""
         return f"NATS Error Code {self.facts['code']}"
 
     def sections(self) -> dict[str, Pairs]:
-        """What it means, and what to do."""
+        """Return one untitled section with the code's meaning and what to do about it."""
         return {"": [("Means", self.facts["means"]), ("What to do", self.facts["do"])]}
 
 
@@ -37,17 +37,17 @@ class Meaning(Info):
 def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing:
     """List the error codes that are explained here, or those that match a text or pattern."""
     try:
-        wanted = re.compile(match or "", re.IGNORECASE)
+        pattern = re.compile(match or "", re.IGNORECASE)
     except re.error as e:
         raise CommandError(f"{match!r} is no pattern: {e}.", "Use a word: %nats errors ls consumer") from None
-    found = [(code, *(meaning(code) or ("", ""))) for code in sorted(MEANINGS)]
-    found = [row for row in found if wanted.search(" ".join(map(str, row)))]
-    found.sort(key=lambda row: row[sort == "means"], reverse=reverse)
+    entries = [(code, *(meaning(code) or ("", ""))) for code in sorted(MEANINGS)]
+    entries = [row for row in entries if pattern.search(" ".join(map(str, row)))]
+    entries.sort(key=lambda row: row[sort == "means"], reverse=reverse)
     return Listing(
         "",
         ["NATS Code", "Means"],
-        [[str(code), means] for code, means, _ in found],
-        [{"code": code, "means": means, "do": do} for code, means, do in found],
+        [[str(code), means] for code, means, _ in entries],
+        [{"code": code, "means": means, "do": do} for code, means, do in entries],
         empty=f"No code matches {match}" if match else "",
     )
 
@@ -67,9 +67,10 @@ def explain(context: Context, code: str) -> Meaning:
 
 
 def _lookup(code: str) -> Meaning:
-    found = meaning(int(code)) if re.fullmatch(r"\d{1,6}", code, re.ASCII) else None
-    if found is None:
-        near = difflib.get_close_matches(code, map(str, MEANINGS), 3, 0.7)
-        hint = f"Near it: {', '.join(near)}" if near else "All: %nats errors ls"
+    """Return the Meaning of an error code. Raises CommandError, with similar codes, if it is unknown."""
+    entry = meaning(int(code)) if re.fullmatch(r"\d{1,6}", code, re.ASCII) else None
+    if entry is None:
+        similar = difflib.get_close_matches(code, map(str, MEANINGS), 3, 0.7)
+        hint = f"Near it: {', '.join(similar)}" if similar else "All: %nats errors ls"
         raise CommandError(f"There is no explanation of the error code {code[:20]!r}.", hint)
-    return Meaning({"code": int(code), "means": found[0], "do": found[1]})
+    return Meaning({"code": int(code), "means": entry[0], "do": entry[1]})

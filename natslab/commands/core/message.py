@@ -1,4 +1,4 @@
-"""What a line sends: subject, payloads and headers, with the templates in them."""
+"""Build the messages that a command sends: subject, payloads and headers, with their templates."""
 
 from __future__ import annotations
 
@@ -20,7 +20,10 @@ Headers = dict[str, str]
 
 
 class Outgoing:
-    """What a line sends: subject, payloads and headers, with the templates in them."""
+    """The messages that a command is to send, as templates for the subject, payloads and headers.
+
+    `notes` collects remarks about likely mistakes in them. Raises NatslabError for invalid input.
+    """
 
     def __init__(
         self,
@@ -50,7 +53,7 @@ class Outgoing:
         self._bodies = [self._template(t, templates) for t in texts]
         self._headers = [(k, self._template(v, True)) for k, v in map(header_of, header)]
         if not self.constant_subject:
-            # Whatever the template gives must be a subject; the rest of it can be judged now.
+            # Each rendered subject is checked when it is sent; check the first one now.
             check_subject(self._subject.render(1))
         else:
             check_subject(subject)
@@ -59,43 +62,44 @@ class Outgoing:
         if body is not None and context.body is None and looks_eaten(body):
             self.notes.append(f"{one_line(body, 60)} was sent. {EATEN}")
 
-    def _template(self, text: str, on: bool) -> Template:
-        made = Template(text if on else "")
-        if not on:
-            made = _Fixed(text)
-        for unknown in made.unknown:
+    def _template(self, text: str, enabled: bool) -> Template:
+        """Return the text as a Template, a literal one unless `enabled`; unknown placeholders add a note."""
+        template = Template(text if enabled else "")
+        if not enabled:
+            template = _Fixed(text)
+        for unknown in template.unknown:
             self.notes.append(f"{unknown} is no template of the CLI and was sent as it is.")
-        return made
+        return template
 
     @property
     def constant_subject(self) -> bool:
-        """Whether all messages go to one subject."""
+        """Whether the subject has no placeholders, so that all messages go to the same one."""
         return self._subject.constant
 
     @property
     def constant(self) -> bytes | None:
-        """The payload when all messages are the same."""
+        """The payload if it is the same for all messages; otherwise None."""
         if len(self._bodies) == 1 and self._bodies[0].constant:
             return shell_words.as_bytes(self._bodies[0].render(1))
         return None
 
     @property
     def per_count(self) -> int:
-        """Messages for each of `--count`."""
+        """The number of payloads, each sent --count times: 1, or with `--send-on newline` one per line."""
         return len(self._bodies)
 
     def payloads(self, count: int) -> Iterator[bytes]:
-        """Only the payloads."""
+        """Yield each payload `count` times, rendered for the message numbers 1 to `count`."""
         for template in self._bodies:
             form = template.counting()
             if form is not None:
-                holes = form.replace(b"%%", b"").count(b"%d")
-                yield from (form % ((n,) * holes) for n in range(1, count + 1))
+                placeholders = form.replace(b"%%", b"").count(b"%d")
+                yield from (form % ((n,) * placeholders) for n in range(1, count + 1))
             else:
                 yield from (shell_words.as_bytes(template.render(n)) for n in range(1, count + 1))
 
     def messages(self, count: int) -> Iterator[tuple[str, bytes, Headers]]:
-        """Subject, payload and headers of every message."""
+        """Yield (subject, payload, headers) `count` times for each payload, with the templates rendered."""
         for template in self._bodies:
             for n in range(1, count + 1):
                 subject = self._subject.render(n)
@@ -109,7 +113,7 @@ class Outgoing:
 
     @property
     def headers(self) -> Headers | None:
-        """The headers when all messages have the same."""
+        """The headers if they are the same for all messages; None if they have placeholders."""
         if all(v.constant for _, v in self._headers):
             return {k: v.render(1) for k, v in self._headers}
         return None
@@ -119,6 +123,7 @@ _CURLY = re.compile("[“”„‟]")
 
 
 def _is_json(text: str) -> bool:
+    """Return whether the text is valid JSON."""
     try:
         json.loads(text)
     except (ValueError, RecursionError):
@@ -127,7 +132,7 @@ def _is_json(text: str) -> bool:
 
 
 class _Fixed(Template):
-    """A text that is no template."""
+    """A Template that renders its text unchanged, ignoring placeholders."""
 
     def __init__(self, text: str) -> None:
         super().__init__("")
@@ -138,7 +143,7 @@ _KEY = re.compile(r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+")
 
 
 def header_of(text: str) -> tuple[str, str]:
-    """Name and value of `-H Name:value`. Raises CommandError."""
+    """Return the (name, value) of a `-H Name:value` argument. Raises CommandError if it is invalid."""
     key, colon, value = text.partition(":")
     key = key.strip()
     if not colon or not key:
@@ -155,23 +160,26 @@ def header_of(text: str) -> tuple[str, str]:
     return key, value.strip()
 
 
-def shown_message(line: Context, reply: str = "", headers: Sequence[tuple[str, str]] = ()) -> list[str]:
-    """The message of a line as `--explain` shows it; `headers` come behind those of the line."""
-    values = line.values
-    text = line.body if line.body is not None else values.get("body") or values.get("payload") or ""
+def shown_message(context: Context, reply: str = "", headers: Sequence[tuple[str, str]] = ()) -> list[str]:
+    """Return the protocol lines of the command's message for `--explain`, with `headers` after its own.
+
+    If `reply` is INBOX, a SUB line for it comes first.
+    """
+    values = context.values
+    text = context.body if context.body is not None else values.get("body") or values.get("payload") or ""
     if values.get("templates"):
         text = Template(text).render(1)
-    own = [tuple(part.strip() for part in h.split(":", 1)) for h in values["header"] if ":" in h]
+    given = [tuple(part.strip() for part in h.split(":", 1)) for h in values["header"] if ":" in h]
     inbox = [f"SUB {INBOX} 1"] if reply == INBOX else []
-    return inbox + frame(values["subject"], reply, [*own, *headers], shell_words.as_bytes(text))
+    return inbox + frame(values["subject"], reply, [*given, *headers], shell_words.as_bytes(text))
 
 
-#: The flag that all of them have.
+#: The --header flag, shared by all commands that send messages.
 HEADER = many("--header", "-H", help="add a header, as Name:value")
 
 
 def no_stdin(context: Context, force: bool, body: str | None) -> None:
-    """Refuse --force-stdin where nothing stands in for it."""
+    """Raise CommandError for --force-stdin without a payload or cell body: a magic has no stdin."""
     if force and context.body is None and body is None:
         impossible(
             "There is no standard input behind the magic.",

@@ -1,4 +1,4 @@
-"""Core NATS: subscribe, request, reply, trace, rtt, events."""
+"""The core NATS commands subscribe, request, reply, trace, rtt and events."""
 
 from __future__ import annotations
 
@@ -36,8 +36,9 @@ from natslab.commands.jobs.subscription import Subscribed
 from natslab.errors import ClientError, CommandError, HandlerError, NoResponders, Timeout
 
 
-def _why(line: Context) -> str:
-    if streams.asked(line.values):
+def _why(context: Context) -> str:
+    """Return the `--explain` paragraph for `subscribe`, to a subject or to a stream."""
+    if streams.asked(context.values):
         return streams.WHY
     return (
         "The client tells the server what it wants to hear and gives the subscription a number (sid). From "
@@ -45,11 +46,12 @@ def _why(line: Context) -> str:
     )
 
 
-def _wire(line: Context) -> list[str]:
-    if streams.asked(line.values):
-        return streams.wire(line)
-    group, count = line.values["queue"], line.values["count"]
-    subjects = line.values["subjects"] or (INBOX,)
+def _wire(context: Context) -> list[str]:
+    """Return the protocol lines that `subscribe` would send, for `--explain`."""
+    if streams.asked(context.values):
+        return streams.wire(context)
+    group, count = context.values["queue"], context.values["count"]
+    subjects = context.values["subjects"] or (INBOX,)
     lines = [f"SUB {one_line(s)} {group + ' ' if group else ''}{i}" for i, s in enumerate(subjects, 1)]
     return [*lines, f"UNSUB 1 {count}"] if count and len(subjects) == 1 else lines
 
@@ -97,46 +99,49 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
 
     h = %nats sub orders.new returns a handle at once: h.messages, h.count, h.wait(), h.stop().
     """
-    of_stream = streams.asked(flags)
-    if not subjects and not flags["inbox"] and not of_stream:
+    reads_stream = streams.asked(flags)
+    if not subjects and not flags["inbox"] and not reads_stream:
         raise CommandError("subscribe needs a subject.", "For example: %nats sub 'orders.>'")
     if subjects and flags["inbox"]:
         raise CommandError("--inbox makes a subject of its own.", "Leave out the subject, or --inbox.")
     if flags["timestamp"] and flags["delta_time"]:
         raise CommandError("--timestamp and --delta-time exclude each other.", "Use one of them.")
-    more = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
-    if sign := shell_words.shell_sign(more):
-        raise CommandError(f"The {sign} would be one more subject.", shell_words.no_shell(sign), sign)
+    extra = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
+    if operator := shell_words.shell_sign(extra):
+        raise CommandError(
+            f"The {operator} would be one more subject.", shell_words.no_shell(operator), operator
+        )
     flags["ignore_subject"] = several(flags["ignore_subject"])
     for subject in (*subjects, *flags["ignore_subject"]):
         check_subject(subject, wildcards=True)
     group = flags["queue"] or ""
     _check_group(group)
-    of = f"stream {one_line(flags['stream'])}" if flags["stream"] else "an inbox"
-    what = f"sub {' '.join(map(one_line, subjects)) or of}" + (f" in group {group}" if group else "")
+    source = f"stream {one_line(flags['stream'])}" if flags["stream"] else "an inbox"
+    label = f"sub {' '.join(map(one_line, subjects)) or source}" + (f" in group {group}" if group else "")
     limit = flags["count"] or 0
     handle: Handle
     if flags["report_subjects"] or flags["report_subscriptions"]:
-        handle = Report(context, what, limit, flags["report_top"], flags["report_subscriptions"])
+        handle = Report(context, label, limit, flags["report_top"], flags["report_subscriptions"])
     else:
-        handle = Subscribed(context, what, limit, flags)
-    if of_stream:
+        handle = Subscribed(context, label, limit, flags)
+    if reads_stream:
         await handle.read(functools.partial(streams.reader_for, context, subjects, flags, limit))
-        shown = await Rate(context, handle).go() if flags["graph"] else handle
+        result = await Rate(context, handle).go() if flags["graph"] else handle
         await handle.waited(flags["wait"], context.timeout if flags["terminate_at_end"] else None)
-        return shown
+        return result
     if ">" in subjects:
         handle.notes.append(
             "this subscription hears inboxes too: while it is there, a request to nobody "
             "is not refused at once but times out."
         )
     await handle.begin(list(subjects), group)
-    shown = await Rate(context, handle).go() if flags["graph"] else handle
+    result = await Rate(context, handle).go() if flags["graph"] else handle
     await handle.waited(flags["wait"])
-    return shown
+    return result
 
 
 def _check_group(group: str) -> None:
+    """Raise CommandError if a queue group's name has spaces or control characters, or is too long."""
     if group and (not group.isprintable() or " " in group or len(group) > 200):
         raise CommandError(f"{one_line(group, 60)!r} cannot be a queue group.", "Use a word without blanks.")
 
@@ -193,7 +198,7 @@ async def request(
     nobody answers.
     """
     no_stdin(context, force_stdin, body)
-    out = Outgoing(context, subject, body, header, templates=templates, send_on=send_on)
+    outgoing = Outgoing(context, subject, body, header, templates=templates, send_on=send_on)
     program = external_program.Program(translate) if translate else None
     if not wait:
         impossible(
@@ -201,11 +206,11 @@ async def request(
         )
     result = Reply(subject, [], [], raw, 0 if wait_for_empty else replies)
     async with context.client() as client:
-        for to, payload, headers in out.messages(count):
+        for target, payload, headers in outgoing.messages(count):
             before = client.last_error
             try:
                 async for message, took in answers(
-                    context, client, to, payload, headers, replies, reply_timeout, wait_for_empty
+                    context, client, target, payload, headers, replies, reply_timeout, wait_for_empty
                 ):
                     if program is not None:
                         _, message.data = await program.run(message.subject, message.data, stdin=message.data)
@@ -213,23 +218,24 @@ async def request(
                     result.times.append(took)
             except (nats.errors.NoRespondersError, NoResponders):
                 raise NoResponders(
-                    f"Nobody subscribes to {one_line(to)} (no responders).",
-                    f"Start somebody who answers: %nats reply {quoted(one_line(to))} 'an answer'",
+                    f"Nobody subscribes to {one_line(target)} (no responders).",
+                    f"Start somebody who answers: %nats reply {quoted(one_line(target))} 'an answer'",
                 ) from None
             except (nats.errors.TimeoutError, TimeoutError):
                 if (error := error_after(client, before)) is not None:
                     raise error from None
-                raise _unanswered(context, to) from None
+                raise _unanswered(context, target) from None
     if not result.replies:
         raise _unanswered(context, subject)
-    short = replies * count * out.per_count - len(result.replies)
-    if replies and short > 0 and not wait_for_empty:
-        result.notes.append(f"{len(result.replies)} of {len(result.replies) + short} answers came in time.")
-    result.notes += out.notes
+    missing = replies * count * outgoing.per_count - len(result.replies)
+    if replies and missing > 0 and not wait_for_empty:
+        result.notes.append(f"{len(result.replies)} of {len(result.replies) + missing} answers came in time.")
+    result.notes += outgoing.notes
     return result
 
 
 def _unanswered(context: Context, subject: str) -> Timeout:
+    """Return the Timeout for a request to `subject` that has subscribers but got no reply."""
     return Timeout(
         f"Nobody answered the request on {one_line(subject)} within {context.timeout:g} s.",
         "Somebody subscribes there (else the server says so at once) and is slow or silent.",
@@ -246,65 +252,72 @@ async def answers(
     gap: float,
     until_empty: bool,
 ) -> AsyncIterator[tuple[Message, float]]:
-    """Ask once; each answer as it comes, with the seconds since the question, as `request` has its flags."""
-    begun = time.monotonic()
+    """Send one request, and yield (reply, seconds since the request) for each reply.
+
+    Stops after `replies` replies (0 = no limit), at the command's timeout, or, if `replies` is set, after
+    `gap` seconds without another. With `until_empty` it runs until an empty reply or the timeout. Raises if
+    there are no responders.
+    """
+    started = time.monotonic()
     if replies == 1 and not until_empty:
         msg = await client.request(subject, payload, timeout=context.timeout, headers=headers or None)
-        yield _message(msg), time.monotonic() - begun
+        yield _message(msg), time.monotonic() - started
         return
     if isinstance(client, LabClient) and not until_empty:
         times: list[float] = []
-        came = await client.gather(
+        received = await client.gather(
             subject,
             payload,
             headers or None,
             replies,
             context.timeout,
             gap if replies else 0.0,
-            heard=lambda: times.append(time.monotonic() - begun),
+            heard=lambda: times.append(time.monotonic() - started),
         )
-        for msg, took in zip(came, times, strict=True):
+        for msg, took in zip(received, times, strict=True):
             yield _message(msg), took
         return
     inbox = client.new_inbox()
     sub = await client.subscribe(inbox)
-    end = begun + context.timeout
-    got = 0
+    deadline = started + context.timeout
+    count = 0
     try:
         await client.publish(subject, payload, reply=inbox, headers=headers or None)
-        while until_empty or not replies or got < replies:
-            left = end - time.monotonic()
-            if got and replies and not until_empty:
-                left = min(left, gap)
-            if left <= 0:
+        while until_empty or not replies or count < replies:
+            remaining = deadline - time.monotonic()
+            if count and replies and not until_empty:
+                remaining = min(remaining, gap)
+            if remaining <= 0:
                 break
             try:
-                msg = await sub.next_msg(left)
+                msg = await sub.next_msg(remaining)
             except nats.errors.TimeoutError:
                 break
             if not msg.data and (msg.headers or {}).get("Status") == "503":
                 raise nats.errors.NoRespondersError
             if until_empty and not msg.data:
-                if not got:
+                if not count:
                     raise ClientError(
                         f"The first answer on {subject} is empty.", "Leave out --wait-for-empty."
                     )
                 break
-            got += 1
-            yield _message(msg), time.monotonic() - begun
+            count += 1
+            yield _message(msg), time.monotonic() - started
     finally:
         if not client.is_closed:
             await sub.unsubscribe()
 
 
 def _message(msg: Msg) -> Message:
+    """Convert a nats-py Msg to a Message that arrived now."""
     return Message(msg.subject, msg.data, dict(msg.headers or {}), msg.reply, "", time.time())
 
 
-def _reply_wire(line: Context) -> list[str]:
-    group, count = line.values["queue"], line.values["count"]
+def _reply_wire(context: Context) -> list[str]:
+    """Return the protocol lines that `reply` would send, for `--explain`."""
+    group, count = context.values["queue"], context.values["count"]
     return [
-        f"SUB {value_of(line, 'subject')} {group} 1".replace("  ", " "),
+        f"SUB {value_of(context, 'subject')} {group} 1".replace("  ", " "),
         *([f"UNSUB 1 {count}"] if count else []),
         "(for each request) PUB <its reply subject> <bytes>",
     ]
@@ -351,7 +364,7 @@ async def reply(
     """
     check_subject(subject, wildcards=True)
     _check_group(queue)
-    ways = [
+    sources = [
         n
         for n, v in (
             ("a text", body),
@@ -361,28 +374,28 @@ async def reply(
         )
         if v
     ]
-    if len(ways) > 1:
-        raise CommandError(f"The answer is given twice: {ways[0]} and {ways[1]}.", "Use one of them.")
+    if len(sources) > 1:
+        raise CommandError(f"The answer is given twice: {sources[0]} and {sources[1]}.", "Use one of them.")
     headers = [(k, Template(v, request=True)) for k, v in map(header_of, header)]
-    what = f"reply {one_line(subject)}" + (f" in group {queue}" if queue else "")
+    label = f"reply {one_line(subject)}" + (f" in group {queue}" if queue else "")
     notes: list[str] = []
     worker: Worker | None = None
     printed: list[str] = []
     if context.body is not None:
         handler = Handler(context.body, context.names, printed.append)
         worker = Worker(f"natslab {subject[:40]}")
-        answer = _by_handler(handler, worker, headers)
+        responder = _by_handler(handler, worker, headers)
     elif command is not None:
-        answer = _by_program(external_program.Program(command), headers)
+        responder = _by_program(external_program.Program(command), headers)
     elif body:
         template = Template(body, request=True)
         notes += [f"{u} is no template of the CLI and is sent as it is." for u in template.unknown]
         if looks_eaten(body):
             notes.append(f"{one_line(body, 60)} is the answer. {EATEN}")
-        answer = _by_template(template, headers)
+        responder = _by_template(template, headers)
     else:
-        answer = _by_echo(headers)
-    handle = Replies(context, what, count or 0, answer, sleep or 0.0)
+        responder = _by_echo(headers)
+    handle = Replies(context, label, count or 0, responder, sleep or 0.0)
     handle.worker, handle.output = worker, printed
     handle.notes += notes
     await handle.begin([subject], queue)
@@ -395,15 +408,24 @@ Templates = list[tuple[str, Template]]
 
 
 def _by_handler(handler: Handler, worker: Worker, headers: Templates) -> Answering:
-    async def answer(message: Message, n: int) -> Answer:
+    """Return a responder that replies with the result of the cell's handler, run on the worker thread.
+
+    It sends no reply if the handler returns None.
+    """
+
+    async def respond(message: Message, n: int) -> Answer:
+        """Run the handler for request `n`, and return (payload, headers), or None for no reply."""
         payload = await worker.call(lambda: handler(message))
         return None if payload is None else (payload, _filled(headers, n, message))
 
-    return answer
+    return respond
 
 
 def _by_program(program: external_program.Program, headers: Templates) -> Answering:
-    async def answer(message: Message, n: int) -> Answer:
+    """Return a responder that runs a program and replies with its output; a failure raises HandlerError."""
+
+    async def respond(message: Message, n: int) -> Answer:
+        """Run the program for a request and return (output, headers). Raises HandlerError if it fails."""
         code, output = await program.run(message.subject, message.data)
         if code != 0:
             raise HandlerError(
@@ -412,31 +434,39 @@ def _by_program(program: external_program.Program, headers: Templates) -> Answer
             )
         return output, _filled(headers, n, message)
 
-    return answer
+    return respond
 
 
 def _by_template(template: Template, headers: Templates) -> Answering:
-    async def answer(message: Message, n: int) -> Answer:
+    """Return a responder that replies with the template, rendered for each request."""
+
+    async def respond(message: Message, n: int) -> Answer:
+        """Return (payload, headers) with the templates rendered for request `n`."""
         return shell_words.as_bytes(template.render(n, message.text)), _filled(headers, n, message)
 
-    return answer
+    return respond
 
 
 def _by_echo(headers: Templates) -> Answering:
-    async def answer(message: Message, n: int) -> Answer:
-        # The counter is what the CLI's echo adds.
+    """Return a responder that replies with the request's payload and headers, and a counter header."""
+
+    async def respond(message: Message, n: int) -> Answer:
+        """Return the request's payload and headers, plus the --header values and NATS-Reply-Counter."""
+        # The CLI's echo adds this counter too.
         return message.data, {**_filled(headers, n, message), **message.headers, "NATS-Reply-Counter": str(n)}
 
-    return answer
+    return respond
 
 
 def _filled(headers: Templates, n: int, message: Message) -> Headers:
+    """Return the header templates as a dict, rendered for the request `message` with number `n`."""
     return {k: v.render(n, message.text) for k, v in headers}
 
 
-def _trace_wire(line: Context) -> list[str]:
-    only = [] if line.values["deliver"] else [("Nats-Trace-Only", "true")]
-    return shown_message(line, headers=[("Nats-Trace-Dest", INBOX), *only])
+def _trace_wire(context: Context) -> list[str]:
+    """Return the protocol lines that `trace` would send, for `--explain`."""
+    trace_only = [] if context.values["deliver"] else [("Nats-Trace-Only", "true")]
+    return shown_message(context, headers=[("Nats-Trace-Dest", INBOX), *trace_only])
 
 
 @NATS.verb(
@@ -465,10 +495,10 @@ async def trace(
 
     Without --deliver the message is only routed: nobody gets it and no stream stores it.
     """
-    out = Outgoing(context, subject, payload, header, templates=False, send_on="eof")
+    outgoing = Outgoing(context, subject, payload, header, templates=False, send_on="eof")
     async with context.client() as client:
-        to, data, headers = next(out.messages(1))
-        result = await follow(context, client, to, data, headers, deliver=deliver)
+        target, data, headers = next(outgoing.messages(1))
+        result = await follow(context, client, target, data, headers, deliver=deliver)
     result.timestamps = timestamp
     return result
 
@@ -488,28 +518,30 @@ async def rtt(context: Context, iterations: int) -> RoundTrips:
         info = getattr(client, "_server_info", {})
         url = f"nats://{client.connected_url.netloc.rpartition('@')[2]}" if client.connected_url else ""
     server = info.get("server_name") if not context.elsewhere else context.where
-    found = RoundTrips(str(server or context.where), times)
-    each = [{"address": url, "rtt": round(1e9 * t), "url": url} for t in times]
-    found.for_programs = [{"url": url, "results": each}]
-    return found
+    result = RoundTrips(str(server or context.where), times)
+    samples = [{"address": url, "rtt": round(1e9 * t), "url": url} for t in times]
+    result.for_programs = [{"url": url, "results": samples}]
+    return result
 
 
 async def _round_trip(client: Client, timeout: float) -> float:
+    """Send a PING and return the seconds until its PONG. Raises a nats-py error on timeout or close."""
     pong: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
-    begun = time.perf_counter()
+    started = time.perf_counter()
     await client._send_ping(pong)
-    while not pong.done() and (left := begun + timeout - time.perf_counter()) > 0:
-        # Not cancelled when the time is over: see handle.sync.
-        await asyncio.wait({pong}, timeout=min(left, 0.1))
+    while not pong.done() and (remaining := started + timeout - time.perf_counter()) > 0:
+        # Do not cancel it on timeout: see _ping in jobs/job.py.
+        await asyncio.wait({pong}, timeout=min(remaining, 0.1))
         if client.is_closed and not pong.done():
             raise client.last_error or nats.errors.ConnectionClosedError()
     if not pong.done():
         raise nats.errors.TimeoutError
-    return time.perf_counter() - begun
+    return time.perf_counter() - started
 
 
-def _events_wire(line: Context) -> list[str]:
-    values = line.values
+def _events_wire(context: Context) -> list[str]:
+    """Return the SUB lines that `events` would send, for `--explain`."""
+    values = context.values
     subjects = []
     if values["srv_advisory"]:
         subjects += ["$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR"]

@@ -1,4 +1,4 @@
-"""`nats publish`: core, to a stream, as one atomic batch, on a schedule."""
+"""`nats publish`: to core NATS, to a stream, as an atomic batch, or on a schedule."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from natslab.commands.jobs.job import sync
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.tape.subject import matches
 
-_BATCH = 100_000  # messages of a batch, which are kept until it is stored; most servers allow 1 000
-BULK = 2000  # more messages than this in one line are sent as fast as possible and only counted
+_BATCH = 100_000  # a batch stays in memory until it is stored; most servers allow 1,000
+BULK = 2000  # above this many, messages are sent at full speed and only counted
 
 
-#: By the way in which it is sent.
+#: The `--explain` paragraph for each way of publishing.
 _WHY = {
     "plain": (
         "The client hands the server a subject and a payload. The server copies the message to every "
@@ -55,23 +55,25 @@ _WHY = {
 }
 
 
-def _why(line: Context) -> str:
-    planned = Schedule.of(line.values["subject"], line.values) is not None
-    if line.values["atomic"]:
+def _why(context: Context) -> str:
+    """Return the `--explain` paragraph for a plain, JetStream, atomic or scheduled publish."""
+    scheduled = Schedule.of(context.values["subject"], context.values) is not None
+    if context.values["atomic"]:
         return _WHY["batch"]
-    if planned:
+    if scheduled:
         return _WHY["planned"]
-    return _WHY["stored" if line.values["jetstream"] else "plain"]
+    return _WHY["stored" if context.values["jetstream"] else "plain"]
 
 
-def _wire(line: Context) -> list[str]:
-    values = line.values
-    planned = Schedule.of(values["subject"], values)
-    headers = [header_of(h) for h in planned.header] if planned is not None else []
+def _wire(context: Context) -> list[str]:
+    """Return the protocol lines of the first message that `publish` would send, for `--explain`."""
+    values = context.values
+    schedule = Schedule.of(values["subject"], values)
+    headers = [header_of(h) for h in schedule.header] if schedule is not None else []
     if values["atomic"]:
         headers += [("Nats-Batch-Id", "…"), ("Nats-Batch-Sequence", "1"), ("Nats-Batch-Commit", "1")]
-    stored = values["jetstream"] or values["atomic"] or planned is not None
-    return shown_message(line, INBOX if stored else values["reply"] or "", headers)
+    to_stream = values["jetstream"] or values["atomic"] or schedule is not None
+    return shown_message(context, INBOX if to_stream else values["reply"] or "", headers)
 
 
 @NATS.verb(
@@ -138,7 +140,7 @@ async def publish(
         raise CommandError("A batch waits for nothing between its messages.", "Leave out --sleep.")
     no_stdin(context, force_stdin, body)
     extra = () if planned is None else planned.header
-    out = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
+    outgoing = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
     if reply:
         check_subject(reply)
         if jetstream or atomic or planned is not None:
@@ -146,7 +148,7 @@ async def publish(
                 "The stream answers to the reply subject, so it cannot be given with -J.",
                 "Leave out --reply.",
             )
-    total = count * out.per_count
+    total = count * outgoing.per_count
     if atomic and total > _BATCH:
         raise CommandError(
             f"{total:,} messages are too many for one batch.",
@@ -155,54 +157,59 @@ async def publish(
     async with context.client() as client:
         before = client.last_error
         if dry_run:
-            to, payload, headers = next(out.messages(1))
-            preview = await follow(context, client, to, payload, headers, deliver=False)
-            result = Published(to, 0, 0, preview=preview)
+            target, payload, headers = next(outgoing.messages(1))
+            preview = await follow(context, client, target, payload, headers, deliver=False)
+            result = Published(target, 0, 0, preview=preview)
         elif atomic:
-            result = await _batch(context, client, out, subject, count)
+            result = await _batch(context, client, outgoing, subject, count)
             result.notes += await _unwanted(context, client, result)
         elif jetstream or planned is not None:
-            result = await _stored(context, client, out, subject, count, sleep)
+            result = await _stored(context, client, outgoing, subject, count, sleep)
             result.plan = planned.words if planned is not None else ""
             result.notes += await _unwanted(context, client, result)
         else:
-            sent = await _sent(client, out, count, total, reply or "", sleep)
+            sent = await _sent(client, outgoing, count, total, reply or "", sleep)
             async with asyncio.timeout(context.timeout):
                 await sync(client)
             if (error := error_after(client, before)) is not None:
                 raise error
             result = Published(subject, total, sent)
-    result.notes += out.notes
+    result.notes += outgoing.notes
     return result
 
 
 async def _sent(
-    client: Client, out: Outgoing, count: int, total: int, reply: str, sleep: float | None
+    client: Client, outgoing: Outgoing, count: int, total: int, reply: str, sleep: float | None
 ) -> int:
+    """Publish the `total` messages without acks, and return the sum of their payload sizes in bytes.
+
+    `sleep` is the pause between messages, in seconds. The client is not flushed.
+    """
     size = 0
-    headers = out.headers
+    headers = outgoing.headers
     if (
         total > BULK
         and not sleep
         and isinstance(client, LabClient)
-        and out.constant_subject
+        and outgoing.constant_subject
         and headers is not None
     ):
-        same = out.constant
-        if same is not None:
-            await client.publish_many(out.subject, same, count, reply, headers or None)
-            return len(same) * count
+        constant = outgoing.constant
+        if constant is not None:
+            await client.publish_many(outgoing.subject, constant, count, reply, headers or None)
+            return len(constant) * count
 
-        def counted() -> Iterator[bytes]:
+        def counted_payloads() -> Iterator[bytes]:
+            """Yield each payload, adding its length to `size`."""
             nonlocal size
-            for payload in out.payloads(count):
+            for payload in outgoing.payloads(count):
                 size += len(payload)
                 yield payload
 
-        await client.publish_many(out.subject, counted(), total, reply, headers or None)
+        await client.publish_many(outgoing.subject, counted_payloads(), total, reply, headers or None)
         return size
-    for n, (subject, payload, head) in enumerate(out.messages(count), 1):
-        await client.publish(subject, payload, reply=reply, headers=head or None)
+    for n, (subject, payload, msg_headers) in enumerate(outgoing.messages(count), 1):
+        await client.publish(subject, payload, reply=reply, headers=msg_headers or None)
         size += len(payload)
         if sleep and n < total:
             await asyncio.sleep(sleep)
@@ -212,41 +219,50 @@ async def _sent(
 
 
 async def _stored(
-    context: Context, client: Client, out: Outgoing, subject: str, count: int, sleep: float | None
+    context: Context, client: Client, outgoing: Outgoing, subject: str, count: int, sleep: float | None
 ) -> Published:
+    """Publish the messages to JetStream, and return a Published with their acks.
+
+    Raises the first error; a ClientError's hint then says how many messages were stored.
+    """
     acks: list[Ack] = []
     size = 0
-    messages = out.messages(count)
+    messages = outgoing.messages(count)
 
     async def send(number: int) -> PubAck:
+        """Publish the next message, after any --sleep, add its length to `size`, and return its PubAck."""
         nonlocal size
-        to, payload, headers = next(messages)
+        target, payload, headers = next(messages)
         if number and sleep:
             await asyncio.sleep(sleep)
-        ack = await store(client, to, payload, headers or None, context.timeout, _heard(context))
+        ack = await store(client, target, payload, headers or None, context.timeout, _heard(context))
         size += len(payload)
         return ack
 
-    async for answers in in_turn(send, count * out.per_count, alone=bool(sleep)):
-        acks += [_ack(answer) for answer in answers if isinstance(answer, PubAck)]
-        for refused in answers:
-            if isinstance(refused, ClientError):
-                raise _so_far(refused, len(acks))
-            if isinstance(refused, BaseException):
-                raise refused
+    async for outcomes in in_turn(send, count * outgoing.per_count, alone=bool(sleep)):
+        acks += [_ack(outcome) for outcome in outcomes if isinstance(outcome, PubAck)]
+        for error in outcomes:
+            if isinstance(error, ClientError):
+                raise _so_far(error, len(acks))
+            if isinstance(error, BaseException):
+                raise error
     return Published(subject, len(acks), size, acks)
 
 
-async def _batch(context: Context, client: Client, out: Outgoing, subject: str, count: int) -> Published:
-    messages = list(out.messages(count))
+async def _batch(context: Context, client: Client, outgoing: Outgoing, subject: str, count: int) -> Published:
+    """Publish all messages as one atomic batch, and return a Published with the commit's ack."""
+    messages = list(outgoing.messages(count))
     ack = await store_batch(client, messages, NUID().next().decode(), context.timeout, _heard(context))
     size = sum(len(payload) for _, payload, _ in messages)
     return Published(subject, len(messages), size, [_ack(ack)], batch=ack.batch)
 
 
 async def _unwanted(context: Context, client: Client, sent: Published) -> list[str]:
-    """A note when a stream took the last message and keeps it for nobody: it acknowledges that too."""
-    if context.elsewhere:  # where this user may not be allowed to ask
+    """Return, in a list, a note if an interest stream acked the message but has no consumer for it; else [].
+
+    Requests the stream's info and consumers, in a lab only.
+    """
+    if context.elsewhere:  # an external user may not be allowed to request stream info
         return []
     api = context.api(client)
     api.heard = None
@@ -254,30 +270,36 @@ async def _unwanted(context: Context, client: Client, sent: Published) -> list[s
         config = (await api.call(f"STREAM.INFO.{sent.stream}"))["config"]
         if config.get("retention") != "interest" or config.get("subject_transform"):
             return []
-        for one in await api.pages(f"CONSUMER.LIST.{sent.stream}", "consumers"):
-            filters = one["config"].get("filter_subjects") or [one["config"].get("filter_subject") or ">"]
+        for consumer in await api.pages(f"CONSUMER.LIST.{sent.stream}", "consumers"):
+            filters = consumer["config"].get("filter_subjects") or [
+                consumer["config"].get("filter_subject") or ">"
+            ]
             if any(matches(subject, sent.subject) for subject in filters):
                 return []
-        wanted = f"no consumer takes {one_line(sent.subject)}"
-        return [f"nothing is kept: {sent.stream} keeps messages by interest, and {wanted}."]
+        reason = f"no consumer takes {one_line(sent.subject)}"
+        return [f"nothing is kept: {sent.stream} keeps messages by interest, and {reason}."]
     return []
 
 
 def _heard(context: Context) -> Heard | None:
-    def heard(subject: str, _payload: bytes, answer: bytes) -> None:
-        context.trace.extend([f">>> {subject}", f"<<< {one_line(answer)}"])
+    """Return a callback that appends each publish's subject and reply to the trace; None without --trace."""
 
-    return heard if context.trace_on else None
+    def record(subject: str, _payload: bytes, reply: bytes) -> None:
+        context.trace.extend([f">>> {subject}", f"<<< {one_line(reply)}"])
+
+    return record if context.trace_on else None
 
 
 def _so_far(error: ClientError, stored: int) -> ClientError:
+    """Append to the error's hint how many messages were stored, if any were, and return the error."""
     if stored:
-        others = f"{stored} message{'s' if stored != 1 else ''}"
-        so_far = f"{others}{' before it' if stored <= FEW else ''} {'are' if stored != 1 else 'is'} stored."
-        error.hint = f"{error.hint} {so_far}".strip()
+        count = f"{stored} message{'s' if stored != 1 else ''}"
+        progress = f"{count}{' before it' if stored <= FEW else ''} {'are' if stored != 1 else 'is'} stored."
+        error.hint = f"{error.hint} {progress}".strip()
         error.args = (error.what, error.hint)
     return error
 
 
 def _ack(ack: PubAck) -> Ack:
+    """Convert a PubAck to the Ack that a result exposes."""
     return Ack(ack.stream, ack.seq, ack.duplicate, ack.domain, ack.val)

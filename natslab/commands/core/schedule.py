@@ -1,4 +1,4 @@
-"""The --schedule flags of publish: what to publish later, as the headers that a stream heeds (ADR-51)."""
+"""Convert the --schedule flags of `publish` to a stream's scheduling headers (ADR-51)."""
 
 from __future__ import annotations
 
@@ -17,9 +17,9 @@ _WHEN = ("schedule_at", "schedule_after", "schedule_every", "schedule_cron")
 
 
 class Schedule:
-    """When and to which subject a stream is to publish what is stored in it.
+    """When, and to which subject, a stream is to publish a stored message.
 
-    `header` is it as `Name:value` texts, `words` as a sentence.
+    `header` lists its headers as `Name:value` strings, and `summary` describes it for the user.
     """
 
     def __init__(self, rule: str, when: str, dest: str, source: str, ttl: str) -> None:
@@ -28,23 +28,23 @@ class Schedule:
             self.header.append(f"Nats-Schedule-Source:{source}")
         if ttl:
             self.header.append(f"Nats-Schedule-TTL:{ttl}")
-        what = f"the last message of {source} is" if source else "it is"
-        self.words = f"{what} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
+        lead_in = f"the last message of {source} is" if source else "it is"
+        self.words = f"{lead_in} published to {dest} {when}" + (f" and lives {ttl}" if ttl else "")
 
     @classmethod
     def of(cls, subject: str, flags: dict[str, Any]) -> Schedule | None:
-        """The schedule in the flags, or None when there is none. Raises CommandError."""
-        said = [name for name in _WHEN if flags.get(name)]
+        """Return the Schedule for the --schedule flags, or None without them. Raises CommandError."""
+        given = [name for name in _WHEN if flags.get(name)]
         dest, source, ttl = (flags.get(f"schedule_{n}") or "" for n in ("dest", "source", "ttl"))
-        if not said:
+        if not given:
             for name, value in (("dest", dest), ("source", source), ("ttl", ttl)):
                 if value:
                     raise CommandError(
                         f"--schedule-{name} says nothing about when.", "Add for example: --schedule-after 30s"
                     )
             return None
-        if len(said) > 1:
-            names = " and ".join("--" + n.replace("_", "-") for n in said)
+        if len(given) > 1:
+            names = " and ".join("--" + n.replace("_", "-") for n in given)
             raise CommandError(f"{names} exclude each other.", "Use one of them.")
         if not dest:
             raise CommandError(
@@ -59,11 +59,15 @@ class Schedule:
             )
         if source:
             check_subject(source)
-        rule, when = _rule(said[0], str(flags[said[0]]))
+        rule, when = _rule(given[0], str(flags[given[0]]))
         return cls(rule, when, dest, source, _ttl(ttl) if ttl else "")
 
 
 def _rule(name: str, text: str) -> tuple[str, str]:
+    """Return the Nats-Schedule header's value and a description, for the timing flag `name` and its value.
+
+    Raises CommandError if the value is invalid.
+    """
     flag = "--" + name.replace("_", "-")
     if name == "schedule_cron":
         fields = text.split()
@@ -80,38 +84,41 @@ def _rule(name: str, text: str) -> tuple[str, str]:
                 f"{flag}: {one_line(text, 60)!r} is no time.", "Write it as 2026-12-31T23:59:59Z"
             )
         return f"@at {_written(at)}", f"at {text.strip()}"
-    length = seconds(text)
-    if length is None:
+    secs = seconds(text)
+    if secs is None:
         raise CommandError(f"{flag}: {one_line(text, 60)!r} is not a duration.", "Write 30s, 5m or 1h30m.")
     if name == "schedule_every":
-        if length < 1:
+        if secs < 1:
             raise CommandError(f"{flag}: the shortest is 1s.", "Write for example: --schedule-every 1s")
-        return f"@every {_go(length)}", f"every {text.strip()}"
-    return f"@at {_written(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=length))}", (
+        return f"@every {_go(secs)}", f"every {text.strip()}"
+    return f"@at {_written(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
         f"after {text.strip()}"
     )
 
 
 def _ttl(text: str) -> str:
-    length = seconds(text)
+    """Return --schedule-ttl as a Go duration or "never". Raises CommandError if invalid or below 1s."""
+    secs = seconds(text)
     if text.strip() == "never":
         return "never"
-    if length is None or length < 1:
+    if secs is None or secs < 1:
         raise CommandError(
             f"--schedule-ttl: {one_line(text, 60)!r} is no lifetime.", "Write 1s or longer, or never."
         )
-    return _go(length)
+    return _go(secs)
 
 
 def _time(text: str) -> datetime.datetime | None:
+    """Return a timestamp as a datetime in UTC, or None if it is invalid."""
     at = parse_timestamp(text.strip())
     return at and at.astimezone(datetime.UTC)
 
 
 def _written(at: datetime.datetime) -> str:
+    """Return a UTC datetime in RFC 3339 form, ending in "Z"."""
     return at.isoformat().replace("+00:00", "Z")
 
 
-def _go(length: float) -> str:
-    """A duration as the server reads it; it knows no days."""
-    return f"{round(length * 1000)}ms" if length != int(length) else f"{int(length)}s"
+def _go(secs: float) -> str:
+    """Return seconds as a Go duration, such as "90s" or "1500ms"; the server does not accept days."""
+    return f"{round(secs * 1000)}ms" if secs != int(secs) else f"{int(secs)}s"

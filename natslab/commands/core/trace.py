@@ -1,4 +1,4 @@
-"""The way of one message, as the servers report it (ADR-41, message tracing)."""
+"""Trace the path of one message through the servers (ADR-41, message tracing)."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ _ONLY = "Nats-Trace-Only"
 async def follow(
     context: Context, client: Client, subject: str, payload: bytes, headers: dict[str, str], *, deliver: bool
 ) -> Traced:
-    """Publish one message and collect what every server says about it.
+    """Publish one message with tracing, and return its path as the servers report it.
 
-    Without `deliver` it is only routed, neither delivered nor stored. Raises Timeout when no
-    server says anything, ClientError when the publish is refused.
+    Without `deliver` it is only routed, and neither delivered nor stored. Raises Timeout if no server
+    reports, and ClientError if the publish is refused or the server is older than 2.11.
     """
     headers = dict(headers)
     version = str(client._server_info.get("version", ""))
@@ -42,30 +42,30 @@ async def follow(
         )
     if not deliver:
         headers[_ONLY] = "true"
-    came: asyncio.Queue[Msg] = asyncio.Queue()
+    reports: asyncio.Queue[Msg] = asyncio.Queue()
 
-    async def heard(msg: Msg) -> None:
-        came.put_nowait(msg)
+    async def on_report(msg: Msg) -> None:
+        reports.put_nowait(msg)
 
     if isinstance(client, LabClient) and client.trace and client.hub.trace and client.hub.traceable(subject):
-        # The lab's client asks for the trace itself; listening there leaves it on the tape too.
+        # A lab client requests a trace itself; listening on its subject keeps the trace on the tape too.
         listener: Client = await context.lab.fleet.watcher()
-        place = f"{TRACE_PREFIX}{client.no}.*"
+        destination = f"{TRACE_PREFIX}{client.no}.*"
     else:
-        listener, place = client, client.new_inbox()
-        headers[TRACE] = place
-    sub = await listener.subscribe(place, cb=heard)
+        listener, destination = client, client.new_inbox()
+        headers[TRACE] = destination
+    sub = await listener.subscribe(destination, cb=on_report)
     try:
         async with asyncio.timeout(context.timeout):
             await sync(listener)
             before = client.last_error
             if isinstance(client, LabClient):
-                client.hub.cool()  # right after a rush it would only be counted, and not even be dry
+                client.hub.cool()  # after a burst it would be sent untraced, and so be delivered
             await client.publish(subject, payload, headers=headers or None)
             await sync(client)
         if (error := error_after(client, before)) is not None:
             raise error
-        events = await _collect(came, subject, context.timeout)
+        events = await _collect(reports, subject, context.timeout)
     finally:
         if not listener.is_closed:
             await sub.unsubscribe()
@@ -77,13 +77,17 @@ async def follow(
     return traced
 
 
-async def _collect(came: asyncio.Queue[Msg], subject: str, timeout: float) -> list[dict[str, Any]]:
+async def _collect(queue: asyncio.Queue[Msg], subject: str, timeout: float) -> list[dict[str, Any]]:
+    """Return the decoded trace reports from the queue, once all have arrived or `timeout` seconds pass.
+
+    Raises Timeout if none arrives, and ClientError for invalid JSON.
+    """
     events: list[dict[str, Any]] = []
     try:
         async with asyncio.timeout(timeout):
             while not _complete(events):
                 try:
-                    events.append(load_json((await came.get()).data))
+                    events.append(load_json((await queue.get()).data))
                 except ValueError:
                     raise ClientError("The server's trace is no JSON.", "Is that a nats-server?") from None
     except TimeoutError:
@@ -96,34 +100,36 @@ async def _collect(came: asyncio.Queue[Msg], subject: str, timeout: float) -> li
 
 
 def _complete(events: list[dict[str, Any]]) -> bool:
-    """Whether the first server has reported, and all that it and the others sent the message on to.
+    """Return whether the first server, and each server that the message was forwarded to, has reported.
 
-    The reports come over different routes, and so in any order.
+    The reports take different routes, so they arrive in any order.
     """
     return any(not _path(e) for e in events) and len(events) > sum(int(e.get("hops", 0)) for e in events)
 
 
 def _path(event: dict[str, Any]) -> list[int]:
-    said = event.get("request", {}).get("header", {}).get("Nats-Trace-Hop", [""])[0]
-    return [int(n) for n in said.split(".") if n.isdigit()]
+    """Return a report's Nats-Trace-Hop header as numbers ("1.2" -> [1, 2]); [] for the first server."""
+    header = event.get("request", {}).get("header", {}).get("Nats-Trace-Hop", [""])[0]
+    return [int(n) for n in header.split(".") if n.isdigit()]
 
 
 def hops(events: list[dict[str, Any]]) -> list[Hop]:
-    """The steps of all servers' reports, those of a server further on below the step that led there.
+    """Convert the servers' trace reports to one list of Hops, each server after the one that sent to it.
 
-    A server tells whom it sent the message in any order; here they stand by name.
+    Servers list their recipients in any order, so those are sorted by name.
     """
-    begun = min(
+    start = min(
         (t for e in events for s in e.get("events", []) if (t := unix_time(s.get("ts"))) > 0), default=0.0
     )
     names = {tuple(_path(event)): natural(event.get("server", {}).get("name", "")) for event in events}
 
-    def place(event: dict[str, Any]) -> list[Any]:
+    def sort_key(event: dict[str, Any]) -> list[Any]:
+        """Return the natural sort keys of the servers from the first one to this report's."""
         path = _path(event)
         return [names.get(tuple(path[:i]), ()) for i in range(len(path) + 1)]
 
-    out: list[Hop] = []
-    for event in sorted(events, key=place):
+    result: list[Hop] = []
+    for event in sorted(events, key=sort_key):
         depth = len(_path(event))
         server = event.get("server", {})
         steps = []
@@ -131,17 +137,17 @@ def hops(events: list[dict[str, Any]]) -> list[Hop]:
             hop = _hop(step, server.get("name", ""))
             hop.depth = depth
             hop.cluster = server.get("cluster", "") if hop.step == "in" else ""
-            hop.at = max(0.0, unix_time(step.get("ts")) - begun)
+            hop.at = max(0.0, unix_time(step.get("ts")) - start)
             steps.append(hop)
-        out += sorted(steps, key=_order)
-    return out
+        result += sorted(steps, key=_order)
+    return result
 
 
 _RANK = {"in": 0, "map": 1, "import": 2, "export": 2, "egress": 3, "store": 4}
 
 
 def _order(hop: Hop) -> tuple[Any, ...]:
-    """What became of the message first, then who got it."""
+    """Return a key that sorts a server's hops by step (in, map, import, egress, store), then by recipient."""
     rank = _RANK[hop.step]
     return (
         (rank, hop.to, hop.kind, natural(hop.name), hop.subject, hop.queue, hop.stream)
@@ -151,6 +157,7 @@ def _order(hop: Hop) -> tuple[Any, ...]:
 
 
 def _hop(step: dict[str, Any], server: str) -> Hop:
+    """Convert one event of a server's trace report to a Hop; an unknown type counts as egress."""
     kind = _KINDS.get(step.get("kind", 0), "client")
     error = str(step.get("error", ""))
     match step.get("type"):

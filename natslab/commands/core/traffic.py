@@ -1,4 +1,4 @@
-"""`nats traffic`: what kinds of messages pass, and how many a second."""
+"""`nats traffic`: count messages by kind, with their rate per second."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.commands.common.results import Message, Rows, one_line
 from natslab.commands.jobs.job import Handle
 from natslab.commands.jobs.rate import Rate
 
-#: By how a subject begins; the first that fits.
+#: The kind of message for each subject prefix; the first match wins.
 _KINDS = {
     "$NRG.": "RAFT",
     "$JSC.": "JetStream cluster",
@@ -29,7 +29,7 @@ _KINDS = {
 
 
 class _Counted(Handle):
-    """A subscription that keeps only sums."""
+    """A subscription that keeps no messages, only their count (`kinds`) and bytes (`sizes`) by kind."""
 
     def __init__(self, context: Context, subjects: str) -> None:
         super().__init__(context, "traffic", f"traffic on {one_line(subjects)}")
@@ -37,23 +37,25 @@ class _Counted(Handle):
         self.sizes: Counter[str] = Counter()
 
     async def _got(self, message: Message) -> None:
-        other = "requests" if message.reply else "messages"
-        kind = next((name for start, name in _KINDS.items() if message.subject.startswith(start)), other)
+        """Add a message to the total count, and to the count and bytes of its kind."""
+        default = "requests" if message.reply else "messages"
+        kind = next((name for prefix, name in _KINDS.items() if message.subject.startswith(prefix)), default)
         self.count += 1
         self.kinds[kind] += 1
         self.sizes[kind] += len(message.data)
 
 
 class Traffic(Rate):
-    """A row for each kind."""
+    """A live table of message counts and rates, with one row per kind of message."""
 
     heard: _Counted
 
-    def __init__(self, context: Context, heard: _Counted) -> None:
-        super().__init__(context, heard)
+    def __init__(self, context: Context, counter: _Counted) -> None:
+        super().__init__(context, counter)
         self._earlier = time.monotonic(), Counter[str]()
 
     def _rows(self) -> Rows:
+        """Return a table of each kind's totals and its rate since the last call; start a new interval."""
         (since, before), kinds = self._earlier, self.heard.kinds
         self._earlier = time.monotonic(), kinds.copy()
         rates = {kind: (n - before[kind]) / max(1.0, time.monotonic() - since) for kind, n in kinds.items()}
@@ -79,8 +81,8 @@ async def traffic(context: Context, subjects: str) -> Traffic:
     It subscribes: meanwhile a request to nobody on these subjects times out instead of being refused.
     """
     check_subject(subjects, wildcards=True)
-    heard = _Counted(context, subjects)
-    await heard.begin([subjects], "")
-    shown = Traffic(context, heard)
-    await shown.go()
-    return shown
+    counter = _Counted(context, subjects)
+    await counter.begin([subjects], "")
+    result = Traffic(context, counter)
+    await result.go()
+    return result
