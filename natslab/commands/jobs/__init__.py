@@ -1,1 +1,1 @@
-"""What goes on in the background after its line: subscriptions, responders, listeners."""
+"""Jobs: commands that keep running in the background, such as subscriptions and responders."""

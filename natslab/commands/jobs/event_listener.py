@@ -1,4 +1,4 @@
-"""What servers and JetStream tell unasked: connections, refused logins, advisories, metrics."""
+"""The job behind `nats events`: connection events, refused logins, advisories and metrics."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ _WORDS = {
 
 
 class Events(Handle):
-    """Events as they come; each message's payload is the event's JSON."""
+    """A job that collects server and JetStream events. Each message's payload is an event's JSON."""
 
     def __init__(self, context: Context, flags: dict[str, Any], pattern: re.Pattern[str]) -> None:
         super().__init__(context, "events", "events", flags["count"] or 0)
@@ -36,9 +36,13 @@ class Events(Handle):
         self._undo: list[Any] = []
 
     async def listen(self) -> None:
-        """Subscribe to what the flags choose, and wait until the servers know it."""
-        line, flags = self._place, self._flags
-        prefix = (line.js_event_prefix or "$JS.EVENT").rstrip(".")
+        """Subscribe to the events that the flags select, wait for the servers, and register the job.
+
+        With --stream, read stored events instead. Raises CommandError if the flags conflict or select
+        nothing.
+        """
+        context, flags = self._place, self._flags
+        prefix = (context.js_event_prefix or "$JS.EVENT").rstrip(".")
         account: list[str] = []
         if flags["js_advisory"] or flags["all"]:
             account.append(f"{prefix}.ADVISORY.>")
@@ -58,22 +62,23 @@ class Events(Handle):
             raise CommandError(
                 "No events were chosen.", "Choose some: --js-advisory, --js-metric, --srv-advisory or --all"
             )
-        self.name = line.name(next_name(line.session, "events"))
+        self.name = context.name(next_name(context.session, "events"))
         try:
-            if line.elsewhere or line.lab_user or line.lab_token:  # it hears what that login may hear
-                self._client = await line.open(self.name, **self._for_ever())
+            # it receives what that user may receive
+            if context.elsewhere or context.lab_user or context.lab_token:
+                self._client = await context.open(self.name, **self._for_ever())
                 await self._on(self._client, [*system, *account, *extra], str)
             else:
-                line.alive()
-                fleet = line.lab.fleet
-                # natslab's own connections hear these, so that listening adds no connection to be told of.
+                context.alive()
+                fleet = context.lab.fleet
+                # Reuse natslab's connections, because a new one would itself cause a connect event.
                 if system:
                     await self._on(await fleet.system(), system, str)
                 if account:
                     watcher = await fleet.watcher()
                     await self._on(watcher, [f"A.{s}" for s in account], lambda s: s.removeprefix("A."))
                 if extra:
-                    self._client = await line.open(self.name, **self._for_ever())
+                    self._client = await context.open(self.name, **self._for_ever())
                     await self._on(self._client, extra, str)
         except BaseException:
             await asyncio.shield(self.finish("it could not begin"))
@@ -81,34 +86,41 @@ class Events(Handle):
         self.register()
 
     async def _from_stream(self, stream: str, ago: float | None) -> None:
+        """Start reading the events stored in `stream`, from `ago` seconds ago or, if None, from the first."""
         start = Start("all" if ago is None else "by_start_time")
         start.more = {} if ago is None else since(ago)
 
-        async def make(_api: Api) -> Reader:
+        async def make_reader(_api: Api) -> Reader:
             return Ordered(self._place, stream, start)
 
-        await self.read(make)
+        await self.read(make_reader)
 
     async def _read(self, message: Message) -> None:
+        """Pass a message on to be stored only if its payload matches --filter."""
         if self._pattern.search(message.text):
             await super()._read(message)
 
-    async def _on(self, client: Client, subjects: list[str], shown: Callable[[str], str]) -> None:
-        async def heard(msg: Msg) -> None:
-            await self._read(Message(shown(msg.subject), msg.data, pattern=msg.subject))
+    async def _on(self, client: Client, subjects: list[str], rename: Callable[[str], str]) -> None:
+        """Subscribe `client` to `subjects` and wait for the server; `rename` maps each event's subject.
+
+        Raises NatslabError if the server refuses.
+        """
+
+        async def on_event(msg: Msg) -> None:
+            await self._read(Message(rename(msg.subject), msg.data, pattern=msg.subject))
 
         before = client.last_error
         for subject in subjects:
-            self._undo.append(await client.subscribe(subject, cb=heard))
+            self._undo.append(await client.subscribe(subject, cb=on_event))
         async with asyncio.timeout(self._place.timeout):
             await sync(client)
         if (error := error_after(client, before)) is not None:
             raise client_errors.sentence(error, doing="events", where=self._place.where)
 
     async def finish(self, why: str) -> None:
-        """End it, on natslab's loop."""
-        undo, self._undo = self._undo, []
-        for sub in undo:
+        """Unsubscribe and end the job, with `why` as the reason. Call it on natslab's loop."""
+        subs, self._undo = self._undo, []
+        for sub in subs:
             try:
                 async with asyncio.timeout(1.0):
                     await sub.unsubscribe()
@@ -117,17 +129,18 @@ class Events(Handle):
         await super().finish(why)
 
     def printed(self, message: Message, number: int) -> bytes:
-        """With --json and --cloudevent the event's JSON."""
+        """Return an event as a terminal prints it: JSON with --json or --cloudevent, else a numbered line."""
         if self._flags["cloudevent"]:
             return json_text(self._decoded(message)).encode()
         return escape_json(message.text).encode() if self.shown_as_json else super().printed(message, number)
 
     @property
     def events(self) -> list[dict[str, Any]]:
-        """The events, decoded; with --cloudevent as CloudEvents."""
+        """The received events as dicts; with --cloudevent, as CloudEvents."""
         return [self._decoded(message) for message in self.messages]
 
     def _decoded(self, message: Message) -> dict[str, Any]:
+        """Return a message's event as a dict ({"data": text} if not a JSON object), or as a CloudEvent."""
         try:
             event = message.json()
         except ValueError:
@@ -137,9 +150,11 @@ class Events(Handle):
         return _cloud_event(event) if self._flags["cloudevent"] else event
 
     def _lead(self) -> str:
+        """Return the heading "events: N events"."""
         return f"events: {self.count} event{'s' if self.count != 1 else ''}"
 
     def _row(self, message: Message, _number: int) -> list[str]:
+        """Return two cells for an event: its type, and the client, stream or consumer that it concerns."""
         try:
             event = message.json()
         except ValueError:
@@ -149,34 +164,34 @@ class Events(Handle):
         kind = str(event.get("type", ""))
         client = event.get("client") or {}
         if message.subject.endswith(".CLIENT.AUTH.ERR"):
-            what = "login refused"
+            label = "login refused"
         else:
-            what = _WORDS.get(kind, kind.rsplit(".", 1)[-1].replace("_", " ") or one_line(message.subject))
-        who = [str(client.get("name") or "a client without a name")] if client else []
-        about = [
+            label = _WORDS.get(kind, kind.rsplit(".", 1)[-1].replace("_", " ") or one_line(message.subject))
+        client_name = [str(client.get("name") or "a client without a name")] if client else []
+        details = [
             f"{k} {event[k]}"
             for k in ("stream", "consumer", "action", "stream_seq", "reason")
             if event.get(k)
         ]
         if client.get("acc"):
-            about.append(f"account {client['acc']}")
-        return [one_line(what), one_line(", ".join([*who, *about]))]
+            details.append(f"account {client['acc']}")
+        return [one_line(label), one_line(", ".join([*client_name, *details]))]
 
     def json(self) -> Any:
-        """Every event."""
+        """Return the received events as a list of dicts."""
         return self.events
 
 
 def _cloud_event(event: dict[str, Any]) -> dict[str, Any]:
-    """The event in the envelope of CloudEvents 1.0, with the names that the nats command line gives it."""
+    """Return the event in a CloudEvents 1.0 envelope, with the field values that the nats CLI uses."""
     kind = str(event.get("type", ""))
-    words = kind.split(".")  # io.nats.jetstream.advisory.v1.max_deliver
+    parts = kind.split(".")  # io.nats.jetstream.advisory.v1.max_deliver
     return {
         "type": kind,
         "time": event.get("timestamp", ""),
         "id": event.get("id", ""),
-        "source": "urn:nats:" + (words[2] if len(words) > 2 else ""),
+        "source": "urn:nats:" + (parts[2] if len(parts) > 2 else ""),
         "specversion": "1.0",
-        "subject": words[3] if len(words) > 3 else "",
+        "subject": parts[3] if len(parts) > 3 else "",
         "data": event,
     }

@@ -1,7 +1,7 @@
-"""Running a program of the person's: `reply --command`, `sub --translate`. Never through a shell.
+"""Run the user's program for `reply --command` and `sub --translate`, never through a shell.
 
-What a message brings (its subject, its payload) only ever becomes part of one argument, standard
-input or an environment variable.
+A message's subject and payload only ever become part of one argument, standard input or an environment
+variable.
 """
 
 from __future__ import annotations
@@ -23,12 +23,11 @@ _SIGN = re.compile(r"\{\{\s*\.?(\w+)\s*\}\}")
 
 
 class Program:
-    """A program with its arguments.
+    """A program and its arguments, which is run once for each message.
 
-    In them `{{1}}` is a word of the subject, counted from 0, `{{Subject}}` all of it, and
-    `{{Request}}` the payload.
-
-    Raises CommandError when the line is empty or a placeholder decides which program runs.
+    In the arguments, `{{1}}` is a token of the subject, counted from 0, `{{Subject}}` the whole subject, and
+    `{{Request}}` the payload. Raises CommandError if the command is empty, or if the program's name has a
+    placeholder.
     """
 
     def __init__(self, line: str) -> None:
@@ -41,16 +40,16 @@ class Program:
             )
 
     def arguments(self, subject: str, request: bytes) -> list[str]:
-        """The words with the placeholders filled in.
+        """Return the program and its arguments with the placeholders filled in from a message.
 
-        Raises CommandError when that would turn an argument into an option of the program.
+        Raises CommandError if that would turn an argument into an option.
         """
         tokens = subject.split(".")
         values = {"Subject": subject, "Request": request.decode("utf-8", "replace").replace("\0", "\ufffd")}
         values.update((str(i), token) for i, token in enumerate(tokens))
 
-        def fill(sign: re.Match[str]) -> str:
-            return values.get(sign[1], sign[0])
+        def fill(match: re.Match[str]) -> str:
+            return values.get(match[1], match[0])
 
         filled = [_SIGN.sub(fill, w) for w in self.words]
         for before, after in zip(self.words, filled, strict=True):
@@ -63,9 +62,9 @@ class Program:
     async def run(
         self, subject: str, request: bytes, *, stdin: bytes = b"", limit: float = TIME
     ) -> tuple[int, bytes]:
-        """Its exit code and what it wrote (errors included), after at most `limit` seconds.
+        """Run the program for a message, and return its exit code and its output, including stderr.
 
-        Raises CommandError when it is not there, cannot run or takes too long.
+        Raises CommandError if it cannot be started, or takes longer than `limit` seconds.
         """
         arguments = self.arguments(subject, request)
         env = {
@@ -77,8 +76,12 @@ class Program:
 
 
 async def _run(arguments: list[str], env: Mapping[str, str], stdin: bytes, limit: float) -> tuple[int, bytes]:
+    """Run a process and return its exit code and the first MiB of its stdout and stderr.
+
+    After `limit` seconds its process group is killed. Raises CommandError then, or if it cannot be started.
+    """
     name = arguments[0]
-    begun = time.monotonic()
+    started = time.monotonic()
     try:
         process = await asyncio.create_subprocess_exec(
             *arguments,
@@ -89,11 +92,11 @@ async def _run(arguments: list[str], env: Mapping[str, str], stdin: bytes, limit
             start_new_session=True,
         )
     except (OSError, ValueError) as e:
-        why = "there is no such program" if isinstance(e, FileNotFoundError) else str(e)
-        raise CommandError(f"{name} cannot be run: {why}.", "Name a program of this machine.") from None
+        reason = "there is no such program" if isinstance(e, FileNotFoundError) else str(e)
+        raise CommandError(f"{name} cannot be run: {reason}.", "Name a program of this machine.") from None
     try:
-        async with asyncio.timeout(max(0.0, limit - (time.monotonic() - begun))):
-            out, _ = await process.communicate(stdin)
+        async with asyncio.timeout(max(0.0, limit - (time.monotonic() - started))):
+            output, _ = await process.communicate(stdin)
     except TimeoutError:
         raise CommandError(
             f"{name} took longer than {limit:g} s and was ended.", "Make it quicker."
@@ -103,4 +106,4 @@ async def _run(arguments: list[str], env: Mapping[str, str], stdin: bytes, limit
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
             await asyncio.shield(process.wait())
-    return process.returncode or 0, out[:_MOST]
+    return process.returncode or 0, output[:_MOST]

@@ -1,4 +1,4 @@
-"""What a live verb returns: a handle that fills in the background and prints nothing."""
+"""Jobs: the handles that background commands return, which collect messages and print nothing."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ from natslab.errors import HandlerError, LabError, NatslabError, Timeout
 from natslab.loop import loop, run
 from natslab.session import Session
 
-KEPT = 100_000  # messages a handle keeps; its count goes on
-SHOWN = 20  # messages its text shows
+KEPT = 100_000  # messages that a handle keeps; its count includes older ones
+SHOWN = 20  # messages that its text shows
 _BATCH = 10_000  # messages that a terminal prints at once
-_PAUSE = 0.005  # seconds between that and the next
-#: What may wait in memory until a slow pipe takes it; nats-py throws away what is more.
+_PAUSE = 0.005  # seconds between two batches
+#: How much nats-py may buffer for a slow pipe; it drops anything more.
 _PATIENT: dict[str, Any] = {"pending_msgs_limit": 2_000_000, "pending_bytes_limit": 2**30}
 
 
@@ -84,17 +84,31 @@ def _timeout_hint(session: Session) -> str:
 
 
 class Handle(Result):
-    """A subscription of its own connection that goes on in the background.
+    """A background job: a subscription on its own connection, which collects messages until it ends.
 
-    Parameters
+    Commands such as `sub` and `reply` return one at once. `len()` gives `count`; iterating and indexing give
+    `messages`.
+
+    Attributes
     ----------
-    line: the line that began it.
-    kind: the verb.
-    what: what it does, for its text.
-    limit: messages after which it ends by itself; 0 = never.
+    id: the job's number in `%natslab jobs`.
+    line: the command that started it.
+    kind: the kind of job, such as "sub" or "reply".
+    what: its description, such as "sub orders.>".
+    name: its connection's name.
+    count: how many messages it has received.
+    limit: the count at which it ends by itself; 0 means never.
+    ended: whether it has ended. `why` then gives the reason, and `broken` whether that was a failure.
+
+    Examples
+    --------
+    >>> orders = lab.run("sub 'orders.>'")
+    >>> lab.run("pub orders.new hello")
+    >>> orders.wait(count=1).stop().messages
+    [Message('orders.new', b'hello')]
     """
 
-    line_end = b"\n"  # of what a terminal prints
+    line_end = b"\n"  # what a terminal prints after each message
 
     def __init__(self, context: Context, kind: str, what: str, limit: int = 0) -> None:
         super().__init__()
@@ -106,16 +120,16 @@ class Handle(Result):
         self.count = 0
         self.id = 0
         self.ended = False
-        self.why = ""  # it ended
-        self.broken = False  # it ended because it could not go on, as `why` says
-        self.subject = ""  # what was subscribed to first
-        self.dropped = 0  # messages thrown away, in a terminal whose pipe is too slow; known at the end
+        self.why = ""  # the reason it ended
+        self.broken = False  # it ended because of a failure, which `why` describes
+        self.subject = ""  # the first subject, or the stream's name
+        self.dropped = 0  # messages lost to a slow pipe in a terminal; set when it ends
         self._messages: deque[Message] = deque(maxlen=KEPT)
         self._news = asyncio.Event()
         self._closed = asyncio.Event()
-        self._room = asyncio.Event()  # to take in more
+        self._room = asyncio.Event()  # cleared while too many messages wait to be printed
         self._room.set()
-        self._waiting: asyncio.Task[None] | None = None  # for its end, while a terminal prints
+        self._waiting: asyncio.Task[None] | None = None  # runs --wait while a terminal prints
         self._printing = frontend.streams_output()
         self._shown = 0  # how many of the messages a terminal has printed
         self._client: Client | None = None
@@ -124,20 +138,28 @@ class Handle(Result):
         self._registry: dict[int, Handle] = {}
         self._last = time.monotonic()
 
-    # what it holds
+    # Received messages
 
     @property
     def messages(self) -> list[Message]:
-        """What came so far, in order of arrival (at most the newest 100 000)."""
+        """A new list of the Messages received so far, oldest first; only the newest 100,000 are kept.
+
+        It does not wait for messages in transit: call `wait` first. It stays readable after the job ends.
+
+        Examples
+        --------
+        >>> [message.subject for message in orders.wait(count=2).messages]
+        ['orders.new', 'orders.paid']
+        """
         return list(self._messages)
 
     @property
     def subjects(self) -> dict[str, int]:
-        """How many of them came on each subject."""
-        counted: dict[str, int] = {}
+        """The number of kept messages on each subject."""
+        counts: dict[str, int] = {}
         for message in list(self._messages):
-            counted[message.subject] = counted.get(message.subject, 0) + 1
-        return counted
+            counts[message.subject] = counts.get(message.subject, 0) + 1
+        return counts
 
     def __len__(self) -> int:
         return self.count
@@ -152,13 +174,13 @@ class Handle(Result):
         return self.messages[i]
 
     async def lines(self) -> list[bytes]:
-        """The next lines that a terminal shows, for natslab's own loop; none when it has ended.
+        """Wait for unprinted messages and return them formatted for a terminal; [] once the job has ended.
 
-        It keeps them no longer then, and takes in no more while too many wait to be shown. Raises Timeout
-        when the flag `--wait` was in vain.
+        Call it on natslab's loop. The printed messages are discarded, and receiving pauses while too many are
+        unprinted. Raises Timeout if --wait expired.
         """
         if self._shown:
-            await asyncio.sleep(_PAUSE)  # one turn for each message takes longer than the messages
+            await asyncio.sleep(_PAUSE)  # batch messages: a loop turn for each would be slower
         while self._shown == self.count:
             if self.ended:
                 if self._waiting is not None:
@@ -170,40 +192,59 @@ class Handle(Result):
         new = itertools.islice(self._messages, len(self._messages) - self.count + self._shown, None)
         lines = [self.printed(m, n) for n, m in enumerate(itertools.islice(new, _BATCH), first)]
         self._shown += len(lines)
-        while len(self._messages) > self.count - self._shown + 1:  # the last one tells when it came
+        # keep one printed message, for --delta-time
+        while len(self._messages) > self.count - self._shown + 1:
             self._messages.popleft()
         if not self._room.is_set():
-            self._last = time.monotonic()  # more has come, and waits
+            self._last = time.monotonic()  # more messages are waiting, so it is not idle
             self._room.set()
         return lines
 
     def printed(self, message: Message, number: int) -> bytes:
-        """A message as a terminal shows it."""
+        """Return a message as the line that a terminal prints: "#NUMBER", subject and payload."""
         return escape_line("  ".join([f"#{number}", *self._row(message, number)])).encode()
 
-    # waiting and ending
+    # Waiting and stopping
 
     def wait(self, timeout: float = 5.0, count: int = 0) -> Handle:
-        """Wait until it has ended, or until it holds `count` messages; returns the handle.
+        """Block until the job has received `count` messages or, without a count, until it ends.
 
-        Raises Timeout after `timeout` seconds.
+        Parameters
+        ----------
+        timeout: the seconds to wait at most.
+        count: the total to wait for, including the messages already received. With 0, wait for the job to
+            end, for example through its --count.
+
+        Returns the handle itself, so that calls can be chained. Waiting does not stop the job.
+
+        Raises Timeout if the time runs out, or if the job ends with fewer than `count` messages.
+
+        Examples
+        --------
+        >>> orders = lab.run("sub 'orders.>'")
+        >>> lab.run("pub orders.new hello")
+        >>> orders.wait(count=1).messages[0].data
+        b'hello'
         """
         run(self.until(timeout, count))
         return self
 
     async def until(self, timeout: float, count: int = 0) -> None:
-        """`wait` for natslab's own loop."""
-        end = time.monotonic() + timeout
+        """Wait on natslab's loop until the job has `count` messages or has ended: the async form of `wait`.
+
+        Raises Timeout after `timeout` seconds, or if the job ends with fewer than `count` messages.
+        """
+        deadline = time.monotonic() + timeout
         while not self.ended and not (count and self.count >= count):
             self._news.clear()
             try:
-                async with asyncio.timeout(max(0.0, end - time.monotonic())):
+                async with asyncio.timeout(max(0.0, deadline - time.monotonic())):
                     await self._news.wait()
             except TimeoutError:
                 wanted = count or self.limit
-                of = f" of {wanted}" if wanted else ""
+                out_of = f" of {wanted}" if wanted else ""
                 raise Timeout(
-                    f"{self.what}: {self.count}{of} messages came within {timeout:g} s.",
+                    f"{self.what}: {self.count}{out_of} messages came within {timeout:g} s.",
                     _timeout_hint(self._place.session),
                 ) from None
         if count and self.count < count:
@@ -212,43 +253,59 @@ class Handle(Result):
             )
 
     async def until_quiet(self, timeout: float) -> None:
-        """Wait until nothing came for `timeout` seconds, then end it (the CLI's `sub --wait`)."""
+        """Wait until no message has arrived for `timeout` seconds, then end the job, as `sub --wait` does."""
         self._last = time.monotonic()
-        while not self.ended and (left := self._last + timeout - time.monotonic()) > 0:
+        while not self.ended and (remaining := self._last + timeout - time.monotonic()) > 0:
             self._news.clear()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(left):
+                async with asyncio.timeout(remaining):
                     await self._news.wait()
             await self._room.wait()
         await self.finish(f"nothing came for {timeout:g} s")
 
     async def waited(self, wait: float | None, to_end: float | None = None) -> None:
-        """The flag `--wait` of a live verb: until it has ended, or until nothing came for so long.
+        """Wait as --wait requests, or return at once if both arguments are None.
 
-        `to_end`: it ends by itself, and this is how long to wait for that when `wait` is None.
+        A job with a limit gets `wait` seconds to end, or Timeout is raised. Any other is ended once it has
+        been idle that long. `to_end` marks a job that ends by itself, and is the timeout if `wait` is None.
+        In a terminal the wait runs in the background while messages are printed.
         """
-        long = to_end if wait is None else wait
-        if long is None:
+        timeout = to_end if wait is None else wait
+        if timeout is None:
             return
-        waiting = self._waited(long, to_end)
+        waiting = self._waited(timeout, to_end)
         if self._printing:
             self._waiting = loop().spawn(waiting)
         else:
             await waiting
 
-    async def _waited(self, long: float, to_end: float | None) -> None:
+    async def _waited(self, timeout: float, to_end: float | None) -> None:
+        """Wait for the job to end by itself or, if it has no end, until it is idle for `timeout` seconds.
+
+        If the wait fails or is interrupted, the job is ended and the error raised.
+        """
         try:
             if to_end is not None or self.limit:
-                await self.until(long)
+                await self.until(timeout)
             else:
-                await self.until_quiet(long)
+                await self.until_quiet(timeout)
         except BaseException:
-            # The command failed or was interrupted, and nobody holds the handle.
+            # The command failed or was interrupted, so the caller never gets the handle.
             await asyncio.shield(self.finish("the wait was over"))
             raise
 
     def stop(self) -> Handle:
-        """End it; what it holds stays."""
+        """End the job: unsubscribe, close its connection, and remove it from `%natslab jobs`.
+
+        Returns the handle itself, whose messages stay readable. It blocks until the job has ended, unless it
+        is called on natslab's own loop. Stopping an ended job does nothing.
+
+        Examples
+        --------
+        >>> orders = lab.run("sub 'orders.>'")
+        >>> orders.stop().ended
+        True
+        """
         if loop().inside():
             loop().spawn(self.finish("it was stopped"))
         elif not self.ended:
@@ -256,7 +313,10 @@ class Handle(Result):
         return self
 
     async def finish(self, why: str) -> None:
-        """End it, on natslab's loop."""
+        """End the job with `why` as the reason: unsubscribe, close its connection and unregister it.
+
+        Call it on natslab's loop. A second call only waits for the first to complete.
+        """
         if self.why:
             await self._closed.wait()
             return
@@ -264,7 +324,7 @@ class Handle(Result):
         client, self._client = self._client, None
         self.dropped = getattr(client, "dropped", 0)
         try:
-            # Afterwards the server sends it nothing more, and what it had sent has arrived.
+            # After this the server sends nothing more, and all that it sent has arrived.
             with contextlib.suppress(Exception):
                 async with asyncio.timeout(1.0):
                     if client is not None and client.is_connected:
@@ -273,7 +333,7 @@ class Handle(Result):
                         await sync(client)
         finally:
             if client is not None:
-                # A frozen server lets nobody go; the rest of the closing then happens later.
+                # Closing blocks while the server is frozen; it then completes in the background.
                 await asyncio.wait({asyncio.ensure_future(client.close())}, timeout=1.0)
             self.ended = True
             self._registry.pop(self.id, None)
@@ -282,31 +342,36 @@ class Handle(Result):
             self._closed.set()
 
     def _ended(self) -> None:
-        """For what a kind of handle must do at its end."""
+        """Do nothing; subclasses override this to clean up when the job has ended."""
 
-    # beginning
+    # Starting
 
     async def begin(self, subjects: list[str], queue_group: str = "", default: str = "") -> None:
-        """Connect, subscribe and wait until the server knows it."""
-        line = self._place
+        """Connect, subscribe to `subjects`, wait until the servers have the subscriptions, and register.
+
+        Without subjects it subscribes to a new inbox. `default` names the connection unless --as does. On
+        failure the connection is closed.
+        """
+        context = self._place
         client = await self._connect(default)
         try:
             before = client.last_error
             self.subject = subjects[0] if subjects else client.new_inbox()
             await self._subscribe(client, subjects or [self.subject], queue_group)
             await self._more(client)
-            async with asyncio.timeout(line.timeout):
+            async with asyncio.timeout(context.timeout):
                 await sync(client)
             if (error := error_after(client, before)) is not None:
-                raise client_errors.sentence(error, doing=self.what, where=line.where)
-            if isinstance(client, LabClient) and not line.elsewhere:
-                await spread(line.lab.fleet, client.server, (s.subject for s in self._subscriptions))
+                raise client_errors.sentence(error, doing=self.what, where=context.where)
+            if isinstance(client, LabClient) and not context.elsewhere:
+                await spread(context.lab.fleet, client.server, (s.subject for s in self._subscriptions))
         except BaseException:
             await self._abandon(client)
             raise
         self.register()
 
     async def _subscribe(self, client: Client, subjects: Sequence[str], queue_group: str) -> None:
+        """Subscribe `client` to each subject, and have the server enforce `limit` if it can."""
         for subject in subjects:
             limits = _PATIENT if self._printing else {}
             sub = await client.subscribe(subject, queue=queue_group, cb=self._receiver(subject), **limits)
@@ -315,7 +380,11 @@ class Handle(Result):
                 await sub.unsubscribe(limit=self.limit)
 
     async def read(self, make: Callable[[Api], Awaitable[Reader]], default: str = "") -> None:
-        """Connect, and let the reader that `make` gives bring the messages of a stream."""
+        """Connect, start the stream Reader that `make` creates, and register the job.
+
+        The job ends with the reader. `default` names the connection unless --as does. On failure the
+        connection is closed.
+        """
         client = await self._connect(default)
         try:
             reader = await make(self._place.api(client))
@@ -330,55 +399,62 @@ class Handle(Result):
         self._subscriptions.append(reader)
         self.register()
 
-        def ended(why: str) -> None:
+        def on_end(reason: str) -> None:
+            """Record whether the reader failed, and schedule the job's end for this reason."""
             self.broken = reader.broken
-            loop().spawn(self.finish(why))
+            loop().spawn(self.finish(reason))
 
-        reader.go(self._read, ended)
+        reader.go(self._read, on_end)
 
     async def _connect(self, default: str) -> Client:
-        async def closed() -> None:
+        """Open and return the job's connection, and set `name`: --as, else `default`, else "sub1" etc."""
+
+        async def on_closed() -> None:
+            """End the job as broken if the server closed its connection with a refusal."""
             if refusal := getattr(self._client, "refusal", None):
                 self.broken = True
                 loop().spawn(self.finish(f"{refusal.what} {refusal.hint}".rstrip(".")))
 
         self.name = self._place.name(default or next_name(self._place.session, self.kind))
-        client = self._client = await self._place.open(self.name, closed_cb=closed, **self._for_ever())
+        client = self._client = await self._place.open(self.name, closed_cb=on_closed, **self._for_ever())
         self.name = getattr(client, "label", self.name)
         return client
 
     def _for_ever(self) -> dict[str, Any]:
-        """How a connection outside of the lab outlives its server; one of the lab does so by itself."""
+        """Return the options that make an external client reconnect forever; a lab's client needs none."""
         if not self._place.elsewhere:
             return {}
 
-        async def lost() -> None:
+        async def on_disconnected() -> None:
+            """Notify the user that the connection was lost, unless the job is ending."""
             if not self.why:
                 frontend.show_note("The connection was lost; what is published meanwhile is not heard.")
 
-        async def back() -> None:
+        async def on_reconnected() -> None:
             frontend.show_note("Connected again.")
 
         return {
             "allow_reconnect": True,
             "max_reconnect_attempts": -1,
             "reconnect_time_wait": 0.25,
-            "disconnected_cb": lost,
-            "reconnected_cb": back,
+            "disconnected_cb": on_disconnected,
+            "reconnected_cb": on_reconnected,
         }
 
     async def _abandon(self, client: Client) -> None:
+        """Forget and close the connection of a job that failed to start, ignoring errors."""
         self._client = None
         with contextlib.suppress(Exception):
             await asyncio.shield(client.close())
 
     async def _read(self, message: Message) -> None:
+        """Wait for capacity, then process the message unless the job has ended or reached its limit."""
         await self._room.wait()
         if not (self.ended or (self.limit and self.count >= self.limit)):
             await self._got(message)
 
     def register(self) -> None:
-        """Give it a number and list it among the jobs."""
+        """Assign the job its `id`, and add it to the running jobs of the session's target."""
         session = self._place.session
         table = session.state(_Jobs)
         try:
@@ -391,14 +467,17 @@ class Handle(Result):
         self._registry[self.id] = self
 
     def _server_limit(self, subjects: Sequence[str]) -> bool:
-        """Whether the server itself can end it after `limit` messages."""
+        """Return whether the server can end the subscription at `limit`, which needs a single subject."""
         return len(subjects) == 1
 
     async def _more(self, client: Client) -> None:
-        """For further subscriptions of a kind of handle."""
+        """Do nothing; subclasses override this to add subscriptions when the job starts."""
 
     def _receiver(self, subject: str) -> Callable[[Msg], Any]:
-        async def received(msg: Msg) -> None:
+        """Return the nats-py callback that passes the messages of the subscription `subject` to this job."""
+
+        async def on_message(msg: Msg) -> None:
+            """Wait for capacity, then process the Msg unless the job has ended or reached its limit."""
             await self._room.wait()
             if self.ended or (self.limit and self.count >= self.limit):
                 return
@@ -406,14 +485,16 @@ class Handle(Result):
                 Message(msg.subject, msg.data, dict(msg.headers or {}), msg.reply, subject, time.time())
             )
 
-        return received
+        return on_message
 
     async def _got(self, message: Message) -> None:
+        """Store a message, and schedule the job's end if that reaches its limit."""
         self._keep(message)
         if self.limit and self.count >= self.limit:
             self._finish_soon()
 
     def _keep(self, message: Message) -> None:
+        """Append and count a message, and wake waiters; pause receiving if a terminal is too far behind."""
         self._messages.append(message)
         self.count += 1
         self._last = time.monotonic()
@@ -422,40 +503,43 @@ class Handle(Result):
             self._room.clear()
 
     def _finish_soon(self) -> None:
-        # Not from here: the connection cannot be closed inside its own callback.
+        """Schedule the job's end on natslab's loop, because it has reached its limit."""
+        # In a task, because a connection cannot be closed inside its own callback.
         loop().spawn(self.finish(f"{self.limit} message{'s' if self.limit != 1 else ''} came"))
 
-    # what a cell shows
+    # Display
 
     def text(self) -> str:
-        """What it does, how many messages came, and the newest of them."""
-        shown = self.messages[-SHOWN:]
+        """Return the job's description and message count, followed by its newest 20 messages."""
+        newest = self.messages[-SHOWN:]
         lines = [self._lead() + (f"; it ended: {one_line(self.why)}" if self.broken else "")]
-        if self.count > len(shown):
-            lines.append(f"… {self.count - len(shown)} before these")
-        first = self.count - len(shown) + 1
-        cells = [[f"#{first + i}", *self._row(m, first + i)] for i, m in enumerate(shown)]
+        if self.count > len(newest):
+            lines.append(f"… {self.count - len(newest)} before these")
+        first = self.count - len(newest) + 1
+        cells = [[f"#{first + i}", *self._row(m, first + i)] for i, m in enumerate(newest)]
         widths = [max((len(r[i]) for r in cells), default=0) for i in range(2)]
         lines += ["  ".join([r[0].ljust(widths[0]), r[1].ljust(widths[1]), *r[2:]]).rstrip() for r in cells]
         return "\n".join(map(escape_line, lines))
 
     def _lead(self) -> str:
+        """Return the job's heading, such as "sub orders.> as sub1: 3 messages"."""
         count = f"{self.count} message{'s' if self.count != 1 else ''}"
         return f"{self.what} as {self.name}: {count}"
 
     def _row(self, message: Message, _number: int) -> list[str]:
+        """Return two table cells for a message: its subject, and its payload with headers."""
         return [one_line(message.subject), with_headers(message)]
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """The newest messages."""
-        shown = self.messages[-SHOWN:]
-        first = self.count - len(shown) + 1
+        """Return the column headings and a [number, subject, message] row for the newest 20 messages."""
+        newest = self.messages[-SHOWN:]
+        first = self.count - len(newest) + 1
         return ["#", "Subject", "Message"], [
-            [str(first + i), *self._row(m, first + i)] for i, m in enumerate(shown)
+            [str(first + i), *self._row(m, first + i)] for i, m in enumerate(newest)
         ]
 
     def json(self) -> Any:
-        """What it does and every message it keeps."""
+        """Return a dict with the job's id, kind, name, count, end state and all kept messages."""
         return {
             "id": self.id,
             "verb": self.kind,
@@ -468,7 +552,7 @@ class Handle(Result):
 
 
 async def sync(client: Client) -> None:
-    """Wait until the server has processed all that was sent: two round trips (one is no barrier)."""
+    """Wait until the server has processed all that `client` sent. That takes two round trips, not one."""
     if isinstance(client, LabClient):
         await client.sync()
         return
@@ -478,7 +562,10 @@ async def sync(client: Client) -> None:
 
 
 async def _answered(client: Client) -> bool:
-    """Whether the server answered a PING; not so when the connection was lost meanwhile."""
+    """Send a PING and return whether its PONG arrived; False if the connection is or gets lost.
+
+    Raises ConnectionClosedError if the client is closed.
+    """
     if client.is_closed:
         raise nats.errors.ConnectionClosedError
     if not client.is_connected:
@@ -487,43 +574,48 @@ async def _answered(client: Client) -> bool:
     pong: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
     await client._send_ping(pong)
     while not pong.done() and client.is_connected and client.stats["reconnects"] == before:
-        # Not to be cancelled: a PONG for a cancelled waiter ends nats-py's reading (measured).
+        # Do not cancel it: a PONG for a cancelled future ends nats-py's read loop (measured).
         await asyncio.wait({pong}, timeout=0.1)
     return pong.done()
 
 
 class Worker:
-    """One thread of the person's own code: handlers run there, one message after the other."""
+    """A daemon thread that runs the user's handlers, one call after the other."""
 
     def __init__(self, name: str) -> None:
         self._jobs: queue.SimpleQueue[tuple[Callable[[], Any], asyncio.Future[Any]] | None] = (
             queue.SimpleQueue()
         )
         self._loop = loop().asyncio
-        # A daemon: a handler that sleeps for ever must not keep the kernel.
+        # A daemon thread, so that a handler that never returns does not keep the kernel alive.
         threading.Thread(target=self._work, name=name, daemon=True).start()
 
-    async def call(self, job: Callable[[], Any]) -> Any:
-        """Run `job` there and wait for what it returns or raises."""
+    async def call(self, function: Callable[[], Any]) -> Any:
+        """Run `function` on the worker thread, and return its result or raise its exception."""
         future: asyncio.Future[Any] = self._loop.create_future()
-        self._jobs.put((job, future))
+        self._jobs.put((function, future))
         return await future
 
     def end(self) -> None:
-        """Let the thread go when its present job is done."""
+        """Let the thread exit once its queued calls are done; does not wait for that."""
         self._jobs.put(None)
 
     def _work(self) -> None:
-        while (job := self._jobs.get()) is not None:
+        """Run queued calls until `stop`, passing each result or exception to its future on natslab's loop."""
+        while (call := self._jobs.get()) is not None:
             try:
-                result, error = job[0](), None
-            except BaseException as e:  # whatever the person's code does, the thread goes on
+                result, error = call[0](), None
+            except BaseException as e:  # the thread must survive whatever the user's code raises
                 result, error = None, e
-            with contextlib.suppress(RuntimeError):  # the loop is closed: the process ends
-                self._loop.call_soon_threadsafe(_settle, job[1], result, error)
+            with contextlib.suppress(RuntimeError):  # the loop is closed, so the process is exiting
+                self._loop.call_soon_threadsafe(_settle, call[1], result, error)
 
 
 def _settle(future: asyncio.Future[Any], result: Any, error: BaseException | None) -> None:
+    """Set the future's result, or its exception if `error` is given, unless it is already done.
+
+    A BaseException such as SystemExit is replaced by a HandlerError.
+    """
     if future.done():
         return
     if error is None:
@@ -540,19 +632,19 @@ Answer = tuple[bytes, dict[str, str]] | None
 
 
 class Replies(Handle):
-    """What `reply` returns: it answers each request, and keeps request and answer.
+    """The job that `reply` returns. It replies to each request, and keeps the requests and the replies.
 
     Parameters
     ----------
-    answer: makes the answer to a request: payload and headers, or None for no answer.
-    pause: up to so many seconds, by chance, before each answer.
+    answer: an async function from a request and its number to (payload, headers), or None for no reply.
+    pause: the maximum of a random delay before each reply, in seconds.
     """
 
     def __init__(
         self, context: Context, what: str, limit: int, answer: Callable[[Message, int], Any], pause: float
     ) -> None:
         super().__init__(context, "reply", what, limit)
-        self.answers: list[bytes | None] = []  # one for each request; None: it was not answered
+        self.answers: list[bytes | None] = []  # the reply to each request; None if none was sent
         self.errors: list[HandlerError] = []
         self.output: list[str] = []  # what the handler printed, line by line
         self._answer = answer
@@ -560,70 +652,82 @@ class Replies(Handle):
         self.worker: Worker | None = None
 
     async def _made(self, message: Message) -> Answer:
-        """The answer, also when the handler failed; then it is among the errors too."""
+        """Return the (payload, headers) or None that the responder gives for a request, after any delay.
+
+        If the responder fails, the error is added to `errors` and a service error reply is returned.
+        """
         if self._pause:
             await asyncio.sleep(random.random() * self._pause)
         try:
-            made: Answer = await self._answer(message, self.count)
-            return made
+            reply: Answer = await self._answer(message, self.count)
+            return reply
         except NatslabError as e:
             error = e if isinstance(e, HandlerError) else HandlerError(e.what, e.hint)
             return self._failed(error, e.what)
         except Exception as e:
-            words = f"{type(e).__name__}: {client_errors.said(e)}" if str(e) else type(e).__name__
-            answer = self._failed(
-                HandlerError(f"The handler raised {words}.", "h.errors has them all."), words
+            description = f"{type(e).__name__}: {client_errors.said(e)}" if str(e) else type(e).__name__
+            error_reply = self._failed(
+                HandlerError(f"The handler raised {description}.", "h.errors has them all."), description
             )
             self.errors[-1].__cause__ = e
-            return answer
+            return error_reply
 
     async def _got(self, message: Message) -> None:
-        answer = await self._made(message)
-        if answer is not None and message.reply and self._client is not None:
-            payload, headers = answer
+        """Publish the reply to a request, record both, and schedule the job's end at its limit."""
+        reply = await self._made(message)
+        if reply is not None and message.reply and self._client is not None:
+            payload, headers = reply
             try:
                 await self._client.publish(message.reply, payload, headers=headers or None)
             except (NatslabError, nats.errors.Error) as e:
-                what = e.what if isinstance(e, NatslabError) else client_errors.said(e)
-                self.errors.append(HandlerError(f"The answer could not be sent: {what}", "Send less."))
-                answer = None
-        self._record(message, answer if message.reply else None)
+                reason = e.what if isinstance(e, NatslabError) else client_errors.said(e)
+                self.errors.append(HandlerError(f"The answer could not be sent: {reason}", "Send less."))
+                reply = None
+        self._record(message, reply if message.reply else None)
         if self.limit and self.count >= self.limit:
             self._finish_soon()
 
-    def _record(self, message: Message, answer: Answer) -> None:
-        self.answers.append(answer[0] if answer is not None else None)
+    def _record(self, message: Message, reply: Answer) -> None:
+        """Store a request, and append its reply's payload, or None, to `answers`."""
+        self.answers.append(reply[0] if reply is not None else None)
         self._keep(message)
 
-    def _failed(self, error: HandlerError, words: str) -> Answer:
+    def _failed(self, error: HandlerError, description: str) -> Answer:
+        """Append `error` to `errors`, and return an empty reply with service error headers (code 500)."""
         self.errors.append(error)
-        # ADR-32: how a service says that it failed.
-        return b"", {"Nats-Service-Error": one_line(words), "Nats-Service-Error-Code": "500"}
+        # The error headers of the service API (ADR-32).
+        return b"", {"Nats-Service-Error": one_line(description), "Nats-Service-Error-Code": "500"}
 
     def _ended(self) -> None:
+        """Stop the handler's worker thread, if there is one."""
         if self.worker is not None:
             self.worker.end()
 
     def _lead(self) -> str:
+        """Return the job's heading, with the number of requests and of any failures."""
         count = f"{self.count} request{'s' if self.count != 1 else ''}"
         failed = f", {len(self.errors)} failed" if self.errors else ""
         return f"{self.what} as {self.name}: {count}{failed}"
 
     def _row(self, message: Message, number: int) -> list[str]:
-        answer = self.answers[number - 1]
-        said = one_line(answer) if answer is not None else "(no answer)"
-        return [one_line(message.subject), f"{with_headers(message)} → {said}"]
+        """Return two table cells for request `number`: its subject, and "request → reply"."""
+        reply = self.answers[number - 1]
+        reply_text = one_line(reply) if reply is not None else "(no answer)"
+        return [one_line(message.subject), f"{with_headers(message)} → {reply_text}"]
 
     def json(self) -> Any:
-        """Every request with its answer."""
-        facts = super().json()
-        facts["answers"] = [one_line(a) if a is not None else None for a in self.answers]
-        facts["errors"] = [e.what for e in self.errors]
-        return facts
+        """Return the job's JSON with the requests, plus the "answers" sent and the "errors"."""
+        fields = super().json()
+        fields["answers"] = [one_line(a) if a is not None else None for a in self.answers]
+        fields["errors"] = [e.what for e in self.errors]
+        return fields
 
 
 class Report(Handle):
-    """`sub --report-subjects`: counts instead of messages."""
+    """The job behind `sub --report-subjects`, which shows counts per subject instead of messages.
+
+    With `by_pattern` it counts per subscription. `top` is the number of rows shown.
+    """
 
     def __init__(self, context: Context, what: str, limit: int, top: int, by_pattern: bool) -> None:
         super().__init__(context, "sub", what, limit)
@@ -632,17 +736,18 @@ class Report(Handle):
         self._counts: dict[str, list[int]] = {}
 
     async def _got(self, message: Message) -> None:
-        counted = self._counts.setdefault(message.pattern if self.by_pattern else message.subject, [0, 0])
-        counted[0] += 1
-        counted[1] += len(message.data)
+        """Add a message to the count and bytes of its subject or subscription, then store it."""
+        totals = self._counts.setdefault(message.pattern if self.by_pattern else message.subject, [0, 0])
+        totals[0] += 1
+        totals[1] += len(message.data)
         await super()._got(message)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """Subjects, messages and bytes; the busiest first."""
+        """Return the column headings and [subject, messages, bytes] rows for the `top` busiest subjects."""
         busiest = sorted(self._counts.items(), key=lambda kv: (-kv[1][0], kv[0]))[: self.top]
-        what = "Subscription" if self.by_pattern else "Subject"
-        return [what, "Messages", "Bytes"], [[one_line(s), str(n), str(b)] for s, (n, b) in busiest]
+        heading = "Subscription" if self.by_pattern else "Subject"
+        return [heading, "Messages", "Bytes"], [[one_line(s), str(n), str(b)] for s, (n, b) in busiest]
 
     def text(self) -> str:
-        """The table."""
+        """Return the job's heading and the table of counts."""
         return f"{self._lead()}\n\n{rows_text(*self.table())}".rstrip()

@@ -1,4 +1,4 @@
-"""Fetching from a pull consumer, over the server's own protocol ($JS.API.CONSUMER.MSG.NEXT, ADR-13)."""
+"""Fetch messages from a pull consumer with raw $JS.API.CONSUMER.MSG.NEXT requests (ADR-13)."""
 
 from __future__ import annotations
 
@@ -19,29 +19,29 @@ from natslab.commands.common.results import Message
 from natslab.errors import ClientError, Timeout
 from natslab.sources.ack_subject import Attempt, parse
 
-SHORT = 0.2  # seconds of a request: a busy server needs some to hand out what is there; 0 = for ever
-_GRACE = 1.0  # seconds after which a request that the server must have ended is given up
+SHORT = 0.2  # seconds; a busy server needs some time to deliver, and 0 would never expire
+_GRACE = 1.0  # seconds to wait beyond a request's expiry before giving up
 _WORDS = re.compile(r"[\x00-\x1f]+")
 
 
 class StreamMessage(Message):
-    """One message that a consumer handed out, or that was read from a stream."""
+    """A Message that a consumer delivered or that was read from a stream, with its JetStream metadata."""
 
     __slots__ = ("answer", "attempt", "client", "consumer", "cseq", "pending", "seq", "stream")
 
-    def __init__(self, msg: Msg, where: Attempt, client: Any = None) -> None:
+    def __init__(self, msg: Msg, metadata: Attempt, client: Any = None) -> None:
         super().__init__(msg.subject, msg.data, _headers(msg), msg.reply, "", time.time())
-        self.stream = where.stream
-        self.consumer = where.consumer
-        self.seq = where.seq  # in the stream
-        self.cseq = where.cseq  # in the consumer: counts attempts of all messages
-        self.attempt = where.attempt  # 1 for the first
-        self.pending = where.pending  # messages the consumer had not handed out yet
-        self.client = client  # who got it
-        self.answer = ""  # what we said: ack, nak, term, held, or ""
+        self.stream = metadata.stream
+        self.consumer = metadata.consumer
+        self.seq = metadata.seq  # the stream sequence
+        self.cseq = metadata.cseq  # the consumer sequence, which counts every delivery
+        self.attempt = metadata.attempt  # 1 for the first delivery
+        self.pending = metadata.pending  # messages that the consumer had not yet delivered
+        self.client = client  # the client that received it
+        self.answer = ""  # how it was acknowledged: ack, nak, term, held, or ""
 
     def facts(self) -> dict[str, Any]:
-        """For JSON."""
+        """Return a JSON-ready dict of the message with its stream, sequence, and any consumer and ack."""
         return {
             "stream": self.stream,
             **({"consumer": self.consumer, "attempt": self.attempt} if self.consumer else {}),
@@ -52,38 +52,39 @@ class StreamMessage(Message):
         }
 
 
-def read(stream: str, kept: Kept, client: Any) -> StreamMessage:
-    """The message as one that was read from a stream without a consumer."""
-    msg = Msg(client, kept.subject, "", kept.data, kept.headers)
-    return StreamMessage(msg, Attempt(stream, "", 0, kept.seq, 0, 0.0, kept.pending))
+def read(stream: str, stored: Kept, client: Any) -> StreamMessage:
+    """Return a StreamMessage for a stored message that was read from `stream` without a consumer."""
+    msg = Msg(client, stored.subject, "", stored.data, stored.headers)
+    return StreamMessage(msg, Attempt(stream, "", 0, stored.seq, 0, 0.0, stored.pending))
 
 
 def _headers(msg: Msg) -> dict[str, str]:
+    """Return a copy of a Msg's headers with plain string keys; {} if it has none."""
     if not msg.headers:
         return {}
     return {str(k.value) if hasattr(k, "value") else str(k): v for k, v in msg.headers.items()}
 
 
 def delivered(msg: Msg, client: Any = None) -> StreamMessage | None:
-    """The message as a consumer's delivery; None when it is not one."""
-    where = parse(msg.reply)
-    return None if where is None else StreamMessage(msg, where, client)
+    """Return a Msg as a StreamMessage, or None if its reply subject is not a JetStream ack subject."""
+    metadata = parse(msg.reply)
+    return None if metadata is None else StreamMessage(msg, metadata, client)
 
 
 class Ending:
-    """Why a pull request ended.
+    """How a pull request ended.
 
-    `status` is the server's (404, 408, 409, 423, 400, 503), 200 when all asked for came, 0 when the
-    server said nothing; `said` are its words; `pin` is the id of the pin when there is one.
+    `status` is the server's (404, 408, 409, 423, 400, 503), 200 if the batch is complete, or 0 if the server
+    sent none. `description` is the status's text, and `pin` the pin id, if any.
     """
 
-    def __init__(self, status: int = 0, said: str = "") -> None:
+    def __init__(self, status: int = 0, description: str = "") -> None:
         self.status = status
-        self.said = said
+        self.said = description
         self.pin = ""
-        self.got = 0  # messages that came
+        self.got = 0  # messages received
         self.pending = 0  # messages that the consumer had left after the last of them
-        self.enough = False  # who got them wants no more
+        self.enough = False  # the callback wants no more
 
 
 Heard = Callable[[StreamMessage], Awaitable[bool]]
@@ -91,118 +92,125 @@ Wire = Callable[[str], None]
 
 
 class Pull:
-    """Fetching: one pull request, or one after the other where the consumer allows no more at once.
+    """A fetch from a pull consumer: one request, or several in turn if the consumer's limits require it.
 
     Parameters
     ----------
-    batch: messages to ask for.
-    wait: seconds until it ends without them.
-    config: the consumer's, whose max_batch and max_expires are heeded.
-    now: take what is there, and wait only while there is nothing.
-    more: further fields of the request as the server has them: group, id, min_pending, priority, ...
+    batch: the number of messages to fetch.
+    wait: the seconds to wait for them.
+    config: the consumer's configuration, whose max_batch and max_expires are respected.
+    no_wait: take the messages that are available, and wait only while there are none.
+    extra: further fields of the pull request, such as group, id, min_pending or priority.
     """
 
     def __init__(
-        self, batch: int, wait: float, config: Mapping[str, Any], *, now: bool = False, **more: Any
+        self, batch: int, wait: float, config: Mapping[str, Any], *, now: bool = False, **extra: Any
     ) -> None:
         self.batch = batch
         self.wait = wait
         self.now = now
         self._most = int(config.get("max_batch") or batch)
         self._longest = int(config.get("max_expires") or 0) / 1e9 or wait
-        self._more = {k: v for k, v in more.items() if v is not None}
+        self._more = {k: v for k, v in extra.items() if v is not None}
 
     async def run(
         self,
         api: Api,
         stream: str,
         consumer: str,
-        heard: Heard,
+        callback: Heard,
         wire: Wire = lambda _: None,
         sub: Any = None,
     ) -> Ending:
-        """Ask, give each message to `heard`, and return when all came, no more do, or it wants no more.
+        """Fetch messages, pass each to `callback`, and return the outcome of the last pull request.
 
-        `sub` is a subscription to answer to, for requests that follow each other; else one is made.
-        Status 503: there is no such consumer. Raises Timeout when the server says nothing at all.
+        Stops when the batch is complete, the server ends the request, or `callback` returns True. `sub` is an
+        inbox subscription to reuse; otherwise a temporary one is created. Status 503 means that there is no
+        such consumer. Raises Timeout if the server sends nothing at all.
         """
         client = api.client
-        own = None
+        temporary = None
         if sub is None:
-            sub = own = await client.subscribe(client.new_inbox())
+            sub = temporary = await client.subscribe(client.new_inbox())
         subject = f"{api.prefix}.CONSUMER.MSG.NEXT.{stream}.{consumer}"
-        until = time.monotonic() + self.wait
-        wait, got, pin = self.wait, 0, ""
+        deadline = time.monotonic() + self.wait
+        wait, received, pin = self.wait, 0, ""
         try:
             while True:
                 body = {
-                    "batch": min(self._most, self.batch - got),
+                    "batch": min(self._most, self.batch - received),
                     "expires": round(min(self._longest, wait) * 1e9),
                     **({"no_wait": True} if self.now else {}),
                     **self._more,
                     **({"id": pin} if pin else {}),
                 }
-                ending = await self._ask(client, subject, body, heard, wire, sub)
-                got += ending.got
-                pin = ending.pin = ending.pin or pin
-                # A request may expire while the server still hands out what is there.
-                # With a short max_expires it may even expire before the first of those messages.
-                if self.now and ending.got:
-                    early, until = ending.pending > 0, time.monotonic() + SHORT
+                outcome = await self._ask(client, subject, body, callback, wire, sub)
+                received += outcome.got
+                pin = outcome.pin = outcome.pin or pin
+                # A request may expire while the server is still delivering its backlog; with a short
+                # max_expires, even before the first message.
+                if self.now and outcome.got:
+                    early, deadline = outcome.pending > 0, time.monotonic() + SHORT
                 else:
                     early = self._longest < wait
-                cut = ending.status == 408 and early
-                if ending.enough or got >= self.batch or not (ending.status == 200 or cut):
-                    return ending
-                left = SHORT if self.now and ending.got else until - time.monotonic()
-                wait = min(self.wait, max(0.001, left))
+                expired_early = outcome.status == 408 and early
+                if outcome.enough or received >= self.batch or not (outcome.status == 200 or expired_early):
+                    return outcome
+                remaining = SHORT if self.now and outcome.got else deadline - time.monotonic()
+                wait = min(self.wait, max(0.001, remaining))
         except nats.errors.TimeoutError:
-            if got:
+            if received:
                 return Ending()
             raise Timeout(
                 f"JetStream did not end the request for {consumer} within {wait + _GRACE:g} s.",
                 "Is the server frozen? %natslab status shows.",
             ) from None
         finally:
-            if own is not None and not client.is_closed:
+            if temporary is not None and not client.is_closed:
                 with contextlib.suppress(nats.errors.Error):
-                    await own.unsubscribe()
+                    await temporary.unsubscribe()
 
     async def _ask(
-        self, client: Client, subject: str, body: dict[str, Any], heard: Heard, wire: Wire, sub: Any
+        self, client: Client, subject: str, body: dict[str, Any], callback: Heard, wire: Wire, sub: Any
     ) -> Ending:
-        """One request. Raises nats-py's TimeoutError when nothing came."""
-        said = json.dumps(body)
+        """Send one pull request, pass each message to `callback`, and return the outcome.
+
+        `wire` receives the trace lines. Raises nats-py's TimeoutError if nothing arrives.
+        """
+        request = json.dumps(body)
         wire(f">>> {subject}")
-        wire(said)
-        await client.publish(subject, said.encode(), sub.subject)
-        until = time.monotonic() + body["expires"] / 1e9 + _GRACE
-        ending = Ending()
-        while ending.got < body["batch"] and not ending.enough:
+        wire(request)
+        await client.publish(subject, request.encode(), sub.subject)
+        deadline = time.monotonic() + body["expires"] / 1e9 + _GRACE
+        outcome = Ending()
+        while outcome.got < body["batch"] and not outcome.enough:
             try:
-                msg = _here(sub) or await sub.next_msg(max(0.001, until - time.monotonic()))
+                msg = _here(sub) or await sub.next_msg(max(0.001, deadline - time.monotonic()))
             except nats.errors.TimeoutError:
-                if ending.got:
-                    return ending
+                if outcome.got:
+                    return outcome
                 raise
             message = delivered(msg, client)
             if message is not None:
-                ending.got += 1
-                ending.pending = message.pending
-                ending.pin = message.headers.get("Nats-Pin-Id", ending.pin)
-                ending.enough = await heard(message)
+                outcome.got += 1
+                outcome.pending = message.pending
+                outcome.pin = message.headers.get("Nats-Pin-Id", outcome.pin)
+                outcome.enough = await callback(message)
                 continue
-            status, words = status_of(msg)
-            wire(f"<<< {status} {words}")
+            status, description = status_of(msg)
+            wire(f"<<< {status} {description}")
             if status != 100:
-                ending.status, ending.said = status, words
-                return ending
-        ending.status = 200
-        return ending
+                outcome.status, outcome.said = status, description
+                return outcome
+        outcome.status = 200
+        return outcome
 
 
 def _here(sub: Any) -> Msg | None:
-    """A message that has come already, without the task and the timer that nats-py makes for each."""
+    """Remove and return the next message in the subscription's queue, or None if it is empty.
+
+    This avoids the task and the timer that nats-py creates for each `next_msg`.
+    """
     if sub._pending_queue.empty():
         return None
     msg: Msg = sub._pending_queue.get_nowait()
@@ -212,17 +220,17 @@ def _here(sub: Any) -> Msg | None:
 
 
 def status_of(msg: Msg) -> tuple[int, str]:
-    """Status and words of a message that is none; (0, "") when it has no status."""
+    """Return the (code, description) of a status message; (0, "") if it has no status headers."""
     headers = _headers(msg)
     status = headers.get("Status", "")
-    words = _WORDS.sub(" ", headers.get("Description", "")).strip()
-    return (int(status) if status.isdecimal() else 0), words
+    description = _WORDS.sub(" ", headers.get("Description", "")).strip()
+    return (int(status) if status.isdecimal() else 0), description
 
 
 async def answer(message: StreamMessage, body: bytes, timeout: float) -> bool:
-    """Send an answer for the message and wait until the server took it; False when it took none in time.
+    """Send `body` (an ack, nak or the like) for a message, and return whether the server confirmed in time.
 
-    Raises ClientError when the client that got the message has no connection any more.
+    Raises ClientError if the client that received the message is closed.
     """
     client = message.client
     if client is None or client.is_closed:

@@ -1,4 +1,4 @@
-"""`nats sub --graph`: how many messages came in each of the last seconds."""
+"""`nats sub --graph`: a live bar chart of the messages received in each recent second."""
 
 from __future__ import annotations
 
@@ -15,29 +15,34 @@ _SECONDS = 20
 
 
 class Rate(Watching):
-    """Bars, the newest second last; `heard` is the subscription, and ends with them."""
+    """A job that charts the message rate of the subscription job `heard`, newest second last.
 
-    def __init__(self, context: Context, heard: Handle) -> None:
+    When either of the two jobs ends, so does the other.
+    """
+
+    def __init__(self, context: Context, subscription: Handle) -> None:
         super().__init__(context, "graph", self._bars, 1.0)
-        self.heard = heard
+        self.heard = subscription
         self._before = 0
         self._each: deque[int] = deque(maxlen=_SECONDS)
 
     async def _bars(self) -> Rows:
+        """Take a sample and return the chart; also schedule this job's end if the subscription has ended."""
         if self.heard.ended:
             loop().spawn(self.finish("its subscription ended"))
         return self._rows()
 
     def _rows(self) -> Rows:
+        """Record how many messages arrived since the last call, and return the last 20 samples as bars."""
         count = self.heard.count
         self._each.append(count - self._before)
         self._before = count
-        most = max(self._each)
-        rows = [[f"{n:,}", bar(n, most)] for n in self._each]
-        facts = {"count": count, "seconds": list(self._each)}
-        return Rows(f"{self.heard.what}: {counted(count, 'message')}", ["A second", ""], rows, facts)
+        peak = max(self._each)
+        rows = [[f"{n:,}", bar(n, peak)] for n in self._each]
+        fields = {"count": count, "seconds": list(self._each)}
+        return Rows(f"{self.heard.what}: {counted(count, 'message')}", ["A second", ""], rows, fields)
 
     async def finish(self, why: str) -> None:
-        """End both, on natslab's loop."""
+        """End both the subscription and the chart, with `why` as the reason. Call it on natslab's loop."""
         await self.heard.finish(why)
         await super().finish(why)

@@ -1,4 +1,4 @@
-"""The Python of a `%%nats reply` cell: `def handle(msg)`, called for each request."""
+"""Compile and call the `def handle(msg)` of a `%%nats reply` cell."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ _HINT = "Write: def handle(msg): return 'an answer'"
 
 
 class Names(dict[str, Any]):
-    """The cell's own names first, then those of the notebook as they are at that moment."""
+    """A handler's globals: the cell's own names, falling back to the notebook's current variables."""
 
-    def __init__(self, outer: Mapping[str, Any], **own: Any) -> None:
-        super().__init__(own)
+    def __init__(self, outer: Mapping[str, Any], **initial: Any) -> None:
+        super().__init__(initial)
         self._outer = outer
 
     def __missing__(self, name: str) -> Any:
@@ -27,44 +27,48 @@ class Names(dict[str, Any]):
 
 
 class Handler:
-    """The function `handle` of a cell body.
+    """The `handle` function of a cell body, which is executed on construction.
 
     Parameters
     ----------
-    source: the Python.
-    outer: names of the notebook that it may use.
-    printed: gets each line that it prints.
+    source: the cell's Python code.
+    outer: the notebook's variables, which the code may use.
+    on_print: called with each line that the code prints.
 
-    Raises CommandError when the source is no Python, raises, or has no `handle`.
+    Raises CommandError if the source does not compile, raises an exception, or defines no `handle`.
     """
 
-    def __init__(self, source: str, outer: Mapping[str, Any], printed: Callable[[str], object]) -> None:
-        def to_handle(*values: object, sep: str | None = " ", end: str | None = "\n", **_: object) -> None:
+    def __init__(self, source: str, outer: Mapping[str, Any], on_print: Callable[[str], object]) -> None:
+        def capture_print(
+            *values: object, sep: str | None = " ", end: str | None = "\n", **_: object
+        ) -> None:
+            """Replace `print` in the cell: pass each line of the output to `on_print`."""
             text = (" " if sep is None else sep).join(map(str, values))
             for line in text.split("\n"):
-                printed(line)
+                on_print(line)
 
         try:
             code = compile(source, "<%%nats reply>", "exec")
         except SyntaxError as e:
-            where = f" in line {e.lineno} of the cell body" if e.lineno else ""
-            raise CommandError(f"The handler is not Python{where}: {e.msg}.", _HINT) from None
+            location = f" in line {e.lineno} of the cell body" if e.lineno else ""
+            raise CommandError(f"The handler is not Python{location}: {e.msg}.", _HINT) from None
         except (ValueError, RecursionError, MemoryError) as e:
             raise CommandError(f"The handler is not Python: {e}.", _HINT) from None
-        names = Names(outer, __name__="__main__", print=to_handle)
+        names = Names(outer, __name__="__main__", print=capture_print)
         try:
             exec(code, names)
         except Exception as e:
             raise CommandError(f"The cell raises {type(e).__name__}: {e}.", _HINT) from None
-        found = dict.get(names, "handle")
-        if not callable(found):
+        handle = dict.get(names, "handle")
+        if not callable(handle):
             raise CommandError("The cell does not define a function handle.", _HINT)
-        self._handle: Callable[[Message], Any] = found
+        self._handle: Callable[[Message], Any] = handle
 
     def __call__(self, message: Message) -> bytes | None:
-        """The answer's payload, or None for no answer; on the handler's own thread.
+        """Call `handle` for a request, and return the reply's payload, or None for no reply.
 
-        Raises what the person's code raises, HandlerError for an answer that cannot be sent.
+        Call it on the worker thread. Raises what the user's code raises, and HandlerError for a result that
+        cannot be sent.
         """
         result = self._handle(message)
         if inspect.isawaitable(result):
@@ -73,11 +77,15 @@ class Handler:
 
 
 async def _awaited(result: Any) -> Any:
+    """Await `result` and return its value, because `asyncio.run` accepts only coroutines."""
     return await result
 
 
 def payload(result: Any) -> bytes | None:
-    """What a handler returned, as bytes: text, bytes, JSON for the rest, None for no answer."""
+    """Convert a handler's result to bytes: text as UTF-8, other values as JSON; None stays None.
+
+    Raises HandlerError for a value that JSON cannot represent.
+    """
     if result is None:
         return None
     if isinstance(result, (bytes, bytearray, memoryview)):

@@ -1,7 +1,7 @@
-"""How a live handle gets the messages of a stream: by a consumer of its own, by one that is there, direct.
+"""Readers that feed a stream's messages to a job, through a consumer or by direct gets.
 
-A reader stands in for the subscription of a Handle: it gives each message to the handle, and its
-`unsubscribe` ends it.
+A reader takes the place of a Handle's subscription: it passes each message to the handle, and its
+`unsubscribe` stops it.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ from natslab.errors import ClientError, CommandError, NatslabError, Timeout
 from natslab.loop import loop
 from natslab.tape.subject import matches
 
-_AT_ONCE = 200  # messages a reader asks for
-_EXPIRES = 5.0  # seconds a request of a reader waits
-_PAUSE = 0.1  # seconds before it asks again after a failure
+_AT_ONCE = 200  # messages per request
+_EXPIRES = 5.0  # seconds until a pull request expires
+_PAUSE = 0.1  # seconds
 _TOO_LONG = 10153  # inactive_threshold is above the stream's limit
-_LOOK = 0.5  # seconds between two looks whether a push consumer is still there
+_LOOK = 0.5  # seconds between checks that a push consumer still exists
 _POLL = 0.25  # seconds between two direct reads at the end of a stream
 
 AT_END = "the end of the stream was reached"
@@ -43,10 +43,10 @@ Ended = Callable[[str], object]
 
 
 class Start:
-    """Where reading begins, and which subjects it takes.
+    """Where to start reading a stream, and which subjects to read.
 
-    `policy` and `more` are fields of a consumer's configuration: deliver_policy, opt_start_seq,
-    opt_start_time. `at_end`: end when the end of the stream is reached.
+    `policy` is a consumer's deliver_policy, and `options` holds its opt_start_seq or opt_start_time. With
+    `at_end`, reading stops at the end of the stream.
     """
 
     def __init__(self, policy: str = "all", subjects: tuple[str, ...] = (), at_end: bool = False) -> None:
@@ -56,50 +56,50 @@ class Start:
         self.at_end = at_end
 
     def config(self) -> dict[str, Any]:
-        """The part of a consumer's configuration that says so."""
+        """Return the consumer configuration fields for this start position and its subject filters."""
         filters = list(self.subjects)
         if self.policy == "last_per_subject" and not filters:
             filters = [">"]
-        said: dict[str, Any] = {"deliver_policy": self.policy, **self.more}
+        fields: dict[str, Any] = {"deliver_policy": self.policy, **self.more}
         if len(filters) == 1:
-            said["filter_subject"] = filters[0]
+            fields["filter_subject"] = filters[0]
         elif filters:
-            said["filter_subjects"] = filters
-        return said
+            fields["filter_subjects"] = filters
+        return fields
 
 
 def since(ago: float) -> dict[str, Any]:
-    """The field that begins so many seconds ago."""
+    """Return {"opt_start_time": timestamp} for the moment `ago` seconds ago."""
     return {"opt_start_time": timestamp_in(-ago)}
 
 
 class Reader:
-    """What brings messages to a handle. Subclasses say how."""
+    """The base class of readers, which pass a stream's messages to a callback in a background task."""
 
     def __init__(self, context: Context, stream: str) -> None:
         self.line = context
         self.stream = stream
         self.notes: list[str] = []
-        self.limit = 0  # messages after which the handle wants no more; 0 = never
-        self.broken = False  # it ended because it could not go on
+        self.limit = 0  # messages after which to stop; 0 = never
+        self.broken = False  # it ended because of a failure
         self._given = 0
         self._task: asyncio.Task[None] | None = None
         self._heard: Heard | None = None
         self._ended: Ended | None = None
 
     async def start(self, client: Client) -> None:
-        """Prepare it on this connection. Raises NatslabError when it cannot be."""
+        """Set up the reader on this connection, without delivering yet. Subclasses may raise NatslabError."""
         self.api = self.line.api(client)
 
-    def go(self, heard: Heard, ended: Ended) -> None:
-        """Begin: each message goes to `heard`; `ended` is told why there will be no more."""
-        self._heard, self._ended = heard, ended
+    def go(self, on_message: Heard, on_end: Ended) -> None:
+        """Start a background task that calls `on_message` for each message, and finally `on_end(reason)`."""
+        self._heard, self._ended = on_message, on_end
         self._task = loop().spawn(self._watched())
 
     async def unsubscribe(self) -> None:
-        """End it."""
+        """Cancel the background task, and release the reader's consumer or subscription."""
         task, self._task = self._task, None
-        for _ in range(5):  # nats-py swallows a cancellation that comes while it hands over its buffer
+        for _ in range(5):  # nats-py swallows a cancellation that arrives while it flushes
             if task is None or task.done():
                 break
             task.cancel()
@@ -107,72 +107,78 @@ class Reader:
         await self._stopped()
 
     async def _watched(self) -> None:
-        why = "there is nothing more to read"
+        """Read to the end, then call the end callback with the reason. An error also sets `broken`."""
+        reason = "there is nothing more to read"
         try:
-            why = await self._run()
+            reason = await self._run()
         except NatslabError as e:
-            why, self.broken = e.what.rstrip("."), True
+            reason, self.broken = e.what.rstrip("."), True
         except nats.errors.Error:
-            why, self.broken = "its connection was closed", True
+            reason, self.broken = "its connection was closed", True
         if self._ended is not None:
-            self._ended(why)
+            self._ended(reason)
 
     async def _give(self, message: Message) -> None:
+        """Count a message and pass it to the message callback."""
         self._given += 1
         if self._heard is not None:
             await self._heard(message)
 
-    def _lost(self, what: str = "") -> str:
-        """It cannot go on, because `what` was deleted: the stream when nothing is said."""
+    def _lost(self, label: str = "") -> str:
+        """Set `broken`, and return "<label> was deleted"; `label` defaults to the stream or its bucket."""
         self.broken = True
-        if not what:
-            what = f"the stream {self.stream}"
+        if not label:
+            label = f"the stream {self.stream}"
             for prefix, kind in (("KV_", "bucket"), ("OBJ_", "object store")):
                 if self.stream.startswith(prefix):
-                    what = f"the {kind} {self.stream.removeprefix(prefix)}"
-        return f"{what} was deleted"
+                    label = f"the {kind} {self.stream.removeprefix(prefix)}"
+        return f"{label} was deleted"
 
     async def _run(self) -> str:
-        """Read until the end, and say why it is."""
+        """Deliver messages until reading ends, and return the reason. Subclasses implement this."""
         raise NotImplementedError
 
     async def _stopped(self) -> None:
-        """After its end, while the connection is still there."""
+        """Do nothing; subclasses override this to release resources while the connection is still open."""
 
 
 class Pulled(Reader):
-    """A pull consumer that is there, asked again and again."""
+    """A reader that fetches repeatedly from an existing pull consumer."""
 
     def __init__(self, context: Context, stream: str, consumer: str, at_end: bool = False) -> None:
         super().__init__(context, stream)
         self.consumer = consumer
         self.at_end = at_end
         self.over = False
-        self._config: dict[str, Any] = {}  # the consumer's
+        self._config: dict[str, Any] = {}  # the consumer's configuration
 
     async def start(self, client: Client) -> None:
-        """See Reader."""
+        """Fetch the consumer's configuration, and set `done` if `at_end` is set and nothing is pending.
+
+        Raises JetStreamError if the consumer does not exist, and CommandError if it has priority groups.
+        """
         await super().start(client)
-        about = await info(self.api, self.stream, self.consumer)
-        self._config = about["config"]
-        if groups := about["config"].get("priority_groups"):
+        details = await info(self.api, self.stream, self.consumer)
+        self._config = details["config"]
+        if groups := details["config"].get("priority_groups"):
             raise CommandError(
                 f"{self.consumer} has priority groups, and a reader has no place in one.",
                 command(
                     "%js consumer next", self.stream, self.consumer, flags=f"--group {quoted(groups[0])}"
                 ),
             )
-        self.over = self.at_end and about["num_pending"] == 0 and about["num_ack_pending"] == 0
+        self.over = self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0
 
     async def _run(self) -> str:
+        """Deliver batches until the end, the limit or the consumer's deletion; return the reason."""
         client = self.api.client
         inbox = client.new_inbox()
         sub = await client.subscribe(inbox)
         try:
             while not self.over and not (self.limit and self._given >= self.limit):
-                ending = await self._round(sub)
-                if (why := await self._after(ending)) is not None:
-                    return why
+                outcome = await self._round(sub)
+                if (reason := await self._after(outcome)) is not None:
+                    return reason
             return AT_END if self.over else f"{self._given} messages came"
         finally:
             if not client.is_closed:
@@ -180,7 +186,8 @@ class Pulled(Reader):
                     await sub.unsubscribe()
 
     async def _round(self, sub: Any) -> Ending:
-        # Of a consumer that others share, no more than is wanted.
+        """Fetch and deliver a batch through the inbox `sub`; return its outcome (status 0 on timeout)."""
+        # The consumer may be shared, so fetch no more than the limit.
         batch = min(_AT_ONCE, max(1, self.limit - self._given)) if self.limit else _AT_ONCE
         pull = Pull(batch, _EXPIRES, self._config)
         try:
@@ -189,25 +196,31 @@ class Pulled(Reader):
             return Ending()
 
     async def _got(self, message: StreamMessage) -> bool:
-        """Give it on; True when there is nothing more to ask for."""
+        """Deliver a message if it is from this consumer, and return whether reading is done."""
         if message.consumer == self.consumer:
             await self._give(message)
             self.over = self.over or (self.at_end and message.pending == 0)
         return self.over
 
-    async def _after(self, ending: Ending) -> str | None:
-        """Go on after a request that ended so, or say why not."""
-        if ending.status in (200, 404, 408):
+    async def _after(self, outcome: Ending) -> str | None:
+        """Return the reason to stop reading after this pull outcome, or None to continue.
+
+        Pauses after an unexpected status. Raises ClientError if the consumer rejected the request.
+        """
+        if outcome.status in (200, 404, 408):
             return None
-        if ending.status == 503 or "deleted" in ending.said.lower():
+        if outcome.status == 503 or "deleted" in outcome.said.lower():
             return await self._gone()
-        if ending.status == 400 or "exceeded" in ending.said.lower():
-            raise ClientError(f"{self.consumer} refuses the request: {ending.said}.", "")
+        if outcome.status == 400 or "exceeded" in outcome.said.lower():
+            raise ClientError(f"{self.consumer} refuses the request: {outcome.said}.", "")
         await asyncio.sleep(_PAUSE)
         return None
 
     async def _gone(self) -> str | None:
-        """The consumer seems to be gone; say so, or None when it is there after all."""
+        """Check a consumer that seems to be gone: return the reason if it or its stream was deleted.
+
+        That also sets `broken`. Otherwise pause briefly and return None.
+        """
         try:
             if await maybe(self.api, self.stream, self.consumer) is None:
                 return self._lost(f"the consumer {self.consumer}")
@@ -215,14 +228,14 @@ class Pulled(Reader):
             if e.code == NO_STREAM:
                 return self._lost()
             raise
-        except NatslabError:  # the server is away, and the connection comes back by itself
+        except NatslabError:  # the server is unreachable; the client reconnects by itself
             pass
         await asyncio.sleep(_PAUSE)
         return None
 
 
 class Ordered(Pulled):
-    """A consumer of its own, without acks; made anew after the last message when it breaks (ADR-17)."""
+    """A reader with its own consumer without acks, which is recreated after a gap or a failure (ADR-17)."""
 
     def __init__(self, context: Context, stream: str, start: Start) -> None:
         super().__init__(context, stream, "", start.at_end)
@@ -230,15 +243,16 @@ class Ordered(Pulled):
         self._next = 1  # consumer sequence of the next message
         self._last = 0  # stream sequence of the last one
         self._gap = False
-        self._short = False  # the stream keeps no consumer as long as we would like
+        self._short = False  # the stream's limit forbids our inactive_threshold
 
     async def start(self, client: Client) -> None:
-        """See Reader."""
+        """Create the reader's consumer, and set `done` if `at_end` is set and nothing is pending."""
         self.api = self.line.api(client)
-        made = await self._make()
-        self.over = self.at_end and made["num_pending"] == 0
+        created = await self._make()
+        self.over = self.at_end and created["num_pending"] == 0
 
     async def _make(self) -> dict[str, Any]:
+        """Create an ephemeral consumer that resumes after the last message, use it, and return its info."""
         config: dict[str, Any] = {
             **self._start.config(),
             "ack_policy": "none",
@@ -250,7 +264,7 @@ class Ordered(Pulled):
             config.pop("opt_start_time", None)
             config |= {"deliver_policy": "by_start_sequence", "opt_start_seq": self._last + 1}
         try:
-            made = await self.api.call(
+            created = await self.api.call(
                 f"CONSUMER.CREATE.{self.stream}",
                 {"stream_name": self.stream, "config": config, "action": "create"},
             )
@@ -259,13 +273,17 @@ class Ordered(Pulled):
                 self._short = True
                 return await self._make()
             raise await missing(self.api, self.stream, "", e) from None
-        self.consumer = str(made["name"])
+        self.consumer = str(created["name"])
         self._next, self._gap = 1, False
-        return made
+        return created
 
     async def _got(self, message: StreamMessage) -> bool:
+        """Deliver a message if it is the next in sequence, and return whether to stop this fetch.
+
+        A gap is recorded and stops the fetch; a message from an earlier consumer is ignored.
+        """
         if message.consumer != self.consumer:
-            return False  # of the one before
+            return False  # from the previous consumer
         if message.cseq != self._next:
             self._gap = True
             return True
@@ -273,14 +291,16 @@ class Ordered(Pulled):
         self._last = message.seq
         return await super()._got(message)
 
-    async def _after(self, ending: Ending) -> str | None:
+    async def _after(self, outcome: Ending) -> str | None:
+        """Return the reason to stop reading, or None to continue; after a gap, recreate the consumer."""
         if self._gap:
             return await self._gone()
-        return await super()._after(ending)
+        return await super()._after(outcome)
 
     async def _gone(self) -> str | None:
+        """Try to recreate the consumer and return None, or the reason to stop if the stream was deleted."""
         try:
-            made = await self._make()
+            created = await self._make()
         except JetStreamError as e:
             if e.code == NO_STREAM:
                 return self._lost()
@@ -288,17 +308,18 @@ class Ordered(Pulled):
         except NatslabError:
             await asyncio.sleep(_PAUSE)
             return None
-        self.over = self.at_end and made["num_pending"] == 0
+        self.over = self.at_end and created["num_pending"] == 0
         return None
 
     async def _stopped(self) -> None:
+        """Delete the reader's consumer, ignoring errors."""
         if self.consumer:
             with contextlib.suppress(NatslabError, nats.errors.Error):
                 await self.api.call(f"CONSUMER.DELETE.{self.stream}.{self.consumer}", timeout=0.5)
 
 
 class Pushed(Reader):
-    """A push consumer: the server publishes its messages to a subject."""
+    """A reader that subscribes to the deliver subject of an existing push consumer."""
 
     def __init__(
         self, context: Context, stream: str, consumer: str, group: str | None, at_end: bool = False
@@ -312,37 +333,42 @@ class Pushed(Reader):
         self._sub: Any = None
 
     async def start(self, client: Client) -> None:
-        """See Reader."""
+        """Look up the consumer and subscribe to its deliver subject.
+
+        Raises CommandError if the requested queue group is not the consumer's.
+        """
         await super().start(client)
-        about = await info(self.api, self.stream, self.consumer)
-        config = about["config"]
-        if self.at_end and about["num_pending"] == 0 and about["num_ack_pending"] == 0:
+        details = await info(self.api, self.stream, self.consumer)
+        config = details["config"]
+        if self.at_end and details["num_pending"] == 0 and details["num_ack_pending"] == 0:
             self._over.set()  # no message will come to mark the end
         group = self._group if self._group is not None else config.get("deliver_group", "")
         if config.get("deliver_group", "") != group:
-            there = config.get("deliver_group")
+            actual = config.get("deliver_group")
             raise CommandError(
                 f"{self.consumer} delivers to "
-                + (f"the queue group {there}" if there else "no queue group")
+                + (f"the queue group {actual}" if actual else "no queue group")
                 + f", not to {one_line(group, 40) or 'none'}.",
-                f"--deliver-group {quoted(there)}" if there else "Leave out --deliver-group.",
+                f"--deliver-group {quoted(actual)}" if actual else "Leave out --deliver-group.",
             )
         self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._came)
 
     async def _came(self, msg: Msg) -> None:
+        """Deliver a pushed message or reply to flow control; with `at_end`, finish after the last message."""
         await self._going.wait()
         message = delivered(msg, self.api.client)
         if message is None:
-            # Flow control asks whether we are still there; a heartbeat tells who began to listen meanwhile.
-            asks = msg.reply or (msg.headers or {}).get("Nats-Consumer-Stalled")
-            if status_of(msg)[0] == 100 and asks:
-                await self.api.client.publish(asks)
+            # Reply to flow control. A heartbeat names a stalled request that was sent before we subscribed.
+            control_subject = msg.reply or (msg.headers or {}).get("Nats-Consumer-Stalled")
+            if status_of(msg)[0] == 100 and control_subject:
+                await self.api.client.publish(control_subject)
             return
         await self._give(message)
         if self.at_end and message.pending == 0:
             self._over.set()
 
     async def _run(self) -> str:
+        """Deliver messages until the end or the deletion of the consumer or stream; return the reason."""
         self._going.set()
         while not self._over.is_set():
             try:
@@ -360,50 +386,52 @@ class Pushed(Reader):
         return AT_END
 
     async def _stopped(self) -> None:
+        """Unsubscribe from the deliver subject, ignoring errors."""
         if self._sub is not None:
             with contextlib.suppress(nats.errors.Error):
                 await self._sub.unsubscribe()
 
 
 class Direct(Reader):
-    """Reading without a consumer: direct gets in batches, again and again (ADR-31)."""
+    """A reader without a consumer, which polls the stream with batched direct gets (ADR-31)."""
 
     def __init__(self, context: Context, stream: str, start: Start) -> None:
         super().__init__(context, stream)
         if len(start.subjects) > 1 and start.policy != "last_per_subject":
             raise CommandError("--direct reads one subject.", "Use wildcards, or leave out --direct.")
         self._start = start
-        self._last = 0  # sequence when it began
+        self._last = 0  # the stream's last sequence at the start
         self._from: dict[str, Any] = {"seq": 1}
 
     async def start(self, client: Client) -> None:
-        """See Reader."""
+        """Fetch the stream's info and work out where to start. Raises CommandError if direct gets are off."""
         await super().start(client)
         try:
-            about = await self.api.call(f"STREAM.INFO.{self.stream}")
+            details = await self.api.call(f"STREAM.INFO.{self.stream}")
         except JetStreamError as e:
             raise await missing(self.api, self.stream, "", e) from None
-        if not about["config"].get("allow_direct"):
+        if not details["config"].get("allow_direct"):
             raise CommandError(
                 f"{self.stream} allows no direct reads.",
                 f"Allow them: {command('%js stream edit', self.stream, flags='--allow-direct -f')}; "
                 "or leave out --direct.",
             )
-        self._stored = direct_get.Reader(self.api, about["config"])
-        self._last = int(about["state"]["last_seq"])
-        policy, subjects, more = self._start.policy, self._start.subjects, self._start.more
+        self._stored = direct_get.Reader(self.api, details["config"])
+        self._last = int(details["state"]["last_seq"])
+        policy, subjects, options = self._start.policy, self._start.subjects, self._start.more
         if policy in ("new", "last_per_subject"):
             self._from = {"seq": self._last + 1}
         elif policy == "last":
-            found = await self._stored.last(subjects[0]) if subjects else None
+            latest = await self._stored.last(subjects[0]) if subjects else None
             newest = self._last + 1 if subjects else max(1, self._last)
-            self._from = {"seq": found.seq if found is not None else newest}
+            self._from = {"seq": latest.seq if latest is not None else newest}
         elif policy == "by_start_time":
-            self._from = {"start_time": more["opt_start_time"]}
+            self._from = {"start_time": options["opt_start_time"]}
         elif policy == "by_start_sequence":
-            self._from = {"seq": more["opt_start_seq"]}
+            self._from = {"seq": options["opt_start_seq"]}
 
     async def _run(self) -> str:
+        """Poll and deliver messages until the end or until the stream is deleted, and return the reason."""
         try:
             return await self._poll()
         except ClientError:
@@ -415,35 +443,38 @@ class Direct(Reader):
             raise
 
     async def _poll(self) -> str:
+        """Deliver the stored messages; then return AT_END if the start position says so, or poll forever."""
         subjects = self._start.subjects or (">",)
         if self._start.policy == "last_per_subject" and self._last:
-            lasts = [kept for one in subjects for kept in await self._stored.lasts(one, self._last)]
-            for _, kept in sorted({kept.seq: kept for kept in lasts}.items()):
-                await self._give(read(self.stream, kept, self.api.client))
+            lasts = [
+                stored for subject in subjects for stored in await self._stored.lasts(subject, self._last)
+            ]
+            for _, stored in sorted({stored.seq: stored for stored in lasts}.items()):
+                await self._give(read(self.stream, stored, self.api.client))
         while True:
-            one = subjects[0] if len(subjects) == 1 else ">"
-            async for kept in self._stored.each(one, _AT_ONCE, self._from):
-                self._from = {"seq": kept.seq + 1}
-                if any(matches(subject, kept.subject) for subject in subjects):
-                    await self._give(read(self.stream, kept, self.api.client))
+            pattern = subjects[0] if len(subjects) == 1 else ">"
+            async for stored in self._stored.each(pattern, _AT_ONCE, self._from):
+                self._from = {"seq": stored.seq + 1}
+                if any(matches(subject, stored.subject) for subject in subjects):
+                    await self._give(read(self.stream, stored, self.api.client))
             if self._start.at_end:
                 return AT_END
             await asyncio.sleep(_POLL)
 
 
 async def stream_of(api: Api, subjects: tuple[str, ...]) -> str:
-    """The one stream that takes these subjects. Raises CommandError when there is none, or several."""
-    found: set[str] = set()
+    """Return the name of the one stream that captures these subjects. Raises CommandError if not just one."""
+    streams: set[str] = set()
     for subject in subjects:
-        found |= set(await api.pages("STREAM.NAMES", "streams", {"subject": subject}))
-    if len(found) == 1:
-        return found.pop()
-    what = " and ".join(map(one_line, subjects))
-    if not found:
+        streams |= set(await api.pages("STREAM.NAMES", "streams", {"subject": subject}))
+    if len(streams) == 1:
+        return streams.pop()
+    label = " and ".join(map(one_line, subjects))
+    if not streams:
         raise CommandError(
-            f"No stream has messages on {what}.", "%js stream ls shows the streams and their subjects."
+            f"No stream has messages on {label}.", "%js stream ls shows the streams and their subjects."
         )
     raise CommandError(
-        f"{what} is in several streams: {', '.join(sorted(found))}.",
-        f"Name one: --stream {quoted(min(found))}",
+        f"{label} is in several streams: {', '.join(sorted(streams))}.",
+        f"Name one: --stream {quoted(min(streams))}",
     )

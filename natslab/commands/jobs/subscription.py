@@ -1,4 +1,4 @@
-"""What `subscribe` returns, with the flags that say what to keep and how to show it."""
+"""The job that `subscribe` returns, whose flags decide what is kept and how it is shown."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ _MAX_EARLY_REPLIES = 1000
 
 
 class Subscribed(Handle):
-    """The messages of a subscription."""
+    """A subscription job, which applies the flags of `subscribe` such as --ack, --translate and --dump."""
 
     def __init__(self, context: Context, what: str, limit: int, flags: dict[str, Any]) -> None:
         super().__init__(context, "sub", what, limit)
         self.errors: list[NatslabError] = []
-        self.replies: dict[int, Message] = {}  # with --match-replies: number of the request -> its answer
+        self.replies: dict[int, Message] = {}  # with --match-replies: request number -> reply
         self._flags = flags
         self._program = external_program.Program(flags["translate"]) if flags["translate"] else None
         self._awaited: dict[str, int] = {}
@@ -48,14 +48,17 @@ class Subscribed(Handle):
                 )
 
     def _server_limit(self, subjects: Sequence[str]) -> bool:
+        """Return whether the server can enforce the limit: for one subject, without --ignore-subject."""
         # Ignored messages do not count, and only the client knows which they are.
         return len(subjects) == 1 and not self._flags["ignore_subject"]
 
     async def _more(self, client: Client) -> None:
+        """With --match-replies, also subscribe to all inboxes, to pair replies with their requests."""
         if self._flags["match_replies"]:
             prefix = bytes(client._inbox_prefix).decode()
 
-            async def answered(msg: Msg) -> None:
+            async def on_reply(msg: Msg) -> None:
+                """Store a reply under its request's number, or buffer it if --translate delays that."""
                 reply = Message(msg.subject, msg.data, dict(msg.headers or {}), at=time.time())
                 number = self._awaited.pop(msg.subject, None)
                 if number is not None:
@@ -65,9 +68,10 @@ class Subscribed(Handle):
                     if len(self._early_replies) > _MAX_EARLY_REPLIES:
                         del self._early_replies[next(iter(self._early_replies))]
 
-            await client.subscribe(f"{prefix}.>", cb=answered)
+            await client.subscribe(f"{prefix}.>", cb=on_reply)
 
     async def _got(self, message: Message) -> None:
+        """Ack, translate, pair and dump a message as the flags say, then store it; skip ignored subjects."""
         ignored = self._flags["ignore_subject"]
         if ignored and any(_collide(message.subject, s) for s in ignored):
             return
@@ -87,12 +91,13 @@ class Subscribed(Handle):
         await super()._got(message)
 
     def printed(self, message: Message, number: int) -> bytes:
-        """The payload alone with --raw, and with `--dump -` all of it as JSON."""
+        """Return a message as a terminal prints it: JSON for `--dump -`, its payload for --raw, or a line."""
         if self.line_end == b"\0":
             return json.dumps(_dumped(message)).encode()
         return message.data if self._flags["raw"] else super().printed(message, number)
 
     def _write(self, path: Path, message: Message) -> None:
+        """Write a message to `path` as JSON; a failure is appended to `errors` instead of raised."""
         try:
             write_atomic(path, json.dumps(_dumped(message)))
         except OSError as e:
@@ -101,12 +106,17 @@ class Subscribed(Handle):
             )
 
     def text(self) -> str:
-        """As the flags say; with --raw the payloads and nothing else."""
+        """Return only the payloads with --raw; otherwise the job's heading and its newest messages."""
         if self._flags["raw"]:
             return "\n".join(plain(m.text) for m in self.messages)
         return super().text()
 
     def _row(self, message: Message, number: int) -> list[str]:
+        """Return two cells for a message: its subject with any sequence and time, and the content to show.
+
+        The content is the payload, the headers or nothing, as the flags select, followed by any matched
+        reply.
+        """
         flags = self._flags
         subject = one_line(message.subject)
         if isinstance(message, StreamMessage):
@@ -114,23 +124,24 @@ class Subscribed(Handle):
         if flags["timestamp"]:
             subject = f"{time.strftime('%H:%M:%S', time.localtime(message.at))} {subject}"
         elif flags["delta_time"]:
-            at = number - 2 - (self.count - len(self._messages))
-            before = self._messages[at].at if at >= 0 else self._began
-            subject = f"{message.at - before:.6f}s {subject}"
+            index = number - 2 - (self.count - len(self._messages))
+            previous = self._messages[index].at if index >= 0 else self._began
+            subject = f"{message.at - previous:.6f}s {subject}"
         if flags["subjects_only"]:
-            shown = ""
+            content = ""
         elif flags["headers_only"]:
-            shown = ", ".join(one_line(f"{k}: {v}", 80) for k, v in message.headers.items())
+            content = ", ".join(one_line(f"{k}: {v}", 80) for k, v in message.headers.items())
         else:
-            shown = with_headers(message)
+            content = with_headers(message)
         if self._place.trace_on and message.reply:
-            shown += f"  <<< reply subject {one_line(message.reply)}"
+            content += f"  <<< reply subject {one_line(message.reply)}"
         if number in self.replies:
-            shown += f" → {with_headers(self.replies[number])}"
-        return [subject, shown]
+            content += f" → {with_headers(self.replies[number])}"
+        return [subject, content]
 
 
 def _dumped(message: Message) -> dict[str, Any]:
+    """Return a message as the dict that the CLI's --dump writes, with the payload in base64."""
     return {
         "Subject": message.subject,
         "Reply": message.reply,
@@ -140,11 +151,11 @@ def _dumped(message: Message) -> dict[str, Any]:
 
 
 def _collide(subject: str, pattern: str) -> bool:
-    """Whether the pattern, with its wildcards, matches the subject."""
-    parts, wanted = subject.split("."), pattern.split(".")
-    for i, token in enumerate(wanted):
+    """Return whether `pattern`, which may have `*` and `>` wildcards, matches the subject."""
+    parts, tokens = subject.split("."), pattern.split(".")
+    for i, token in enumerate(tokens):
         if token == ">":
             return len(parts) > i
         if i >= len(parts) or token not in ("*", parts[i]):
             return False
-    return len(parts) == len(wanted)
+    return len(parts) == len(tokens)

@@ -1,4 +1,4 @@
-"""A report that is made again and again: `server watch`, `top`, `--watch`."""
+"""Reports that refresh periodically: `server watch`, `top` and `--watch`."""
 
 from __future__ import annotations
 
@@ -16,30 +16,33 @@ from natslab.errors import NatslabError
 from natslab.frontend import is_interactive
 from natslab.loop import loop
 
-_KEPT = 100  # looks
-_CLEAR = b"\x1b[2J\x1b[H"  # of a terminal
+_KEPT = 100
+_CLEAR = b"\x1b[2J\x1b[H"
 
 Look = Callable[[], Awaitable[Result]]
 
 
 class Watching(Handle):
-    """`.latest` is the newest report; the cell that shows the handle follows it.
+    """A job that refreshes a report periodically. `latest` is the newest, and its cell's output follows it.
 
-    `every`: seconds between two looks; `limit`: how many looks there are, 0 = no end.
+    `fetch` produces the report every `every` seconds, `limit` times; 0 means until it is stopped.
     """
 
-    def __init__(self, context: Context, kind: str, look: Look, every: float, limit: int = 0) -> None:
+    def __init__(self, context: Context, kind: str, fetch: Look, every: float, limit: int = 0) -> None:
         super().__init__(context, kind, context.path.partition(" ")[2], limit)
         self._messages = deque(maxlen=_KEPT)
-        self._look = look
+        self._look = fetch
         self._every = every
         self._task: asyncio.Task[None] | None = None
         self.latest: Result | None = None
-        self.trouble = ""  # why the last look failed; the next may not
-        self._cell: Any = None  # where a notebook shows it
+        self.trouble = ""  # why the last refresh failed, or ""
+        self._cell: Any = None  # the display handle of its notebook output
 
     async def go(self) -> Watching:
-        """Look once, and go on in the background. Raises NatslabError when the first look fails."""
+        """Fetch the first report, register the job, keep refreshing in the background, and return the job.
+
+        Raises NatslabError if the first fetch fails.
+        """
         await self._again()
         self.register()
         if not self.limit or self.count < self.limit:
@@ -49,46 +52,53 @@ class Watching(Handle):
         return self
 
     async def _on(self) -> None:
+        """Refresh the report and its display at each interval until the limit, then end the job.
+
+        A failed refresh is recorded in `trouble`, and polling continues.
+        """
         while not self.limit or self.count < self.limit:
             await asyncio.sleep(self._every)
             try:
                 await self._again()
                 self.trouble = ""
-            except NatslabError as e:  # a server that comes back is seen again
+            except NatslabError as e:  # keep polling: the server may come back
                 self.trouble = e.what
             self._renew()
         loop().spawn(self.finish("it was enough"))
 
     async def _again(self) -> None:
+        """Fetch a new report into `latest`, and store its terminal text as the job's next message."""
         self.latest = await self._look()
         self._keep(Message("", escape_controls(self.latest.terminal()).encode()))
 
     async def finish(self, why: str) -> None:
-        """End it, on natslab's loop."""
+        """Stop refreshing and end the job, with `why` as the reason. Call it on natslab's loop."""
         task, self._task = self._task, None
         if task is not None:
             task.cancel()
         await super().finish(why)
 
     def _ipython_display_(self) -> None:
+        """Display the report in the notebook, and keep the display handle for later updates."""
         from IPython.display import display
 
         self._cell = display(self._repr_mimebundle_(), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def _renew(self) -> None:
-        """Put the newest report in place of the one in the cell."""
+        """Replace the notebook output with the newest report, if it is displayed interactively."""
         if self._cell is not None and is_interactive():
             self._cell.update(self._repr_mimebundle_(), raw=True)
 
     def _ended(self) -> None:
+        """Update the notebook output a last time."""
         self._renew()
 
     def printed(self, message: Message, number: int) -> bytes:
-        """In place of the one before, where somebody looks."""
+        """Return a report's text for a terminal, after a clear-screen sequence if stdout is a TTY."""
         return (_CLEAR if sys.stdout.isatty() else b"") + message.data + b"\n"
 
     def text(self) -> str:
-        """The newest report."""
+        """Return the newest report's text, any refresh error, and while the job runs, how to stop it."""
         lines = [self.latest.text()] if self.latest is not None else []
         if self.trouble:
             lines.append(f"The last look failed: {escape_line(self.trouble)}")
@@ -97,10 +107,10 @@ class Watching(Handle):
         return "\n".join(lines)
 
     def table(self) -> tuple[list[str], list[list[str]]]:
-        """The same."""
+        """Return the newest report's (column headings, rows), or two empty lists if it has none."""
         table = self.latest.table() if self.latest is not None else None
         return table or ([], [])
 
     def json(self) -> Any:
-        """Its facts."""
+        """Return the newest report's JSON, or None before the first report."""
         return self.latest.json() if self.latest is not None else None
