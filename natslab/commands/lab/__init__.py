@@ -1,1 +1,1 @@
-"""The lab itself: up and down, faults, wires, recordings."""
+"""`%natslab` commands that manage the lab: start and stop, faults, links, recordings."""

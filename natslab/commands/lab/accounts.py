@@ -1,4 +1,4 @@
-"""`%natslab account`: the tenants of the lab, their limits, and what they share."""
+"""`%natslab account`: the lab's accounts, their limits, exports and imports."""
 
 from __future__ import annotations
 
@@ -38,26 +38,26 @@ _BYTES = ("payload", "js_disk", "js_memory")
 def add(context: Context, name: str, **options: Any) -> Text:
     """Add an account, or replace the limits of one."""
     context.lab.add_account(name, **options)
-    made = context.lab.fleet.accounts.tenants[name]
-    limits = _limits(made)
-    return Text(f"The lab has the account {name}{f': {limits}' if limits else ''}.", **_facts(made))
+    account = context.lab.fleet.accounts.tenants[name]
+    limits = _limits(account)
+    return Text(f"The lab has the account {name}{f': {limits}' if limits else ''}.", **_facts(account))
 
 
 @NATSLAB_ACCOUNT.verb("ls", "list", example="%natslab account ls", records="")
 def ls(context: Context) -> Rows:
     """List the accounts with their users, exports, imports and limits."""
-    found = context.lab.fleet.accounts.tenants.values()
+    accounts = context.lab.fleet.accounts.tenants.values()
     rows = [
         [
-            one.name,
-            ", ".join(user.name for user in one.users),
-            ", ".join(map(_export, one.exports)),
-            ", ".join(map(_import, one.imports)),
-            _limits(one),
+            account.name,
+            ", ".join(user.name for user in account.users),
+            ", ".join(map(_export, account.exports)),
+            ", ".join(map(_import, account.imports)),
+            _limits(account),
         ]
-        for one in found
+        for account in accounts
     ]
-    return Rows("", ["Account", "Users", "Exports", "Imports", "Limits"], rows, list(map(_facts, found)))
+    return Rows("", ["Account", "Users", "Exports", "Imports", "Limits"], rows, list(map(_facts, accounts)))
 
 
 @NATSLAB_ACCOUNT.verb("rm", "remove", example="%natslab account rm SHOP")
@@ -92,9 +92,9 @@ def export(
     if many_responses and not service:
         raise CommandError("Only a service responds.", "Add --service, or leave out --many-responses.")
     kind: Any = "service" if service else "stream"
-    made = Export(kind, subject, tuple(dict.fromkeys(to)), traced=True, many_responses=many_responses)
-    lab.do(lab.fleet.accounts.add_export(account, made))
-    return Text(f"{account} exports the {_export(made)}.", **asdict(made))
+    exported = Export(kind, subject, tuple(dict.fromkeys(to)), traced=True, many_responses=many_responses)
+    lab.do(lab.fleet.accounts.add_export(account, exported))
+    return Text(f"{account} exports the {_export(exported)}.", **asdict(exported))
 
 
 @NATSLAB_ACCOUNT.verb(
@@ -116,26 +116,30 @@ def import_(
     if rm:
         lab.do(lab.fleet.accounts.remove_import(account, subject, source))
         return Text(f"{account} no longer imports {subject} from {source}.")
-    made = lab.do(lab.fleet.accounts.add_import(account, subject, source, prefix, local))
-    return Text(f"{account} imports the {_import(made)}.", **asdict(made))
+    imported = lab.do(lab.fleet.accounts.add_import(account, subject, source, prefix, local))
+    return Text(f"{account} imports the {_import(imported)}.", **asdict(imported))
 
 
-def _export(one: Export) -> str:
-    return f"{one.kind} {one.subject} to {listed(one.to) or 'all'}"
+def _export(entry: Export) -> str:
+    """Return an export as text, such as "stream orders.> to BILLING"; a public one is "to all"."""
+    return f"{entry.kind} {entry.subject} to {listed(entry.to) or 'all'}"
 
 
-def _import(one: Import) -> str:
-    return f"{one.kind} {one.subject} from {one.account}" + (f" as {one.to}" if one.to else "")
+def _import(entry: Import) -> str:
+    """Return an import as text, such as "stream orders.> from SHOP as shop.orders.>"."""
+    return f"{entry.kind} {entry.subject} from {entry.account}" + (f" as {entry.to}" if entry.to else "")
 
 
 def _limits(account: Account) -> str:
-    said = [
-        f"{name.replace('_', '-')} {size(most) if name in _BYTES else most}"
-        for name, most in asdict(account.limits).items()
-        if most >= 0
+    """Return the account's limits as comma-separated text, and "no JetStream" if it is off; "" for none."""
+    parts = [
+        f"{name.replace('_', '-')} {size(limit) if name in _BYTES else limit}"
+        for name, limit in asdict(account.limits).items()
+        if limit >= 0
     ]
-    return ", ".join(said if account.jetstream else [*said, "no JetStream"])
+    return ", ".join(parts if account.jetstream else [*parts, "no JetStream"])
 
 
 def _facts(account: Account) -> dict[str, Any]:
+    """Return an account as a dict, with only the names of its users."""
     return asdict(account) | {"users": [user.name for user in account.users]}

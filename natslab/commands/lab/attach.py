@@ -1,4 +1,4 @@
-"""`%natslab attach detach use`: a NATS that is already there, in place of the lab or beside it."""
+"""`%natslab attach`, `detach` and `use`: observe an external NATS, instead of a lab or beside it."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _OF_LINES = [
 ]
 _SYSTEM = ("user", "password", "creds", "nkey", "inbox_prefix")
 
-#: Where a NATS is, and one or two logins.
+#: The address of an external NATS, its credentials, and optionally those of its system account.
 WHERE = together(
     click.argument("target", metavar="[URL|CONTEXT]", required=False),
     *(
@@ -66,17 +66,17 @@ WHERE = together(
 @flag("--name", help="what the pictures call it")
 @flag("--every", type=DURATION, default="30s", show_default=True, help="ask for reports so often")
 @flag("--traces", metavar="SUBJECT", help="sample the traces that the account's msg_trace sends there")
-def attach_(context: Context, /, target: str | None, **said: Any) -> Text:
+def attach_(context: Context, /, target: str | None, **flags: Any) -> Text:
     """Watch a NATS that is already there; lines and views go there from now on.
 
     Without an address: NATS_URL, NATS_CONTEXT or the selected context. Lines that change something need -f.
     """
-    there = attach(target, **said)
-    logins = [account for account, _ in there.survey.overview.logins if account]
-    as_whom = f" as {one_line(listed(logins))}" if logins else ""
+    attached = attach(target, **flags)
+    logins = [account for account, _ in attached.survey.overview.logins if account]
+    suffix = f" as {one_line(listed(logins))}" if logins else ""
     return Text(
-        f"Attached to {there.name}{as_whom}. What needs attention: %natslab view overview",
-        name=there.name,
+        f"Attached to {attached.name}{suffix}. What needs attention: %natslab view overview",
+        name=attached.name,
         accounts=logins,
     )
 
@@ -89,96 +89,126 @@ def attach(
     traces: str | None = None,
     **flags: Any,
 ) -> Attached:
-    """Watch a NATS that is already there, in place of one that was attached before; lines go there now.
+    """Attach to an external NATS, and make it the target of later commands and views.
+
+    natslab then polls its monitoring endpoints. Commands that would change something there need -f. A NATS
+    that was attached before is detached.
 
     Parameters
     ----------
-    target: a URL, or a context of the nats command line; without it NATS_URL, NATS_CONTEXT, the selected one.
-    name: what the pictures call it.
-    every: seconds between two rounds of reports.
-    traces: the destination of the account's msg_trace, of which a sample is drawn.
-    flags: those of `%natslab attach`: user, password, token, creds, nkey, tlsca, js_domain, system, ...
+    target: a URL, or the name or file of a nats CLI context. By default NATS_URL, NATS_CONTEXT or the
+        selected context is used.
+    name: its name in views; by default that of the context, cluster or host.
+    every: the seconds between polls, at least 1.
+    traces: the destination subject of the account's msg_trace, from which traces are sampled.
+    flags: the other flags of `%natslab attach`, such as user, password, token, creds, nkey, tlsca and
+        js_domain. `system` is a context or URL for the system account.
 
-    Raises CommandError for what names no NATS, ClientError when it cannot be reached or refuses.
+    Returns the `Attached`, which is also a context manager that detaches on exit.
+
+    Raises CommandError if no NATS is named or an option is invalid, and ClientError if it cannot be reached
+    or refuses the credentials.
+
+    Examples
+    --------
+    >>> with natslab.attach("nats://localhost:4222", name="shop") as shop:
+    ...     shop.view("overview")
     """
-    there = connect(target, name, every, flags)
+    attached = connect(target, name, every, flags)
     if traces is not None:
         with contextlib.ExitStack() as undo:
-            undo.push(there)
-            if there.survey.account is not None:
-                known = run(there.survey.with_all_consumers(run(there.survey.fresh_round())))
-                if why := interference.with_push_consumers(known, known.account, [traces]):
-                    raise CommandError(f"Traces cannot be sampled: {why}.", "Name the dest of msg_trace.")
-            run(there.traces.listen(there.survey.account, traces))
+            undo.push(attached)
+            if attached.survey.account is not None:
+                reports = run(attached.survey.with_all_consumers(run(attached.survey.fresh_round())))
+                if reason := interference.with_push_consumers(reports, reports.account, [traces]):
+                    raise CommandError(f"Traces cannot be sampled: {reason}.", "Name the dest of msg_trace.")
+            run(attached.traces.listen(attached.survey.account, traces))
             undo.pop_all()
-    session = there.session
+    session = attached.session
     if session.attached is not None:
         session.attached.detach()
-    session.set_attached(there)
-    return there
+    session.set_attached(attached)
+    return attached
 
 
 def connect(target: str | None, name: str | None, every: float, flags: Mapping[str, Any]) -> Attached:
-    """The same, but lines go on where they went."""
-    known = {*(p.name or "" for p in _OF_LINES), "system", *(f"system_{one}" for one in _SYSTEM)}
-    if unknown := sorted(flags.keys() - known):
-        raise CommandError(f"attach has no option {unknown[0]}.", available(sorted(known), 99))
+    """Connect to an external NATS, start polling it, and return it, without making it the session's target.
+
+    The arguments and errors are those of `attach`.
+    """
+    valid = {*(p.name or "" for p in _OF_LINES), "system", *(f"system_{suffix}" for suffix in _SYSTEM)}
+    if unknown := sorted(flags.keys() - valid):
+        raise CommandError(f"attach has no option {unknown[0]}.", available(sorted(valid), 99))
     if not every >= 1:
         raise CommandError("Reports are asked for at most once a second.", "For example: --every 10s")
     if name is not None and (not name.isprintable() or len(name) > 60 or name == "lab"):
         raise CommandError("That name cannot be used for a NATS.", "Use a short word: --name prod")
-    said = {key: value for key, value in flags.items() if value}
-    second = {key.removeprefix("system_"): said.pop(key) for key in list(said) if key.startswith("system_")}
-    system = said.pop("system", None)
-    logins = [_resolved(_with_environment(said | _place(target)))]
-    if system or second:
-        second |= _place(system)
+    options = {key: value for key, value in flags.items() if value}
+    system_options = {
+        key.removeprefix("system_"): options.pop(key) for key in list(options) if key.startswith("system_")
+    }
+    system = options.pop("system", None)
+    logins = [_resolved(_with_environment(options | _place(target)))]
+    if system or system_options:
+        system_options |= _place(system)
         shared = (
             {}
-            if "context" in second
+            if "context" in system_options
             else {k: v for k, v in logins[0].items() if k not in {*_LOGIN, "context"}}
         )
         if shared:
-            shared["server_url"] = Context("", "", shared, None).where  # without the first login
-        logins.append(_resolved(shared | second))
-    for login in logins:  # here, because warnings about unused flags are not collected on the loop
+            # the URL without the first credentials
+            shared["server_url"] = Context("", "", shared, None).where
+        logins.append(_resolved(shared | system_options))
+    for login in logins:  # read them here: warnings about unused flags are not collected on the loop
         Context("", "", login, None).credentials()
     return run(_open(name, every, logins))
 
 
 def _place(target: str | None) -> dict[str, Any]:
+    """Return {"server_url": target} for an address, {"context": target} for a context, or {} for none."""
     if not target:
         return {}
     is_context = target in stored_context.names() or (target.endswith(".json") and "://" not in target)
-    address = not is_context and (target == "localhost" or any(c in target for c in ":.@,"))
-    return {"server_url" if address else "context": target}
+    is_address = not is_context and (target == "localhost" or any(c in target for c in ":.@,"))
+    return {"server_url" if is_address else "context": target}
 
 
-def _with_environment(said: dict[str, Any]) -> dict[str, Any]:
-    """What the CLI's variables add; beside a context that the line names, only what it leaves out."""
-    if "context" in said:
-        return said
-    found = {
+def _with_environment(options: dict[str, Any]) -> dict[str, Any]:
+    """Return `options` completed from the NATS_* variables and the selected context.
+
+    Options that name a context are returned unchanged. Raises CommandError if nothing names a server.
+    """
+    if "context" in options:
+        return options
+    defaults = {
         p.name or "": p.type(v) for p in _OF_LINES if (v := os.environ.get(ENVIRONMENT.get(p.opts[0], "")))
     }
-    found = stored_context.from_variables(found, said)
-    if "server_url" not in said and (chosen := os.environ.get("NATS_CONTEXT") or stored_context.selected()):
-        found["context"] = chosen
-    if not (found | said).keys() & {"server_url", "context"}:
+    defaults = stored_context.from_variables(defaults, options)
+    if "server_url" not in options and (
+        chosen := os.environ.get("NATS_CONTEXT") or stored_context.selected()
+    ):
+        defaults["context"] = chosen
+    if not (defaults | options).keys() & {"server_url", "context"}:
         raise CommandError("Which NATS?", "Name an address or a context: %natslab attach nats://HOST:4222")
-    return found | said
+    return defaults | options
 
 
-def _resolved(said: dict[str, Any]) -> dict[str, Any]:
-    if "context" in said:
-        said |= stored_context.flags_of(said["context"], said)
-    return {"inbox_prefix": INBOX, **said}
+def _resolved(options: dict[str, Any]) -> dict[str, Any]:
+    """Add the flags of any named context to `options` in place; return a copy with a default inbox prefix."""
+    if "context" in options:
+        options |= stored_context.flags_of(options["context"], options)
+    return {"inbox_prefix": INBOX, **options}
 
 
 async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) -> Attached:
-    lines = [Context("", "natslab attach", dict(said), None) for said in logins]
+    """Connect an observer for each of one or two logins, start polling, and return the Attached.
+
+    Raises ClientError if, of two logins, the second is not the only one of the system account.
+    """
+    contexts = [Context("", "natslab attach", dict(login), None) for login in logins]
     async with contextlib.AsyncExitStack() as undo:
-        observers = [await _observer(line, undo) for line in lines]
+        observers = [await _observer(context, undo) for context in contexts]
         first, last = observers[0], observers[-1]
         if first is not last and (first.system or not last.system):
             wrong = "first login is" if first.system else "login of --system is not"
@@ -188,7 +218,7 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
             )
         flags = logins[0]
         name = name or one_line(
-            flags.get("context") or first.info.get("cluster") or lines[0].addresses()[0].host, 60
+            flags.get("context") or first.info.get("cluster") or contexts[0].addresses()[0].host, 60
         )
         tape = Tape(lab=name, foreign=True)
         survey = Survey(
@@ -197,22 +227,26 @@ async def _open(name: str | None, every: float, logins: list[dict[str, Any]]) ->
             None if first.system else first,
             every=every,
             domain=flags.get("js_domain", ""),
-            prefix=lines[0].api(first.client).prefix,
+            prefix=contexts[0].api(first.client).prefix,
         )
         undo.push_async_callback(survey.stop)
-        there = Attached(name, tape, survey, flags)
+        attached = Attached(name, tape, survey, flags)
         await survey.start()
         undo.pop_all()
-        return there
+        return attached
 
 
-async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
+async def _observer(context: Context, undo: contextlib.AsyncExitStack) -> Observer:
+    """Connect with the context's flags and return a started Observer; `undo` gets the connection's close.
+
+    Raises NatslabError, with a hint that does not assume a lab.
+    """
     client = None
     try:
-        client = await line.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
+        client = await context.open("natslab watching", allow_reconnect=True, max_reconnect_attempts=-1)
         undo.push_async_callback(client.close)
         observer = Observer(client)
-        async with asyncio.timeout(max(line.timeout, 5.0)):
+        async with asyncio.timeout(max(context.timeout, 5.0)):
             await observer.start()
             await observer.hear_lame_ducks()
         assert isinstance(client, Guest)
@@ -220,21 +254,21 @@ async def _observer(line: Context, undo: contextlib.AsyncExitStack) -> Observer:
     except Exception as e:
         if isinstance(client, Guest) and client.refusal:  # e.g. expired just after it was accepted
             raise client.refusal from None
-        said = client_errors.sentence(e, doing="attach", where=line.where, timeout=line.timeout)
-        if re.search(r"the lab|%natslab (status|log)", said.hint):  # advice for lines that could use a lab
-            raise ClientError(said.what, "Check the address and the login.") from None
-        raise said from None
+        error = client_errors.sentence(e, doing="attach", where=context.where, timeout=context.timeout)
+        if re.search(r"the lab|%natslab (status|log)", error.hint):  # a hint that assumes a lab
+            raise ClientError(error.what, "Check the address and the login.") from None
+        raise error from None
     return observer
 
 
 @NATSLAB.verb("detach", example="%natslab detach", records="")
 def detach(context: Context) -> Text:
     """Close all connections to the attached NATS; its views stay readable."""
-    if (there := context.session.attached) is None:
+    if (attached := context.session.attached) is None:
         return Text("No NATS is attached.")
-    there.detach()
+    attached.detach()
     return Text(
-        f"Detached from {there.name}." + (" Lines go to the lab again." if context.session.lab else "")
+        f"Detached from {attached.name}." + (" Lines go to the lab again." if context.session.lab else "")
     )
 
 

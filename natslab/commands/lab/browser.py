@@ -1,4 +1,4 @@
-"""`%natslab browser`: the notebook's own page as a NATS client."""
+"""`%natslab browser`: use the notebook's web page as a NATS client."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def browser(context: Context, pub: str, sub: str, user: str) -> Chat:
 
 
 class Chat(Text):
-    """A widget where there is a browser, a sentence elsewhere."""
+    """The result of `%natslab browser`: a chat widget in a browser, and a line of text elsewhere."""
 
     def __init__(self, lab: Lab, pub: str, sub: str, user: str) -> None:
         super().__init__(
@@ -43,22 +43,28 @@ class Chat(Text):
         lab.fleet.login(user)  # raises for a user that the lab lacks
 
     def _address(self) -> str:
+        """Return the lab's WebSocket URL. Raises LabError if the lab has stopped."""
         if not self._lab.running:
             raise LabError("The lab of this chat is down.", "Start one, and run the cell again.")
         return self._endpoint.url
 
     def _login(self, info: str) -> str:
+        """Return the browser's CONNECT line, with credentials, in reply to a server's INFO JSON.
+
+        Raises ClientError if the INFO is not from a server of this lab.
+        """
         from natslab.clients.websocket import connect_line
 
         fleet = self._lab.fleet
         # Behind an SSH tunnel 127.0.0.1 is another machine, where anything may listen.
         with contextlib.suppress(ValueError, LookupError, TypeError):
-            said = load_json(info)
-            if said["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
-                return connect_line("browser", fleet.login(self._user), said.get("nonce", ""))
+            fields = load_json(info)
+            if fields["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
+                return connect_line("browser", fleet.login(self._user), fields.get("nonce", ""))
         raise ClientError("What answered the browser is no server of this lab.", "Start the lab again.")
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        """Create a chat widget, and return its MIME bundle (with this result as text) and metadata."""
         from natslab.clients.websocket import handshake
         from natslab.playback.chat import ChatWidget
 

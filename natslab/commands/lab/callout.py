@@ -1,4 +1,4 @@
-"""`%natslab callout`: what the auth callout decided; stopping and starting it."""
+"""`%natslab callout`: show the auth callout's decisions, or stop or start it."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result, Rows, Text, one_line
 
-_SHOWN = 20  # the newest decisions
+_SHOWN = 20  # the newest are shown
 
 
 @NATSLAB.verb("callout", example="%natslab callout", records="")
@@ -29,12 +29,12 @@ def callout(context: Context, action: str | None) -> Result:
     decisions = list(service.decisions)
     rows = [
         [
-            one_line(one.client, 40),
-            one.outcome,
-            one_line(one.why or (one.user and f"as {one.user} in {one.account}")),
+            one_line(decision.client, 40),
+            decision.outcome,
+            one_line(decision.why or (decision.user and f"as {decision.user} in {decision.account}")),
         ]
-        for one in decisions[-_SHOWN:]
+        for decision in decisions[-_SHOWN:]
     ]
-    facts = [dataclasses.asdict(one) for one in decisions]
+    entries = [dataclasses.asdict(decision) for decision in decisions]
     empty = f"{service!r} Nobody has asked it yet: log in with a token of lab.callout.issue('ann')."
-    return Rows(repr(service), ["Client", "Outcome", "Detail"], rows, facts, empty)
+    return Rows(repr(service), ["Client", "Outcome", "Detail"], rows, entries, empty)

@@ -33,8 +33,10 @@ def issue(
 
     Its files are lab.certificates[NAME].cert, .key and .ca; they go with the lab.
     """
-    made = context.lab.certificates.issue(name, several(san), valid=valid, starts=starts_in - age, ca=ca)
-    return Text(f"The CA {ca} issued {name} for {listed(made.sans)}. It is {made.validity}.", **_facts(made))
+    issued = context.lab.certificates.issue(name, several(san), valid=valid, starts=starts_in - age, ca=ca)
+    return Text(
+        f"The CA {ca} issued {name} for {listed(issued.sans)}. It is {issued.validity}.", **_facts(issued)
+    )
 
 
 @CERT.verb("ls", "list", example="%natslab cert ls", records="")
@@ -42,18 +44,20 @@ def ls(context: Context) -> Rows:
     """List the certificates, and which servers show them."""
     lab = context.lab
     served = {name: lab.certificates.served[name] for name in lab.servers}
-    every = list(dict.fromkeys([*lab.certificates, *served.values()]))
+    certificates = list(dict.fromkeys([*lab.certificates, *served.values()]))
     rows = [
         [
-            one.name,
-            ", ".join(one.sans),
-            one.issuer,
-            one.validity,
-            ", ".join(name for name, shown in served.items() if shown == one),
+            cert.name,
+            ", ".join(cert.sans),
+            cert.issuer,
+            cert.validity,
+            ", ".join(name for name, in_use in served.items() if in_use == cert),
         ]
-        for one in every
+        for cert in certificates
     ]
-    return Rows("", ["Name", "For", "CA", "Validity", "Shown by"], rows, [_facts(one) for one in every])
+    return Rows(
+        "", ["Name", "For", "CA", "Validity", "Shown by"], rows, [_facts(cert) for cert in certificates]
+    )
 
 
 @CERT.verb("rotate", example="%natslab cert rotate renewed n1")
@@ -63,10 +67,11 @@ def ls(context: Context) -> Rows:
 def rotate(context: Context, name: str, server: str | None, key: str | None) -> Text:
     """Give a server that certificate: replace its files, and reload. Connections stay."""
     lab = context.lab
-    certificate, one = lab.certificates[name], only(server)
-    lab.server(one.name).rotate(name, key)
-    return Text(f"{one.begins} shows the certificate {name} to new connections.", **_facts(certificate))
+    certificate, target = lab.certificates[name], only(server)
+    lab.server(target.name).rotate(name, key)
+    return Text(f"{target.begins} shows the certificate {name} to new connections.", **_facts(certificate))
 
 
-def _facts(one: Certificate) -> dict[str, Any]:
-    return {name: list(value) if name == "sans" else str(value) for name, value in vars(one).items()}
+def _facts(certificate: Certificate) -> dict[str, Any]:
+    """Return a certificate's fields as a dict of strings, with "sans" as a list."""
+    return {name: list(value) if name == "sans" else str(value) for name, value in vars(certificate).items()}

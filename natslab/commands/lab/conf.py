@@ -1,4 +1,4 @@
-"""`%natslab conf`: a server's configuration, shown or added to."""
+"""`%natslab conf`: show or extend a server's configuration."""
 
 from __future__ import annotations
 
@@ -22,16 +22,18 @@ def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text
     A cell body in nats-server's syntax is laid over it; over that of every server when none is named.
     """
     if context.body is None and not reset:
-        one = only(server).server
-        text = one.conf()
-        return Text(text.rstrip("\n"), server=one.name, conf=text)
+        target = only(server).server
+        text = target.conf()
+        return Text(text.rstrip("\n"), server=target.name, conf=text)
     lab = context.lab
-    done = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
+    outcome = lab.configure(context.body or "", server and only(server).name, reset=reset, force=force)
     lab.mark("run", context.text)
-    said = [f"{listed(done.reloaded)} reloaded the configuration."] if done.reloaded else []
-    said += [f"{listed(done.restarted)} restarted: a reload cannot change this."] if done.restarted else []
-    result = Text(" ".join(said), **vars(done))
-    if done.kept:
-        result.notes.append(f"The lab keeps its own {listed(done.kept)}.")
-    result.notes += done.warnings
+    sentences = [f"{listed(outcome.reloaded)} reloaded the configuration."] if outcome.reloaded else []
+    sentences += (
+        [f"{listed(outcome.restarted)} restarted: a reload cannot change this."] if outcome.restarted else []
+    )
+    result = Text(" ".join(sentences), **vars(outcome))
+    if outcome.kept:
+        result.notes.append(f"The lab keeps its own {listed(outcome.kept)}.")
+    result.notes += outcome.warnings
     return result

@@ -1,4 +1,4 @@
-"""`%natslab doctor sample`: the verdict of the overview as a table, and a sample of who talks past whom."""
+"""`%natslab doctor` and `sample`: report a NATS's problems, and find subjects without subscribers."""
 
 from __future__ import annotations
 
@@ -33,20 +33,23 @@ from natslab.tape.overview import Finding, Overview
 from natslab.views.overview.state import ROWS
 from natslab.views.overview.words import COLUMNS, coverage, headline, row
 
-WELL, UNKNOWN, TROUBLE = 0, 1, 2  # exit status
-_LONGEST = 600.0  # seconds of --wait
+WELL, UNKNOWN, TROUBLE = 0, 1, 2
+_LONGEST = 600.0  # seconds
 
 
 class Diagnosis(Report):
-    """The verdict on a NATS, below the checks of this machine if they were made; `overview` has it all."""
+    """The result of `doctor`: any checks of this machine, then the findings about a NATS.
+
+    `overview` has the complete data. The exit status is 0 if healthy, 2 for a problem, and 1 if undetermined.
+    """
 
     def __init__(self, overview: Overview | None, checks: list[machine.Check], watched: float = 0.0) -> None:
         self.overview = overview
         self._watched = watched  # seconds
         self.findings = overview.findings if overview else []
-        said = headline(overview) if overview else ""
-        facts = [{"name": c.name, "ok": c.ok, "essential": c.essential, "detail": c.detail} for c in checks]
-        facts += [
+        summary = headline(overview) if overview else ""
+        entries = [{"name": c.name, "ok": c.ok, "essential": c.essential, "detail": c.detail} for c in checks]
+        entries += [
             {
                 "ok": False,
                 "essential": False,
@@ -58,18 +61,22 @@ class Diagnosis(Report):
         ]
         parts = [
             Part("", ["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]),
-            Part(said, COLUMNS, [row(one) for one in self.findings]),
+            Part(summary, COLUMNS, [row(finding) for finding in self.findings]),
         ]
-        super().__init__(parts, facts, said)
+        super().__init__(parts, entries, summary)
         if overview:
-            self.notes += [*([said] if checks and not self.findings else []), *map(one_line, overview.gaps)]
+            self.notes += [
+                *([summary] if checks and not self.findings else []),
+                *map(one_line, overview.gaps),
+            ]
             self.exits(TROUBLE if overview.troubles else WELL if overview.complete else UNKNOWN)
 
     def text(self) -> str:
-        """The findings as a table, the next step for each, and the limits of a clean result."""
+        """Return the tables, the advice for each finding, and if there is no problem, what was checked."""
         return "\n".join([super().text(), *self._footer()])
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        """Return the report's MIME bundle, with the footer appended to its HTML."""
         bundle = super()._repr_mimebundle_(include, exclude)
         if "text/html" in bundle:
             footer = "".join(f"<p>{html.escape(line)}</p>" for line in self._footer())
@@ -77,12 +84,13 @@ class Diagnosis(Report):
         return bundle
 
     def _footer(self) -> list[str]:
+        """Return the advice for each finding and, if there is no problem, what was and was not checked."""
         if self.overview is None:
             return []
         advice = [f"{finding.name}: {finding.advice}" for finding in self.findings[:ROWS] if finding.advice]
         if self.overview.troubles:
             return [one_line(text, 400) for text in advice]
-        # Outputs are compared, so this must not depend on whether a second report has come yet.
+        # Outputs are compared, so this must not depend on whether a second report has arrived yet.
         unchecked = [phrase for phrase in self.overview.unchecked if phrase != TRENDS]
         trends = "Growth and rates are judged over the time watched; --wait 1m watches longer."
         return [
@@ -90,7 +98,7 @@ class Diagnosis(Report):
         ]
 
     def terminal(self) -> str:
-        """Each finding with its figures, which a notebook has in the picture; then what was checked."""
+        """Return the headline, a paragraph with the evidence for each finding, and what was checked."""
         if self.overview is None:
             return repr(self)
         lines = [
@@ -101,14 +109,15 @@ class Diagnosis(Report):
         return "\n\n".join([self.empty, *map(_paragraph, self.findings), summary])
 
 
-def _paragraph(found: Finding) -> str:
-    line = found.line.replace("%natslab", "natslab", 1).replace(BRACE, "{=")
+def _paragraph(finding: Finding) -> str:
+    """Return a finding as a terminal paragraph: level, name, description, evidence, advice and command."""
+    line = finding.line.replace("%natslab", "natslab", 1).replace(BRACE, "{=")
     line = f"natslab nats {line.partition(' ')[2]}" if line.startswith("%") else line
     lines = (
-        f"{found.level.upper()}  {found.name}, {found.kind}",
-        found.sentence,
-        found.evidence.text(),
-        found.advice,
+        f"{finding.level.upper()}  {finding.name}, {finding.kind}",
+        finding.sentence,
+        finding.evidence.text(),
+        finding.advice,
         line,
     )
     return "\n  ".join(one_line(text, 400) for text in lines if text)
@@ -128,16 +137,17 @@ def doctor(
     """
     if not 0 <= (wait or 0) <= _LONGEST:
         raise CommandError("--wait is between 0s and 10m.", "To go on watching: %natslab attach")
-    # Asked to watch, with nothing here to watch: cron must not take a sound machine for a sound NATS.
+    # Without a lab to watch, use the environment's NATS: a cron job must not mistake a healthy machine for a
+    # healthy NATS.
     by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
     if target or any(flags.values()) or by_environment:
-        with connect(target, None, EVERY, flags) as there:
+        with connect(target, None, EVERY, flags) as attached:
             if sample:
-                there.sample()
-            overview = _examined(there.survey, SECOND if wait is None else wait)
-            for found in overview.findings:
-                found.line = _addressed(found.line, there, flags["system"])
-            return Diagnosis(overview, [], there.survey.round.watched)
+                attached.sample()
+            overview = _examined(attached.survey, SECOND if wait is None else wait)
+            for finding in overview.findings:
+                finding.line = _addressed(finding.line, attached, flags["system"])
+            return Diagnosis(overview, [], attached.survey.round.watched)
     if sample:
         _sample(context, (), sampling.COUNT, sampling.SECONDS)
     checks = [] if context.session.remote else machine.examine()
@@ -147,42 +157,49 @@ def doctor(
     return Diagnosis(_examined(survey, wait or 0), checks, survey.round.watched)
 
 
-def _addressed(line: str, there: Attached, system: str | None) -> str:
-    """A line that looks closer, with where: bare, it would go to the lab or the selected context."""
-    observer, name = there.survey.observers[-1], there.flags.get("context")
-    if line.startswith("%nats server") and len(there.survey.observers) > 1:
-        observer, name = there.survey.observers[0], system if system in stored_context.names() else None
-    where = (
+def _addressed(line: str, attached: Attached, system: str | None) -> str:
+    """Return a finding's follow-up command with the flags that direct it to this external NATS.
+
+    Without them it would go to the lab or the selected context.
+    """
+    observer, name = attached.survey.observers[-1], attached.flags.get("context")
+    if line.startswith("%nats server") and len(attached.survey.observers) > 1:
+        observer, name = attached.survey.observers[0], system if system in stored_context.names() else None
+    flags = (
         command("--context", name)
         if name
-        else command("--server", Context("", "", dict(there.flags), None).where)
+        else command("--server", Context("", "", dict(attached.flags), None).where)
     )
     if line == "%natslab sample":
-        return f"%natslab doctor {where} --sample"
-    if there.flags.get("js_domain") and "--js-domain" not in line:
-        where += command(" --js-domain", there.flags["js_domain"])
+        return f"%natslab doctor {flags} --sample"
+    if attached.flags.get("js_domain") and "--js-domain" not in line:
+        flags += command(" --js-domain", attached.flags["js_domain"])
     if not observer.may("_INBOX.anybody.1", "subscribe"):
-        where += command(" --inbox-prefix", observer.client.new_inbox().rpartition(".")[0])
-    verb, dashes, names = line.partition(" -- ")
-    return f"{verb} {where}{dashes}{names}"
+        flags += command(" --inbox-prefix", observer.client.new_inbox().rpartition(".")[0])
+    head, dashes, names = line.partition(" -- ")
+    return f"{head} {flags}{dashes}{names}"
 
 
 def _examined(survey: Survey, wait: float) -> Overview:
+    """Poll the NATS for `wait` seconds while showing progress, and return its overview. Blocks."""
     progress = frontend.Progress()
     return progress.run(_watch(survey, wait, progress.update))
 
 
-async def _watch(survey: Survey, wait: float, waits: Callable[[str], None]) -> Overview:
-    """Rounds for so long; and then for as long as a suspicion needs to become sure, or to pass."""
-    waits("for more reports, to see what changes")
-    left = wait
+async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]) -> Overview:
+    """Poll for `wait` seconds, then until pending findings are confirmed or cleared; return the overview.
+
+    With `wait` 0 it polls once. `on_progress` is called with what it is waiting for.
+    """
+    on_progress("for more reports, to see what changes")
+    remaining = wait
     await survey.poll(older=1.0 if wait else 0.0)
-    while left > 0:
-        await asyncio.sleep(min(left, SECOND))
+    while remaining > 0:
+        await asyncio.sleep(min(remaining, SECOND))
         await survey.poll()
-        left -= SECOND
+        remaining -= SECOND
     if wait and survey.verdict.pending:
-        waits("whether a suspicion lasts")
+        on_progress("whether a suspicion lasts")
         await asyncio.sleep(survey.verdict.pending)
         await survey.poll()
     return survey.overview
@@ -201,30 +218,38 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     for subject in subjects:
         check_subject(subject, wildcards=True)
     taken = _sample(context, subjects, count, wait)
-    found = [
+    findings = [
         f
         for f in context.session.target().survey.overview.findings
         if f.kind == "subject" or f.rule == "never answered"
     ]
-    where = one_line(listed(taken.patterns))
+    patterns = one_line(listed(taken.patterns))
     empty = (
-        f"All that was published on {where} is heard."
+        f"All that was published on {patterns} is heard."
         if taken.counts
-        else f"Nothing was published on {where}."
+        else f"Nothing was published on {patterns}."
     )
-    facts = [
+    entries = [
         {"subject": s, "messages": n, "heard": s not in taken.unheard}
         for s, n in sorted(taken.counts.items())
     ]
-    return Rows(f"Sampled {where}." if found else "", COLUMNS, [row(one) for one in found], facts, empty)
+    return Rows(
+        f"Sampled {patterns}." if findings else "",
+        COLUMNS,
+        [row(finding) for finding in findings],
+        entries,
+        empty,
+    )
 
 
 def _sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
-    if (there := context.session.remote) is not None:
-        return there.sample(*subjects, count=count, seconds=seconds)
+    """Sample the target's traffic on `subjects` for up to `count` messages or `seconds`, and return it."""
+    if (attached := context.session.remote) is not None:
+        return attached.sample(*subjects, count=count, seconds=seconds)
     survey = context.lab.survey
 
     async def take() -> Sample:
+        """Sample the lab's traffic on a temporary connection, and return the Sample."""
         observer = Observer(await context.open("natslab sample"))
         try:
             await observer.start(system=False)

@@ -1,4 +1,4 @@
-"""`%natslab kill term freeze thaw restart ldm reload`: what can happen to a server."""
+"""`%natslab kill term freeze thaw restart ldm reload`: inject faults into a server, and recover it."""
 
 from __future__ import annotations
 
@@ -36,10 +36,10 @@ def kill(context: Context, server: str | None, force: bool) -> Text:
             if handle.name == server:
                 handle.stop()
         return Text(f"{server} is dead: its connection was cut without a word.", client=server, state="down")
-    one = only(server)
-    _spare(one, force)
-    one.server.kill()
-    return _did(one, f"is dead.{_after(one, 'in 3 to 11 s')} Start it again: %natslab restart")
+    target = only(server)
+    _spare(target, force)
+    target.server.kill()
+    return _did(target, f"is dead.{_after(target, 'in 3 to 11 s')} Start it again: %natslab restart")
 
 
 @NATSLAB.verb("term", example="%natslab term n1", records="fault")
@@ -67,10 +67,10 @@ def term(
         raise CommandError(
             "--reason belongs to a message.", "%natslab term STREAM CONSUMER SEQ --reason TEXT"
         )
-    one = only(server)
-    _spare(one, force)
-    one.server.stop()
-    return _did(one, f"has ended.{_after(one, 'at once')} Start it again: %natslab restart")
+    target = only(server)
+    _spare(target, force)
+    target.server.stop()
+    return _did(target, f"has ended.{_after(target, 'at once')} Start it again: %natslab restart")
 
 
 @NATSLAB.verb("freeze", "pause", example="%natslab freeze n1 --for 5s", records="fault")
@@ -79,84 +79,92 @@ def term(
 @_FORCE
 def freeze(context: Context, server: str | None, for_: float | None, force: bool) -> Text:
     """Stop a server's clock (SIGSTOP): its connections stay open and nothing answers."""
-    one = only(server)
-    _spare(one, force)
-    one.server.freeze()
-    after = _after(one, "in 3 to 11 s")
+    target = only(server)
+    _spare(target, force)
+    target.server.freeze()
+    consequence = _after(target, "in 3 to 11 s")
     if for_ is None:
-        return _did(one, f"is frozen.{after} Let it go on: %natslab thaw")
-    inner = context.lab.fleet.servers[one.name]
+        return _did(target, f"is frozen.{consequence} Let it go on: %natslab thaw")
+    process = context.lab.fleet.servers[target.name]
 
-    async def later() -> None:
+    async def thaw_later() -> None:
+        """Sleep for the --for duration, then thaw the server if it is still frozen."""
         await asyncio.sleep(for_)
-        if inner.state == "frozen":
-            await inner.thaw()
+        if process.state == "frozen":
+            await process.thaw()
 
-    loop().post(lambda: loop().spawn(later()))
-    return _did(one, f"is frozen for {for_:g} s.{after}", named=False)
+    loop().post(lambda: loop().spawn(thaw_later()))
+    return _did(target, f"is frozen for {for_:g} s.{consequence}", named=False)
 
 
 @NATSLAB.verb("thaw", "resume", example="%natslab thaw n1", records="fault")
 @_SERVER
 def thaw(context: Context, server: str | None) -> Text:
     """Let a frozen server go on (SIGCONT)."""
-    one = only(server, ("frozen",))
-    one.server.thaw()
-    return _did(one, "goes on.", named=False)
+    target = only(server, ("frozen",))
+    target.server.thaw()
+    return _did(target, "goes on.", named=False)
 
 
 @NATSLAB.verb("restart", "start", example="%natslab restart n1", records="fault")
 @_SERVER
 def restart(context: Context, server: str | None) -> Text:
     """Start a server again, on the same port and store; one that runs is stopped first."""
-    one = only(server, ("down",))
-    one.server.restart()
-    late = " It catches up with the others in up to 3 s." if _members(one) else ""
-    return _did(one, f"is up again.{late}", named=False)
+    target = only(server, ("down",))
+    target.server.restart()
+    catch_up = " It catches up with the others in up to 3 s." if _members(target) else ""
+    return _did(target, f"is up again.{catch_up}", named=False)
 
 
 @NATSLAB.verb("ldm", "lame-duck", example="%natslab ldm n1", records="fault")
 @_SERVER
 def ldm(context: Context, server: str | None) -> Text:
     """Let a server send its clients away one by one and then end (lame duck mode)."""
-    one = only(server)
-    one.server.lame_duck()
-    return _did(one, "sends its clients away and then ends.", named=False)
+    target = only(server)
+    target.server.lame_duck()
+    return _did(target, "sends its clients away and then ends.", named=False)
 
 
 @NATSLAB.verb("reload", example="%natslab reload n1", records="fault", takes_body=True)
 @_SERVER
 def reload(context: Context, server: str | None) -> Text:
     """Let a server read its configuration again; %%natslab reload n1 gives it a new one in the cell body."""
-    one = only(server)
-    one.server.reload(context.body)
-    result = Text(f"{one.begins} took the configuration.", server=one.name)
+    target = only(server)
+    target.server.reload(context.body)
+    result = Text(f"{target.begins} took the configuration.", server=target.name)
     lab = context.lab
-    result.notes += config_check.as_notes(lab.do(lab.fleet.server(one.name).config_warnings()))
+    result.notes += config_check.as_notes(lab.do(lab.fleet.server(target.name).config_warnings()))
     return result
 
 
-def _did(one: Place, what: str, *, named: bool = True) -> Text:
-    """What was done; `named`: the line at the end goes on with the server's name."""
-    name = f" {one.name}" if named else ""
-    return Text(f"{one.begins} {what}{name}", server=one.name, state=one.server.state)
+def _did(target: Place, message: str, *, named: bool = True) -> Text:
+    """Return a Text that says "SERVER <message>", with the server's name and state as its JSON.
+
+    `append_name` adds the name again at the end, to complete a suggested command.
+    """
+    name = f" {target.name}" if named else ""
+    return Text(f"{target.begins} {message}{name}", server=target.name, state=target.server.state)
 
 
-def _members(one: Place) -> tuple[str, ...]:
-    """The servers of its cluster; none when it is alone."""
+def _members(target: Place) -> tuple[str, ...]:
+    """Return the names of all servers in the target's cluster; () if it has no peers."""
     topology = current_lab().fleet.topology
-    members = topology.clusters.get(topology.cluster_of(one.name), ())
+    members = topology.clusters.get(topology.cluster_of(target.name), ())
     return members if len(members) > 1 else ()
 
 
 def _running(names: tuple[str, ...]) -> list[str]:
+    """Return those of the named servers that are up or in lame duck mode."""
     servers = current_lab().fleet.servers
     return [name for name in names if servers[name].state in ("up", "lame duck")]
 
 
-def _after(one: Place, when: str) -> str:
-    """What follows for the cluster, beginning with a blank."""
-    members = _members(one)
+def _after(target: Place, when: str) -> str:
+    """Return a sentence, with a leading space, on whether the cluster still has a quorum; "" if unclustered.
+
+    `when` says how soon new leaders are elected.
+    """
+    members = _members(target)
     if not members:
         return ""
     left = len(_running(members))
@@ -166,12 +174,12 @@ def _after(one: Place, when: str) -> str:
     return f" {left} of {len(members)} {are} left, no majority: JetStream takes nothing there."
 
 
-def _spare(one: Place, force: bool) -> None:
-    """Refuse to end the last server that runs, of several."""
+def _spare(target: Place, force: bool) -> None:
+    """Raise LabError if the target is the last running server of several, unless `force` is set."""
     lab = current_lab()
     names = tuple(lab.fleet.servers)
-    if len(names) > 1 and _running(names) == [one.name] and not force:
+    if len(names) > 1 and _running(names) == [target.name] and not force:
         raise LabError(
-            f"{one.name} is the last server that runs: nothing would answer any more.",
+            f"{target.name} is the last server that runs: nothing would answer any more.",
             "Start another first: %natslab restart NAME; or say --force.",
         )

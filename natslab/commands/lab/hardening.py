@@ -1,4 +1,4 @@
-"""`%natslab audit`: a configuration held against the hardening checklist."""
+"""`%natslab audit`: check a configuration against the hardening checklist."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
 
     A file or a cell body is checked without a lab. For the health of a NATS there is %nats audit.
     """
-    if sum(one is not None for one in (server, config, context.body)) > 1:
+    if sum(given is not None for given in (server, config, context.body)) > 1:
         raise CommandError("That names two configurations.", "Give a server, --config or a cell body.")
     source = config or context.body
     warnings: list[str] = []
@@ -43,29 +43,29 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     else:
         fleet = context.lab.fleet
         servers = [fleet.servers[name] for name in ([only(server).name] if server else fleet.servers)]
-        configurations = [one.settings for one in servers]
+        configurations = [lab_server.settings for lab_server in servers]
         findings = _findings(configurations, _own_names(fleet))
-    failed = [one for one in findings if one.failing]
+    failed = [finding for finding in findings if finding.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
         ["Check", "Wants", "Result"],
-        [[one.check, one.wants, _verdict(one.failing)] for one in findings],
-        [dataclasses.asdict(one) for one in findings],
+        [[finding.check, finding.wants, _verdict(finding.failing)] for finding in findings],
+        [dataclasses.asdict(finding) for finding in findings],
     )
-    result.notes += [f"{one.check}: {one.fix}" for one in failed]
-    unseen = ["natslab's own users, such as app"] if source is None else []
-    if any("operator" in one for one in configurations):
-        unseen.append("what JWTs say")
-    if any(one.check == "callout" for one in findings):
-        unseen.append("what the callout grants")
-    result.notes += [f"Not checked: {'; '.join(unseen)}."] if unseen else []
+    result.notes += [f"{finding.check}: {finding.fix}" for finding in failed]
+    unchecked = ["natslab's own users, such as app"] if source is None else []
+    if any("operator" in settings for settings in configurations):
+        unchecked.append("what JWTs say")
+    if any(finding.check == "callout" for finding in findings):
+        unchecked.append("what the callout grants")
+    result.notes += [f"Not checked: {'; '.join(unchecked)}."] if unchecked else []
     result.notes += warnings
     result.exits(int(bool(failed)))
     return result
 
 
 def _own_names(fleet: Fleet) -> set[str]:
-    """Return the users and accounts by which natslab itself works, which a learner cannot change."""
+    """Return the users and accounts that natslab itself needs, which a learner cannot change."""
     names = {SYS, LAB, *ALIASABLE, *(ALIAS_PREFIX + role for role in ALIASABLE)} - aliases.needed(fleet)
     if fleet.topology.hubs:
         names.add("leaf")
@@ -75,27 +75,34 @@ def _own_names(fleet: Fleet) -> set[str]:
 
 
 def _verdict(failing: list[str]) -> str:
+    """Return "pass", or "FAIL: " and the names that fail a check, in at most 80 characters."""
     return one_line(f"FAIL: {listed(failing)}", 80) if failing else "pass"
 
 
-def _findings(configurations: list[syntax.Settings], spared: Collection[str]) -> list[hardening.Finding]:
-    """Of several servers, each check once."""
-    found: dict[str, hardening.Finding] = {}
+def _findings(configurations: list[syntax.Settings], exempt: Collection[str]) -> list[hardening.Finding]:
+    """Audit the configurations and return one finding per check, with the failing names of all merged.
+
+    The users and accounts in `exempt` are not checked. Raises CommandError for a malformed configuration.
+    """
+    by_check: dict[str, hardening.Finding] = {}
     try:
         for settings in configurations:
-            for one in hardening.audit(settings, spared):
-                failing = found.setdefault(one.check, one).failing
-                failing += [who for who in one.failing if who not in failing]
+            for finding in hardening.audit(settings, exempt):
+                failing = by_check.setdefault(finding.check, finding).failing
+                failing += [name for name in finding.failing if name not in failing]
     except (TypeError, AttributeError):
         raise CommandError(
             "Users, permissions or exports in this configuration have a shape that no server takes.",
             "`nats-server -t -c FILE` names the line.",
         ) from None
-    return list(found.values())
+    return list(by_check.values())
 
 
 def _server_notes(settings: syntax.Settings) -> list[str]:
-    """Return what the installed nats-server objects to, so that a broken file does not look sound."""
+    """Check the settings with the installed nats-server, and return its errors and warnings as notes.
+
+    This keeps a broken file from looking secure.
+    """
     verdict = config_check.check_settings(binary.find(), settings)
     errors = sorted(set(verdict.errors))
     notes = [one_line(f"nats-server refuses this configuration: {error}.", 200) for error in errors[:5]]

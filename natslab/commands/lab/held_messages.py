@@ -1,4 +1,4 @@
-"""`%natslab ack`, `nak`, `wpi`, `term`, `held`: answer what `%js consumer next --hold` keeps."""
+"""`%natslab ack`, `nak`, `wpi`, `term`, `held`: settle the messages that `consumer next --hold` keeps."""
 
 from __future__ import annotations
 
@@ -19,17 +19,18 @@ from natslab.commands.jobs.pull import StreamMessage, answer
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 
-_PATIENCE = 1.0  # seconds for the server's word on an answer; it takes well below a millisecond
+_PATIENCE = 1.0  # seconds for the server to confirm; it needs well below a millisecond
 
 
-def _place(verb: Any) -> Any:
+def _place(function: Any) -> Any:
+    """Decorate a command function with the arguments STREAM, CONSUMER and SEQ."""
     for argument in (
         click.argument("seq", type=COUNT),
         click.argument("consumer"),
         click.argument("stream"),
     ):
-        verb = argument(verb)
-    return verb
+        function = argument(function)
+    return function
 
 
 @NATSLAB.verb("ack", example="%natslab ack ORDERS billing 7")
@@ -58,7 +59,10 @@ async def wpi(context: Context, stream: str, consumer: str, seq: int) -> Text:
 
 
 async def term_message(context: Context, stream: str, consumer: str, seq: int, reason: str | None) -> Text:
-    """`%natslab term STREAM CONSUMER SEQ`: the consumer gives up on a held message, and may know why."""
+    """Send +TERM, with an optional reason, for a held message, so that it is not redelivered.
+
+    Returns a Text that reports the outcome.
+    """
     body = f"+TERM {reason}" if reason else "+TERM"
     return await _answer(context, "term", body.encode("utf-8", "surrogateescape"), stream, consumer, seq)
 
@@ -66,18 +70,23 @@ async def term_message(context: Context, stream: str, consumer: str, seq: int, r
 @NATSLAB.verb("held", example="%natslab held", records="")
 def held(context: Context) -> Rows:
     """List the messages that were fetched with --hold and not answered yet."""
-    found = sorted(context.lab.held.items())
+    entries = sorted(context.lab.held.items())
     rows = [
         [stream, consumer, str(seq), str(m.attempt), one_line(m.subject), with_headers(m)]
-        for (stream, consumer, seq), m in found
+        for (stream, consumer, seq), m in entries
     ]
     columns = ["Stream", "Consumer", "Seq", "Attempt", "Subject", "Message"]
-    return Rows("" if rows else "Nothing is held.", columns, rows, [m.facts() for _, m in found])
+    return Rows("" if rows else "Nothing is held.", columns, rows, [m.facts() for _, m in entries])
 
 
 async def _answer(
-    context: Context, verb: str, body: bytes, stream: str, consumer: str, seq: int, delay: float = 0.0
+    context: Context, kind: str, body: bytes, stream: str, consumer: str, seq: int, delay: float = 0.0
 ) -> Text:
+    """Send the ack, nak, wpi or term in `body` for a held message, and return a Text about its effect.
+
+    The message is no longer held afterwards, except after wpi. Raises CommandError if it is not held, and
+    ClientError if its client, consumer or delivery is gone.
+    """
     lab = context.lab
     message = lab.held.get((stream, consumer, seq))
     if message is None:
@@ -92,45 +101,47 @@ async def _answer(
             f"The client that held {name} is gone, and with it the message.",
             "The consumer hands it out again when its ack wait is over.",
         )
-    taken = await answer(message, body, _PATIENCE)
+    confirmed = await answer(message, body, _PATIENCE)
     after = await _about(api, lab, message)
-    late = time.time() - message.at
-    if verb != "wpi" or not taken:
+    age = time.time() - message.at
+    if kind != "wpi" or not confirmed:
         lab.held.pop((stream, consumer, seq), None)
     else:
         message.at = time.time()
-    if not taken:
+    if not confirmed:
         raise ClientError(
-            f"The server knows nothing of the delivery of {name} any more, and took no {verb}.",
+            f"The server knows nothing of the delivery of {name} any more, and took no {kind}.",
             "The consumer was reset, or the server was killed before it wrote that down; fetch it again.",
         )
     result = Text(
-        f"{name}: {_SAID[verb]}" + (f", not before {duration(round(delay * 1e9))} from now" if delay else ""),
+        f"{name}: {_SAID[kind]}" + (f", not before {duration(round(delay * 1e9))} from now" if delay else ""),
         stream=stream,
         consumer=consumer,
         seq=seq,
-        verb=verb,
+        verb=kind,
         wire=body.decode("utf-8", "replace"),
     )
     config = after["config"]
     wait = _wait(config, message.attempt)
     cumulative = config["ack_policy"] == "all"
     floor = before["ack_floor"]
-    if cumulative and verb != "wpi" and seq > floor["stream_seq"] and message.cseq <= floor["consumer_seq"]:
-        result.words = f"{name}: the server discarded the {verb}"
+    if cumulative and kind != "wpi" and seq > floor["stream_seq"] and message.cseq <= floor["consumer_seq"]:
+        result.words = f"{name}: the server discarded the {kind}"
         result.notes.append(_DISCARDED.format(seq=seq, cseq=message.cseq, floor=floor["consumer_seq"]))
         return result
-    if cumulative and verb in ("ack", "term"):
+    if cumulative and kind in ("ack", "term"):
         freed = [k for k in lab.held if k[:2] == (stream, consumer) and k[2] < seq]
         for key in freed:
             del lab.held[key]
-        settled = "up to" if verb == "ack" else "before"
+        settled = "up to" if kind == "ack" else "before"
         result.notes.append(f"the consumer's ack policy is all: everything {settled} {seq} is acknowledged.")
-    if floor["stream_seq"] >= seq or _unchanged(verb, before, after):
-        result.words = f"{name}: too late for the {verb}"
-        kept = (await api.call(f"STREAM.INFO.{stream}"))["config"].get("retention", "limits") == "limits"
-        result.notes.append((_VAIN if kept else _TAKEN).format(seq=seq, stream=one_line(stream)))
-    elif wait and late > wait:
+    if floor["stream_seq"] >= seq or _unchanged(kind, before, after):
+        result.words = f"{name}: too late for the {kind}"
+        has_limits = (await api.call(f"STREAM.INFO.{stream}"))["config"].get(
+            "retention", "limits"
+        ) == "limits"
+        result.notes.append((_VAIN if has_limits else _TAKEN).format(seq=seq, stream=one_line(stream)))
+    elif wait and age > wait:
         result.notes.append(
             f"its ack wait ({duration(round(wait * 1e9))}) was over: it was handed out again or about to be, "
             "and this answer counts for that too."
@@ -156,22 +167,26 @@ _TAKEN = (
 )
 
 
-def _unchanged(verb: str, before: dict[str, Any], after: dict[str, Any]) -> bool:
-    """Whether an answer that ends a message ended none, as far as the consumer's counts can tell."""
+def _unchanged(kind: str, before: dict[str, Any], after: dict[str, Any]) -> bool:
+    """Return whether an ack or term left the consumer's ack-pending and delivered counts unchanged."""
     return (
-        verb in ("ack", "term")
+        kind in ("ack", "term")
         and before["num_ack_pending"] == after["num_ack_pending"]
         and before["delivered"]["consumer_seq"] == after["delivered"]["consumer_seq"]
     )
 
 
 def _wait(config: dict[str, Any], attempt: int) -> float:
+    """Return the consumer's ack wait in seconds for this delivery attempt, taking backoff into account."""
     steps = config.get("backoff") or [config.get("ack_wait", 0)]
     return float(steps[min(attempt, len(steps)) - 1]) / 1e9
 
 
 async def _about(api: Api, lab: Lab, message: StreamMessage) -> dict[str, Any]:
-    """CONSUMER.INFO of the message's consumer. Raises ClientError, and lets go of it, when that is gone."""
+    """Return the CONSUMER.INFO of the message's consumer.
+
+    If the consumer or its stream is gone, drop all of its held messages and raise ClientError.
+    """
     try:
         return await api.call(f"CONSUMER.INFO.{message.stream}.{message.consumer}")
     except JetStreamError as e:
@@ -179,21 +194,22 @@ async def _about(api: Api, lab: Lab, message: StreamMessage) -> dict[str, Any]:
             raise
         for key in [k for k in lab.held if k[:2] == (message.stream, message.consumer)]:
             del lab.held[key]
-        what = "consumer" if e.code == NO_CONSUMER else "stream"
+        noun = "consumer" if e.code == NO_CONSUMER else "stream"
         name = message.consumer if e.code == NO_CONSUMER else message.stream
         raise ClientError(
-            f"The {what} {name} is gone: nobody takes answers for what it handed out.",
+            f"The {noun} {name} is gone: nobody takes answers for what it handed out.",
             "What was held of it is let go.",
         ) from None
 
 
 def _not_held(lab: Lab, stream: str, consumer: str, seq: int) -> CommandError:
+    """Return the error for a message that is not held, with a hint that lists those that are."""
     stream, consumer = one_line(stream, 60), one_line(consumer, 60)
-    there = sorted(lab.held)
-    shown = ", ".join(f"{s} {c} {n}" for s, c, n in there[:10]) + (", …" if len(there) > 10 else "")
+    keys = sorted(lab.held)
+    listing = ", ".join(f"{s} {c} {n}" for s, c, n in keys[:10]) + (", …" if len(keys) > 10 else "")
     return CommandError(
         f"{stream} {seq} of {consumer} is not held.",
-        f"Held are {shown}."
-        if there
+        f"Held are {listing}."
+        if keys
         else f"Nothing is. Fetch and hold: {command('%js consumer next', stream, consumer, flags='--hold')}",
     )

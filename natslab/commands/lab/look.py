@@ -1,4 +1,4 @@
-"""`%natslab log view picture jobs stop`: looking at the lab, and its live verbs."""
+"""`%natslab log view picture jobs stop`: inspect the lab, and list or stop its background jobs."""
 
 from __future__ import annotations
 
@@ -42,20 +42,21 @@ def log(
     time: bool,
 ) -> Rows:
     """Show a server's log."""
-    one = only(server).server
-    lines = one.log(since=since, level=level, grep=grep)
+    target = only(server).server
+    lines = target.log(since=since, level=level, grep=grep)
     lines = lines[-tail:] if tail else lines
     rows = [[*([_clock(entry.time)] if time else []), entry.level, entry.text] for entry in lines]
-    facts = [{"time": entry.time, "level": entry.level, "text": entry.text} for entry in lines]
+    entries = [{"time": entry.time, "level": entry.level, "text": entry.text} for entry in lines]
     return Rows(
-        "" if rows else f"{one.name} logged nothing of that kind.",
+        "" if rows else f"{target.name} logged nothing of that kind.",
         [*(["Time"] if time else []), "Level", "Line"],
         rows,
-        facts,
+        entries,
     )
 
 
 def _clock(at: float) -> str:
+    """Return a Unix time as local "HH:MM:SS.ffffff"."""
     return time.strftime("%H:%M:%S", time.localtime(at)) + f"{at % 1:.6f}"[1:]
 
 
@@ -65,16 +66,16 @@ def _clock(at: float) -> str:
 @flag("--dock", type=click.Choice(SIDES), help="beside the notebook, in JupyterLab")
 def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | None) -> View | Text:
     """Show a live view; further words narrow it."""
-    found = _view(name, of)
+    opened = _view(name, of)
     if dock is not None:
         # The workbench shows only the default session, and finds a view there by its name.
-        if context.session is DEFAULT_SESSION and frontend.dock(found, dock):
-            return Text(f"{found!r}, beside the notebook", view=found.name, dock=dock)
+        if context.session is DEFAULT_SESSION and frontend.dock(opened, dock):
+            return Text(f"{opened!r}, beside the notebook", view=opened.name, dock=dock)
         if frontend.is_interactive():
             print(
                 "Nothing here shows views beside the notebook, as JupyterLab with natslab does: here it is."
             )
-    return found
+    return opened
 
 
 @NATSLAB.verb("picture", example="%natslab picture routing", records="")
@@ -83,32 +84,36 @@ def view(context: Context, name: str | None, of: tuple[str, ...], dock: str | No
 @switch("--film", help="what happened last, as a few moments side by side")
 def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool) -> Picture:
     """Show a still of a view, which stays in the notebook."""
-    found = _view(name, of)
-    return found.film() if film else found.picture()
+    opened = _view(name, of)
+    return opened.film() if film else opened.picture()
 
 
-def _view(name: str | None, of: tuple[str, ...]) -> View:
+def _view(name: str | None, filters: tuple[str, ...]) -> View:
+    """Return the view `name` of the session's lab, NATS or recording. Raises CommandError without a name."""
     if name is None:
         raise CommandError(
             "Which view?", f"{available(views.names(), 99)} For example: %natslab view routing"
         )
     views.load(name)
-    return current_session().view_source().view(name, *of)
+    return current_session().view_source().view(name, *filters)
 
 
 @NATSLAB.verb("jobs", example="%natslab jobs", records="")
 def jobs(context: Context) -> Rows:
     """List the live verbs that run: subscriptions, responders, listeners."""
-    found = dict(running(context.session))
-    rows = [[str(number), h.kind, h.name, one_line(h.what, 80), str(h.count)] for number, h in found.items()]
-    facts = [
-        {"id": n, "verb": h.kind, "name": h.name, "line": h.line, "count": h.count} for n, h in found.items()
+    handles = dict(running(context.session))
+    rows = [
+        [str(number), h.kind, h.name, one_line(h.what, 80), str(h.count)] for number, h in handles.items()
+    ]
+    entries = [
+        {"id": n, "verb": h.kind, "name": h.name, "line": h.line, "count": h.count}
+        for n, h in handles.items()
     ]
     return Rows(
         "" if rows else "Nothing runs in the background.",
         ["Id", "Verb", "Client", "What", "Messages"],
         rows,
-        facts,
+        entries,
     )
 
 
@@ -116,14 +121,14 @@ def jobs(context: Context) -> Rows:
 @click.argument("ids", type=NUMBER, nargs=-1)
 def stop(context: Context, ids: tuple[int, ...]) -> Text:
     """End live verbs by their number in %natslab jobs, or all of them."""
-    found = dict(running(context.session))
+    handles = dict(running(context.session))
     for number in ids:
-        if number not in found:
-            available = ", ".join(map(str, found)) or "none"
+        if number not in handles:
+            available = ", ".join(map(str, handles)) or "none"
             raise CommandError(f"There is no job {number}.", f"Running: {available}. See %natslab jobs")
-    for number in ids or tuple(found):
-        found[number].stop()
-    count = len(ids or found)
+    for number in ids or tuple(handles):
+        handles[number].stop()
+    count = len(ids or handles)
     return Text(
         f"Stopped {count} job{'s' if count != 1 else ''}." if count else "Nothing runs in the background."
     )

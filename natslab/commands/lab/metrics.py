@@ -52,18 +52,18 @@ def metrics(
     """
     from natslab.sources.metrics.rules import RULES, rule_file
 
-    begun = context.session.target().served if context.session.lab or context.session.remote else None
+    active = context.session.target().served if context.session.lab or context.session.remote else None
     if rules:
-        return Text(rule_file(begun.rules.values() if begun else RULES).rstrip())
+        return Text(rule_file(active.rules.values() if active else RULES).rstrip())
     if stop:
-        if begun:
-            begun.close()
+        if active:
+            active.close()
         return Text("No metrics are served now.")
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError("Nobody could read that port without its token.", "Add --dir monitoring")
-        with connect(target, None, EVERY, flags) as there:
-            served = there.metrics(speed=speed, port=port)
+        with connect(target, None, EVERY, flags) as attached:
+            served = attached.metrics(speed=speed, port=port)
             if folder is not None:
                 served.write(folder)
                 click.echo(f"Serving until interrupted.\n{_how(folder)}", err=True)
@@ -73,10 +73,15 @@ def metrics(
     if folder is not None:
         served.write(folder)
     pace = "in real time" if served.speed == 1 else f"at {served.speed:g} times their speed"
-    how = _how(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"
-    return Text(f"Metrics are served, and {len(RULES)} rules run {pace}: %natslab view alerts\n{how}")
+    instructions = (
+        _how(folder) if folder else "For Prometheus and a browser: %natslab metrics --dir monitoring"
+    )
+    return Text(
+        f"Metrics are served, and {len(RULES)} rules run {pace}: %natslab view alerts\n{instructions}"
+    )
 
 
 def _how(folder: Path) -> str:
+    """Return instructions for opening the dashboard in `folder`, or running Prometheus with its files."""
     line = command("prometheus --web.listen-address 127.0.0.1:9090 --config.file", folder / "prometheus.yml")
     return f"Open {folder / 'dashboard.html'} in a browser, or run: {line}"

@@ -1,4 +1,4 @@
-"""The lab's own context, so that `nats --context natslab` in a terminal sees the lab of a notebook."""
+"""Write a nats CLI context for the lab, so that `nats --context natslab` reaches it from a terminal."""
 
 from __future__ import annotations
 
@@ -14,13 +14,16 @@ from natslab.errors import CommandError, ServerError
 from natslab.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
-_MOST = 50  # labs of one person at a time
+_MOST = 50  # simultaneous labs of one user
 
 
 async def write(lab: Lab) -> None:
-    """As natslab, or natslab-2, ... beside other labs. A read-only home costs only the context."""
+    """Write the lab's context under the first free name: natslab, natslab-2, and so on.
+
+    The file is removed with the lab. Failures, such as a read-only home folder, are ignored.
+    """
     login = lab.login
-    facts = {
+    fields = {
         "description": f"natslab: {lab.tape.lab}; gone with that lab",
         "url": ",".join(login["servers"]),
         "user": login.get("user", ""),
@@ -30,28 +33,28 @@ async def write(lab: Lab) -> None:
         stored_context.OF_LAB: str(lab.fleet.folder),
     }
     if "tls" in login:
-        facts |= {**login["tls"].files, "tls_first": "tls_handshake_first" in login}
+        fields |= {**login["tls"].files, "tls_first": "tls_handshake_first" in login}
     with contextlib.suppress(ServerError, OSError):
         for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MOST + 1))):
             if _stale(name):
                 stored_context.remove(name)
-            path, text = stored_context.path_of(name), stored_context.text_of(facts)
+            path, text = stored_context.path_of(name), stored_context.text_of(fields)
             if await supervisor().make_file(path, text, lab.fleet.folder):
-                lab.fleet.accounts.changed.add(functools.partial(_follow_user, lab, path, facts))
+                lab.fleet.accounts.changed.add(functools.partial(_follow_user, lab, path, fields))
                 return
 
 
-def _follow_user(lab: Lab, path: Path, facts: dict[str, Any]) -> None:
+def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
     """Rewrite the context when a configuration has taken the name of the lab's user, or has freed it."""
     user = lab.login.get("user", "")
-    if user != facts["user"] and path.exists():
-        facts["user"] = user
+    if user != fields["user"] and path.exists():
+        fields["user"] = user
         with contextlib.suppress(OSError):
-            write_atomic(path, stored_context.text_of(facts), 0o600)
+            write_atomic(path, stored_context.text_of(fields), 0o600)
 
 
 def _stale(name: str) -> bool:
-    """Whether it is that of a lab which went with the whole machine."""
+    """Return whether a context belongs to a lab whose folder is gone, for example after a reboot."""
     with contextlib.suppress(CommandError):
         folder = stored_context.load(name).get(stored_context.OF_LAB)
         return isinstance(folder, str) and not os.path.isdir(folder)

@@ -1,4 +1,4 @@
-"""`%natslab permissions`: who may do what, why not, and what a client needs."""
+"""`%natslab permissions`: test permissions, explain violations, and derive least privilege."""
 
 from __future__ import annotations
 
@@ -28,14 +28,15 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
     """
     if again and (subjects or user):
         raise CommandError("--again takes subjects and users from the last time.", "Leave it out, or them.")
-    found = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
+    matrix = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
 
     def cell(name: str, subject: str) -> str:
-        publish, subscribe = found.outcomes[name][subject]
+        """Return what the user may do on the subject: "pub" or "answer", "sub", both, or "no"."""
+        publish, subscribe = matrix.outcomes[name][subject]
         return f"{_PUBLISH[publish]} {'sub' if subscribe == 'allowed' else ''}".strip() or "no"
 
-    rows = [[subject, *(cell(name, subject) for name in found.users)] for subject in found.subjects]
-    return Rows("What the server allowed", ["Subject", *found.users], rows, found.outcomes)
+    rows = [[subject, *(cell(name, subject) for name in matrix.users)] for subject in matrix.subjects]
+    return Rows("What the server allowed", ["Subject", *matrix.users], rows, matrix.outcomes)
 
 
 @PERMISSIONS.verb("why", example="%natslab permissions why", records="")
@@ -43,23 +44,27 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
 def why(context: Context, name: str | None) -> Text:
     """Explain the last permissions violations, or those of one user or client."""
     context.lab.permissions.read_logs()
-    found = [one for one in context.lab.permissions.violations if name in (None, one.user, one.client)]
-    last = list(dict.fromkeys(map(repr, reversed(found))))[:5]
+    violations = [
+        violation
+        for violation in context.lab.permissions.violations
+        if name in (None, violation.user, violation.client)
+    ]
+    recent = list(dict.fromkeys(map(repr, reversed(violations))))[:5]
     nothing = f"No user or client called {name!r} was refused anything." if name else "Nothing was refused."
-    return Text(plain("\n\n".join(reversed(last)) or nothing), violations=msgspec.to_builtins(found))
+    return Text(plain("\n\n".join(reversed(recent)) or nothing), violations=msgspec.to_builtins(violations))
 
 
 @PERMISSIONS.verb("allow", example="%natslab permissions allow shop")
 @click.argument("user")
 def allow(context: Context, user: str) -> Text:
     """Make the smallest change that allows what a user was refused last, and try all again."""
-    found, now = context.lab.permissions.allow(user)
-    done = Text(plain(f"{user} now has these {now.config()}"), permissions=now.settings())
-    if found.wanted != found.right:
-        done.warn(f"Its clients have to connect with the inbox prefix {found.wanted.subject[:-2]}.")
-    elif found.right.operation == "subscribe":
-        done.warn("A subscription that was refused has to be made again.")
-    return done
+    violation, updated = context.lab.permissions.allow(user)
+    result = Text(plain(f"{user} now has these {updated.config()}"), permissions=updated.settings())
+    if violation.wanted != violation.right:
+        result.warn(f"Its clients have to connect with the inbox prefix {violation.wanted.subject[:-2]}.")
+    elif violation.right.operation == "subscribe":
+        result.warn("A subscription that was refused has to be made again.")
+    return result
 
 
 @PERMISSIONS.verb("needs", example="%natslab permissions needs billing", records="")
@@ -70,8 +75,8 @@ def needs(context: Context, client: str) -> Text:
     CLIENT is the name of `--as` or of `lab.connect`. Its publishes and subscriptions are sent again to a
     server of its own: with all of the permissions, and without each.
     """
-    found = context.lab.permissions.needs(client)
-    return Text(plain(repr(found)), permissions=found.permissions.settings(), line=found.line)
+    needed = context.lab.permissions.needs(client)
+    return Text(plain(repr(needed)), permissions=needed.permissions.settings(), line=needed.line)
 
 
 @PERMISSIONS.verb("forget", example="%natslab permissions forget billing", records="")

@@ -1,4 +1,4 @@
-"""`%natslab record save open export`: what happened, kept for later."""
+"""`%natslab record save open export`: record, save, reopen and export the tape."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ def record(context: Context, what: str) -> Text | Recording:
         return Text("Recording. End it with: rec = %natslab record off")
     if lab.recording is None:
         raise CommandError("Nothing is being recorded.", "Begin first: %natslab record on")
-    block, lab.recording = lab.recording, None
-    block.stop()
-    return block
+    recording, lab.recording = lab.recording, None
+    recording.stop()
+    return recording
 
 
 @NATSLAB.verb("save", example="%natslab save run1", records="")
@@ -48,9 +48,9 @@ def save(context: Context, path: Path) -> Text:
     lab = context.session.target()
     saved = lab.save(path)
     cut = lab.tape.cut
-    less = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
+    truncation = f" It was too long: of its first {cut:,} events it has only what held on." if cut else ""
     return Text(
-        f"The tape is in {path}.{less} Look at it again: %natslab open {quoted(path)}",
+        f"The tape is in {path}.{truncation} Look at it again: %natslab open {quoted(path)}",
         path=str(saved),
         cut=cut,
     )
@@ -76,8 +76,8 @@ def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
 
     Those that were opened in this lab, or the named ones: routing, 'acks ORDERS', ...
     """
-    named: list[tuple[str, ...]] = [tuple(shell_words.split(one)) for one in chosen]
-    for name in named:
+    specs: list[tuple[str, ...]] = [tuple(shell_words.split(spec)) for spec in chosen]
+    for name in specs:
         views.load(name[0] if name else "")
-    written = context.session.view_source().export(path, [*named] or None)
+    written = context.session.view_source().export(path, [*specs] or None)
     return Text(f"The page is in {path}.", path=str(written))

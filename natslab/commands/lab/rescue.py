@@ -1,4 +1,4 @@
-"""`%natslab rescue`: the last resort of a cluster that has lost its majority."""
+"""`%natslab rescue`: the last resort for a cluster that has lost its quorum."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ def rescue(context: Context, force: bool) -> Text:
     servers for good. What only they had is lost.
     """
     lab = context.lab
-    dead, left = meta_group.casualties(lab.fleet)
+    dead, survivors = meta_group.casualties(lab.fleet)
     need_force(
         force,
         f"rescue would remove {listed(dead)} for good, with all that is stored only there.",
         "%natslab rescue -f",
     )
     lab.do(meta_group.rescue(lab.fleet))
-    result = Text(f"The meta group goes on with {listed(left)}, without {listed(dead)}.", removed=dead)
+    result = Text(f"The meta group goes on with {listed(survivors)}, without {listed(dead)}.", removed=dead)
     result.notes.append("Streams that lost their majority wait for new servers: %natslab add")
     return result

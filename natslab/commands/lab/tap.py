@@ -1,4 +1,4 @@
-"""`%natslab tap`: eavesdrops on clients of the lab."""
+"""`%natslab tap`: capture the traffic of the lab's clients."""
 
 from __future__ import annotations
 
@@ -18,8 +18,10 @@ def tap(context: Context, clients: tuple[str, ...]) -> Text:
     if not clients:
         raise CommandError("Which client?", "For example: %natslab tap ann, then %nats pub a hi --as ann")
     lab = context.lab
-    early = [name for name in clients if name in lab.hub.clients and name not in lab.hub.detours]
+    connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.detours]
     lab.tap(*clients)
     result = Text(f"New connections of {one_line(listed(clients))} pass a tap.", clients=list(clients))
-    result.notes += [command(f"{name} is connected already. End that: %natslab kill", name) for name in early]
+    result.notes += [
+        command(f"{name} is connected already. End that: %natslab kill", name) for name in connected
+    ]
     return result

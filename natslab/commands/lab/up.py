@@ -1,4 +1,4 @@
-"""`%natslab up super leaf add remove down status`: which servers the lab of this notebook has."""
+"""`%natslab up super leaf add remove down status`: start, resize, stop and list the lab's servers."""
 
 from __future__ import annotations
 
@@ -26,20 +26,20 @@ _SIZE = re.compile(r"(\d+)\s*(?:(k|m|g)(?:i?b)?|b)?", re.IGNORECASE)
 
 
 class Size(click.ParamType[int]):
-    """Bytes, as 65536, 64k or 1M."""
+    """A click type for a size in bytes, such as 65536, 64k or 1M."""
 
     name = "size"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
-        """The number of bytes."""
-        found = _SIZE.fullmatch(str(value).strip()[:24])
-        if found is None:
+        """Return the size in bytes, with k = 1024. Raises click.BadParameter if it is invalid."""
+        match = _SIZE.fullmatch(str(value).strip()[:24])
+        if match is None:
             self.fail(f"{value!r} is no size; write 65536, 64k or 1M.", param, ctx)
-        unit = 1024 ** ("kmg".index(found[2].lower()) + 1) if found[2] else 1
-        return int(found[1]) * int(unit)
+        unit = 1024 ** ("kmg".index(match[2].lower()) + 1) if match[2] else 1
+        return int(match[1]) * int(unit)
 
 
-#: What every lab may have, whatever its shape.
+#: The flags that apply to every topology.
 _ANY_SHAPE = together(
     flag("--port", type=NUMBER, help="port of the first server; the system picks one otherwise"),
     flag("--store", type=FILE, help="a folder that keeps streams after the lab"),
@@ -78,34 +78,34 @@ _NAME = flag("--name", help="what the pictures call the lab")
 @_ANY_SHAPE
 @switch("--cluster", help="one server too is a cluster, so that %natslab add can add others")
 @switch("--js", default=True, hidden=True, help="accepted; JetStream is always on")
-def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **said: Any) -> Text:
+def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **flags: Any) -> Text:
     """Start real nats-servers for this notebook."""
-    options = _checked(**said)
-    before = context.session.lab
-    lab = Lab.up(servers, name=_called(name, before), clustered=cluster, **options)
-    return _is_up(context, lab, before)
+    options = _checked(**flags)
+    previous = context.session.lab
+    lab = Lab.up(servers, name=_called(name, previous), clustered=cluster, **options)
+    return _is_up(context, lab, previous)
 
 
 @NATSLAB.verb("super", example="%natslab super EAST=3 WEST=3", records="")
 @click.argument("clusters", nargs=-1)
 @_NAME
 @_ANY_SHAPE
-def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, **said: Any) -> Text:
+def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, **flags: Any) -> Text:
     """Start clusters that are joined by gateways: each word says a cluster's name and its servers."""
-    options = _checked(**said)
+    options = _checked(**flags)
     sizes: dict[str, int] = {}
-    for word in clusters:
-        cluster, sign, number = word.partition("=")
-        if not sign or not number.isascii() or not number.isdecimal() or len(number) > 3:
+    for spec in clusters:
+        cluster, equals, number = spec.partition("=")
+        if not equals or not number.isascii() or not number.isdecimal() or len(number) > 3:
             raise CommandError(
-                f"{word!r} does not say how many servers.", "Write NAME=SERVERS: %natslab super EAST=3 WEST=3"
+                f"{spec!r} does not say how many servers.", "Write NAME=SERVERS: %natslab super EAST=3 WEST=3"
             )
         if cluster in sizes:
             raise CommandError(f"The cluster {cluster} is there twice.", "Give each its own name.")
         sizes[cluster] = int(number)
-    before = context.session.lab
-    lab = Lab.supercluster(sizes, name=_called(name, before), **options)
-    return _is_up(context, lab, before)
+    previous = context.session.lab
+    lab = Lab.supercluster(sizes, name=_called(name, previous), **options)
+    return _is_up(context, lab, previous)
 
 
 @NATSLAB.verb("leaf", example="%natslab leaf hub edge1", records="")
@@ -115,7 +115,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
 @_NAME
 @_ANY_SHAPE
 def leaf(
-    context: Context, hub: str | None, edges: tuple[str, ...], servers: int, name: str | None, **said: Any
+    context: Context, hub: str | None, edges: tuple[str, ...], servers: int, name: str | None, **flags: Any
 ) -> Text:
     """Start a hub and leafnodes that connect to it.
 
@@ -123,10 +123,10 @@ def leaf(
     """
     if hub is None:
         raise CommandError("leaf needs a hub and an edge.", "For example: %natslab leaf hub edge1")
-    options = _checked(**said)
-    before = context.session.lab
-    lab = Lab.leafnodes(hub, edges, servers=servers, name=_called(name, before), **options)
-    return _is_up(context, lab, before)
+    options = _checked(**flags)
+    previous = context.session.lab
+    lab = Lab.leafnodes(hub, edges, servers=servers, name=_called(name, previous), **options)
+    return _is_up(context, lab, previous)
 
 
 @NATSLAB.verb("add", example="%natslab add")
@@ -149,43 +149,52 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     lab = context.lab
     if server is None:
         raise CommandError("Which server?", f"For example: %natslab remove {list(lab.servers)[-1]}")
-    one = place(server, lab)
-    short = lab.remove(one.name, force=force)
+    target = place(server, lab)
+    degraded = lab.remove(target.name, force=force)
     left = f"{listed(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
     result = Text(
-        f"{one.begins} is no longer in the lab. {left}", server=one.name, streams=short, **_facts(lab)
+        f"{target.begins} is no longer in the lab. {left}",
+        server=target.name,
+        streams=degraded,
+        **_facts(lab),
     )
-    if short:
-        have = "has" if len(short) == 1 else "have"
-        result.notes.append(f"{listed(short)} {have} fewer replicas now than asked for.")
+    if degraded:
+        have = "has" if len(degraded) == 1 else "have"
+        result.notes.append(f"{listed(degraded)} {have} fewer replicas now than asked for.")
     result.notes += _cost(lab)
     return result
 
 
-def _checked(port: int | None, max_payload: int | None, **said: Any) -> dict[str, Any]:
-    """What the flags of every shape ask for, as Lab.up takes it."""
+def _checked(port: int | None, max_payload: int | None, **flags: Any) -> dict[str, Any]:
+    """Validate --port and --max-payload, and return all flags as keyword arguments for `Lab.up`."""
     if port is not None and not 1 <= port <= 65535:
         raise CommandError(f"{port} is not a port.", "Choose one from 1024 to 65535, or leave out --port.")
     if max_payload is not None:
         if not 1 <= max_payload <= 64 * 1024 * 1024:
             raise CommandError("--max-payload must be between 1 byte and 64 MiB.", "The usual limit is 1M.")
-        said["max_payload"] = max_payload
-    return {"port": port, **said}
+        flags["max_payload"] = max_payload
+    return {"port": port, **flags}
 
 
-def _called(name: str | None, before: Lab | None) -> str:
+def _called(name: str | None, previous: Lab | None) -> str:
+    """Return `name`, or else the running lab's name, or else "lab". Raises CommandError if it is invalid."""
     if name is not None and (not name.isprintable() or len(name) > 60):
         raise CommandError("That name cannot be used for a lab.", "Use a short word: %natslab up demo")
-    return name or (before.name if before else "lab")
+    return name or (previous.name if previous else "lab")
 
 
-def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
-    if lab is not before:
+def _is_up(context: Context, lab: Lab, previous: Lab | None) -> Text:
+    """Return the "The lab is up" result, which says "already" if `lab` is `previous`.
+
+    For a new lab, also record the command on its tape, write its nats CLI context, and add notes on its
+    setup.
+    """
+    if lab is not previous:
         lab.mark("run", context.text)
         lab.do(own_context.write(lab))
-    again = "already " if lab is before else ""
-    result = Text(f"The lab is {again}up: {listed(lab.servers)}.", **_facts(lab))
-    if lab is not before:
+    already = "already " if lab is previous else ""
+    result = Text(f"The lab is {already}up: {listed(lab.servers)}.", **_facts(lab))
+    if lab is not previous:
         result.notes += _cost(lab)
         if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
             result.notes.append("JetStream of a cluster waits for a second server: %natslab add")
@@ -201,19 +210,22 @@ def _is_up(context: Context, lab: Lab, before: Lab | None) -> Text:
 
 
 def _cost(lab: Lab) -> list[str]:
-    """What a person should know about the sizes of the lab's clusters."""
-    said = []
+    """Return a note for each cluster with an even number of servers, which adds no fault tolerance."""
+    notes = []
     for cluster, members in lab.fleet.topology.clusters.items():
         size = len(members)
-        of = f" of {cluster}" if len(lab.fleet.topology.clusters) > 1 else ""
+        suffix = f" of {cluster}" if len(lab.fleet.topology.clusters) > 1 else ""
         if size % 2 == 0:
-            lose = size // 2 - 1
-            may = f"no more than {lose} may be lost" if lose else "none may be lost"
-            said.append(f"{size} servers{of} need {size // 2 + 1} for a majority: {may}, as with {size - 1}.")
-    return said
+            tolerated = size // 2 - 1
+            margin = f"no more than {tolerated} may be lost" if tolerated else "none may be lost"
+            notes.append(
+                f"{size} servers{suffix} need {size // 2 + 1} for a majority: {margin}, as with {size - 1}."
+            )
+    return notes
 
 
 def _facts(lab: Lab) -> dict[str, Any]:
+    """Return a dict with the lab's name, servers, clients, links ("wires") and jobs."""
     return {
         "name": lab.name,
         "servers": [
@@ -242,34 +254,35 @@ def down(context: Context) -> Text:
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
     """Show the servers and their states, the clients and the live verbs; what watching costs."""
-    if (there := context.session.remote) is not None:
-        return _attached(there, context.session.lab)
+    if (attached := context.session.remote) is not None:
+        return _attached(attached, context.session.lab)
     lab = context.lab
-    facts = _facts(lab)
-    rows = [[s["name"], s["state"]] for s in facts["servers"]]
+    fields = _facts(lab)
+    rows = [[s["name"], s["state"]] for s in fields["servers"]]
     rows += [
         [f"{wire['a']}-{wire['b']}", f"wire, {wire['state']}"]
-        for wire in facts["wires"]
+        for wire in fields["wires"]
         if wire["state"] != "open"
     ]
-    rows += [[name, "client"] for name in facts["clients"]]
-    rows += [[f"job {number}", one_line(text, 80)] for number, text in facts["jobs"].items()]
+    rows += [[name, "client"] for name in fields["clients"]]
+    rows += [[f"job {number}", one_line(text, 80)] for number, text in fields["jobs"].items()]
     rows += [[context.session.attached.name, "attached, not in use"]] if context.session.attached else []
-    return Rows("", ["Name", "State"], rows, facts)
+    return Rows("", ["Name", "State"], rows, fields)
 
 
-def _attached(there: Attached, lab: Lab | None) -> Rows:
-    overview, cost = there.survey.overview, there.survey.cost
+def _attached(attached: Attached, lab: Lab | None) -> Rows:
+    """Return the status table of an attached NATS: its servers, logins, jobs and the cost of polling it."""
+    overview, cost = attached.survey.overview, attached.survey.cost
     rows = [[node.name, "up" if node.up else "does not answer"] for node in overview.servers]
-    rows += [[account, f"login, sees {what}"] for account, what in overview.logins]
-    rows += [[f"job {number}", one_line(job.line, 80)] for number, job in there.jobs.items()]
+    rows += [[account, f"login, sees {scope}"] for account, scope in overview.logins]
+    rows += [[f"job {number}", one_line(job.line, 80)] for number, job in attached.jobs.items()]
     rows += [[lab.name, "lab, not in use"]] if lab else []
     title = (
-        f"{there.name} is attached. Watching it takes {count_of(cost.connections, 'connection')}, "
+        f"{attached.name} is attached. Watching it takes {count_of(cost.connections, 'connection')}, "
         f"and took {count_of(cost.requests, 'request')} and {size(cost.bytes)} in the last minute."
     )
     servers = [msgspec.structs.asdict(node) for node in overview.servers]
-    facts = {"name": there.name, "servers": servers, "cost": msgspec.structs.asdict(cost)}
-    result = Rows(title, ["Name", "State"], rows, facts)
+    fields = {"name": attached.name, "servers": servers, "cost": msgspec.structs.asdict(cost)}
+    result = Rows(title, ["Name", "State"], rows, fields)
     result.notes += map(one_line, overview.gaps)
     return result

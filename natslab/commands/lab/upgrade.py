@@ -1,4 +1,4 @@
-"""`%natslab upgrade`: another version of nats-server for one server."""
+"""`%natslab upgrade`: switch one server to another version of nats-server."""
 
 from __future__ import annotations
 
@@ -20,18 +20,18 @@ from natslab.commands.common.server_names import only
 @switch("--force", "-f", help="also when streams are lost or go offline, or another server is away")
 def upgrade(context: Context, server: str | None, to: str | None, force: bool) -> Text:
     """Give a server another version: lame duck mode, a start on the same store, and a wait for its health."""
-    one = only(server)
-    ran = one.server.state == "up"
-    done = one.server.upgrade(to, force=force)
-    # The installed version has no number here: it differs between machines, and outputs compare.
-    version = f"{done.version}, with API level {done.api_level}" if to else "the installed version"
-    when = "already" if ran and done.before == done.version else "now"
-    result = Text(f"{one.begins} {when} runs {version}.", **dataclasses.asdict(done))
-    for what, names in (
-        ("Away meanwhile, with no other replica", done.interrupted),
-        ("Lost, as only its memory had the messages", done.lost),
-        ("Offline there until it is upgraded again", done.unsupported),
+    target = only(server)
+    was_up = target.server.state == "up"
+    outcome = target.server.upgrade(to, force=force)
+    # Omit the installed version's number: it differs between machines, and outputs are compared.
+    version = f"{outcome.version}, with API level {outcome.api_level}" if to else "the installed version"
+    when = "already" if was_up and outcome.before == outcome.version else "now"
+    result = Text(f"{target.begins} {when} runs {version}.", **dataclasses.asdict(outcome))
+    for label, names in (
+        ("Away meanwhile, with no other replica", outcome.interrupted),
+        ("Lost, as only its memory had the messages", outcome.lost),
+        ("Offline there until it is upgraded again", outcome.unsupported),
     ):
         if names:
-            result.notes.append(f"{what}: {listed(names)}.")
+            result.notes.append(f"{label}: {listed(names)}.")
     return result

@@ -1,4 +1,4 @@
-"""`%natslab user`: who may log in to the lab, and with which permissions."""
+"""`%natslab user`: manage the lab's users and their permissions."""
 
 from __future__ import annotations
 
@@ -29,16 +29,18 @@ def add(context: Context, name: str, account: str | None, **permissions: Any) ->
     """Add a user, or replace the permissions of one."""
     context.lab.add_user(name, account, **permissions)
     account, user = context.lab.fleet.accounts.user(name)
-    may = _permissions(user)
-    return Text(f"{name} is a user of {account}{f': {may}' if may else '.'}", **_facts(account, user))
+    summary = _permissions(user)
+    return Text(f"{name} is a user of {account}{f': {summary}' if summary else '.'}", **_facts(account, user))
 
 
 @NATSLAB_USER.verb("ls", "list", example="%natslab user ls", records="")
 def ls(context: Context) -> Rows:
     """List the users with their accounts and permissions."""
-    found = [(one.name, user) for one in context.lab.fleet.accounts.tenants.values() for user in one.users]
-    rows = [[user.name, account, _permissions(user) or "everything"] for account, user in found]
-    return Rows("", ["User", "Account", "Permissions"], rows, [_facts(*one) for one in found])
+    users = [
+        (tenant.name, user) for tenant in context.lab.fleet.accounts.tenants.values() for user in tenant.users
+    ]
+    rows = [[user.name, account, _permissions(user) or "everything"] for account, user in users]
+    return Rows("", ["User", "Account", "Permissions"], rows, [_facts(*entry) for entry in users])
 
 
 @NATSLAB_USER.verb("rm", "remove", example="%natslab user rm ann")
@@ -50,6 +52,7 @@ def rm(context: Context, name: str) -> Text:
 
 
 def _rules(user: User) -> dict[str, list[str]]:
+    """Return a user's pub/sub allow and deny lists by flag name, without natslab's own trace denial."""
     return {
         "pub_allow": list(user.publish_allow),
         "pub_deny": list(user.publish_deny),
@@ -59,9 +62,15 @@ def _rules(user: User) -> dict[str, list[str]]:
 
 
 def _permissions(user: User) -> str:
-    said = [f"{rule.replace('_', '-')} {', '.join(of)}" for rule, of in _rules(user).items() if of]
-    return "; ".join([*said, "allow-responses"] if user.allow_responses else said)
+    """Return a user's permissions as text, such as "pub-allow orders.>; sub-deny a"; "" if unrestricted."""
+    parts = [
+        f"{rule.replace('_', '-')} {', '.join(subjects)}"
+        for rule, subjects in _rules(user).items()
+        if subjects
+    ]
+    return "; ".join([*parts, "allow-responses"] if user.allow_responses else parts)
 
 
 def _facts(account: str, user: User) -> dict[str, Any]:
+    """Return a dict with a user's name, account and permissions."""
     return {"name": user.name, "account": account, **_rules(user), "allow_responses": user.allow_responses}

@@ -1,4 +1,4 @@
-"""`%natslab cut hold delay heal`: what can happen to the wires between servers."""
+"""`%natslab cut hold delay heal`: inject and heal faults on the links between servers."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from natslab.servers.cluster.reachability import reached, states, wires
 from natslab.servers.proxy.link import Link
 from natslab.session import current_lab
 
-LONGEST = 30.0  # seconds; a leader's heartbeat comes each second, and servers wait 4 to 9 s for it
+LONGEST = 30.0  # seconds; a leader sends a heartbeat each second, and followers wait 4 to 9 s for it
 _SERVERS = click.argument("servers", nargs=-1)
 _ISOLATE = flag(
     "--isolate", metavar="SERVER", help="all wires of this server, or from this cluster to others"
@@ -34,8 +34,8 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
 
     Two clusters (EAST WEST) mean all wires between them.
     """
-    made = _change("cut", servers, isolate, Link.cut, ("cut",))
-    return made.text(f"{made.alone if isolate else made.said} cut.{made.led} Heal: {made.heal}")
+    change = _change("cut", servers, isolate, Link.cut, ("cut",))
+    return change.text(f"{change.alone if isolate else change.said} cut.{change.led} Heal: {change.heal}")
 
 
 @NATSLAB.verb("hold", example="%natslab hold n1 n2", records="fault")
@@ -43,8 +43,8 @@ def cut(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text
 @_ISOLATE
 def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
     """Let nothing through a wire: its connections stay open, as when a network loses everything."""
-    made = _change("hold", servers, isolate, Link.hold, ("cut", "held"))
-    return made.text(f"{made.alone if isolate else made.said} held.{made.led} Heal: {made.heal}")
+    change = _change("hold", servers, isolate, Link.hold, ("cut", "held"))
+    return change.text(f"{change.alone if isolate else change.said} held.{change.led} Heal: {change.heal}")
 
 
 @NATSLAB.verb("delay", example="%natslab delay n1 n2 80ms", records="fault")
@@ -68,11 +68,11 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
             f"Choose {LONGEST:g}s at most, or cut the wire.",
         )
 
-    async def late(link: Link) -> None:
+    async def apply_delay(link: Link) -> None:
         await link.delay_by(seconds)
 
-    made = _change("delay", servers[:-1], isolate, late, ("cut",))
-    return made.text(f"{made.said} {seconds * 1000:g} ms long each way now. Heal: {made.heal}")
+    change = _change("delay", servers[:-1], isolate, apply_delay, ("cut",))
+    return change.text(f"{change.said} {seconds * 1000:g} ms long each way now. Heal: {change.heal}")
 
 
 @NATSLAB.verb("heal", example="%natslab heal n1 n2", records="fault")
@@ -81,18 +81,21 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
 def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
     """Make a wire whole again: the one between two servers, all of one server, or all."""
     lab = context.lab
-    words = (*servers, isolate) if isolate is not None else servers
-    sides = [side(word, lab) for word in words]
+    specs = (*servers, isolate) if isolate is not None else servers
+    sides = [side(spec, lab) for spec in specs]
     before = {link.names: link.state for link in lab.fleet.links.values()}
-    healed = lab.heal(*(one.name for one in sides))
-    made = Wires([lab.fleet.link(a, b) for a, b in healed], sides)
-    late = any(before[link.names] == "cut" and link.type == "route" for link in made.links)
-    after = " Replicas that were cut off catch up in up to 18 s." if late else ""
-    return made.text(f"{made.said} whole again.{after}")
+    healed = lab.heal(*(end.name for end in sides))
+    change = Wires([lab.fleet.link(a, b) for a, b in healed], sides)
+    was_cut = any(before[link.names] == "cut" and link.type == "route" for link in change.links)
+    catch_up = " Replicas that were cut off catch up in up to 18 s." if was_cut else ""
+    return change.text(f"{change.said} whole again.{catch_up}")
 
 
 class Wires:
-    """Wires that were changed, in words: those between two places, all of one, or all there are."""
+    """The links that a fault command changed, with the phrases for its message.
+
+    `sides` has two ends for the links between them, one for all of its links, or none for every link.
+    """
 
     def __init__(self, links: list[Link], sides: list[Side]) -> None:
         self.links = links
@@ -100,33 +103,34 @@ class Wires:
 
     @property
     def said(self) -> str:
-        """The subject and verb of a sentence."""
+        """The start of a sentence about the links, such as "The wire between n1 and n2 is"."""
         if not self.sides:
             return "Every wire is"
         if len(self.sides) == 2:
-            which = "wire" if len(self.links) == 1 else f"{len(self.links)} wires"
+            noun = "wire" if len(self.links) == 1 else f"{len(self.links)} wires"
             are = "is" if len(self.links) == 1 else "are"
-            return f"The {which} between {' and '.join(one.begins for one in self.sides)} {are}"
+            return f"The {noun} between {' and '.join(end.begins for end in self.sides)} {are}"
         return f"The {self._of(f' of {self.sides[0].begins}')}"
 
     @property
     def alone(self) -> str:
-        """The same of one server or cluster that is cut off."""
+        """The start of a sentence about an isolated side: "n1 is isolated: its wires to n2 and n3 are"."""
         return f"{self.sides[0].begins} is isolated: its {self._of('')}"
 
-    def _of(self, whose: str) -> str:
-        one, many = self.sides[0], len(self.links) > 1
-        ends = [link.b if link.a in one.names else link.a for link in self.links]
-        if len(one.names) > 1:
+    def _of(self, owner: str) -> str:
+        """Return "wires<owner> to <far ends> are" for the first side; a cluster's far ends are clusters."""
+        near, plural = self.sides[0], len(self.links) > 1
+        ends = [link.b if link.a in near.names else link.a for link in self.links]
+        if len(near.names) > 1:
             cluster_of = current_lab().fleet.topology.cluster_of
             ends = list(dict.fromkeys(cluster_of(end) or end for end in ends))
-        return f"wire{'s' if many else ''}{whose} to {listed(ends)} {'are' if many else 'is'}"
+        return f"wire{'s' if plural else ''}{owner} to {listed(ends)} {'are' if plural else 'is'}"
 
     @property
     def led(self) -> str:
-        """What follows for the leaders, beginning with a blank."""
+        """A sentence, with a leading space, on what the fault means for leaders and quorum; "" if nothing."""
         topology = current_lab().fleet.topology
-        if any(one.name in topology.clusters for one in self.sides):
+        if any(end.name in topology.clusters for end in self.sides):
             return self._decided
         members = topology.clusters.get(topology.cluster_of(self.sides[0].name), ())
         if len(self.sides) > 1 or len(members) < 2:
@@ -137,48 +141,56 @@ class Wires:
 
     @property
     def _decided(self) -> str:
-        """What a cluster that is cut off means for JetStream's meta group, which is that of all clusters."""
+        """A sentence, with a leading space, on the clusters without a meta group quorum; "" if none.
+
+        The meta group spans all clusters.
+        """
         fleet = current_lab().fleet
         clusters = fleet.topology.clusters
         if len(clusters) < 2:
             return ""
-        known, between = states(fleet), wires(fleet)
+        state_of, links = states(fleet), wires(fleet)
         clustered = {name for members in clusters.values() for name in members}
-        need = len(clustered) // 2 + 1
-        few = [
+        quorum = len(clustered) // 2 + 1
+        minority = [
             cluster
             for cluster, members in clusters.items()
-            if all(len(reached(name, known, between) & clustered) < need for name in members)
+            if all(len(reached(name, state_of, links) & clustered) < quorum for name in members)
         ]
-        if not few:
+        if not minority:
             return ""
-        where = "" if len(few) == len(clusters) else f" in {listed(few)}"
+        location = "" if len(minority) == len(clusters) else f" in {listed(minority)}"
         return (
             " Clients use the streams of their own cluster; none can be made or changed"
-            f"{where}: that takes {need} of all {len(clustered)} servers."
+            f"{location}: that takes {quorum} of all {len(clustered)} servers."
         )
 
     @property
     def heal(self) -> str:
-        """The line that makes them whole."""
-        return " ".join(["%natslab heal", *(one.name for one in self.sides)])
+        """The `%natslab heal` command that restores these links."""
+        return " ".join(["%natslab heal", *(end.name for end in self.sides)])
 
-    def text(self, said: str) -> Text:
-        """The result of a line."""
-        facts: list[dict[str, Any]] = [
+    def text(self, message: str) -> Text:
+        """Return a Text with this message, whose JSON has each link's state under "wires"."""
+        entries: list[dict[str, Any]] = [
             {"a": link.a, "b": link.b, "type": link.type, "state": link.state, "delay": link.delay}
             for link in self.links
         ]
-        return Text(said, wires=facts)
+        return Text(message, wires=entries)
 
 
 def _change(
-    verb: str,
+    action: str,
     servers: tuple[str, ...],
     isolate: str | None,
     change: Callable[[Link], Coroutine[Any, Any, None]],
-    but: tuple[str, ...],
+    excluded: tuple[str, ...],
 ) -> Wires:
+    """Apply `change` to the links between two servers or clusters, or to all of `isolate`; return them.
+
+    `excluded` lists the link states that it does not apply to. Raises CommandError unless exactly one of the
+    two forms is given.
+    """
     lab = current_lab()
     if isolate is not None and servers:
         raise CommandError(
@@ -186,11 +198,11 @@ def _change(
             "Leave out one of them.",
         )
     if isolate is None and len(servers) != 2:
-        more = " 80ms" if verb == "delay" else ""
+        suffix = " 80ms" if action == "delay" else ""
         raise CommandError(
-            f"{verb} needs two servers{' and a time' if more else ''}.",
-            f"For example: %natslab {verb} n1 n2{more}, or for all wires of one: --isolate n1{more}",
+            f"{action} needs two servers{' and a time' if suffix else ''}.",
+            f"For example: %natslab {action} n1 n2{suffix}, or for all wires of one: --isolate n1{suffix}",
         )
-    sides = [side(word, lab) for word in (servers if isolate is None else (isolate,))]
-    changed = lab.change(change, but, *(one.name for one in sides))
+    sides = [side(spec, lab) for spec in (servers if isolate is None else (isolate,))]
+    changed = lab.change(change, excluded, *(end.name for end in sides))
     return Wires([lab.fleet.link(a, b) for a, b in changed], sides)
