@@ -1,1 +1,1 @@
-"""What a lesson asks: bets, tasks, and how far the learner is."""
+"""Commands for lessons: bets, tasks, progress, the clinic and live classes."""

@@ -1,4 +1,4 @@
-"""The class that this kernel is in. Without a ticket nothing of a class is loaded or started."""
+"""The session's membership in a live class. Without a ticket, no classroom code is loaded or started."""
 
 from __future__ import annotations
 
@@ -45,7 +45,10 @@ def current() -> Teacher | Learner | None:
 
 
 def resume() -> Teacher | Learner | None:
-    """Like `current`, but rejoin a class only in a notebook that a user has open, never in a test run."""
+    """Return the session's member of its class, or None.
+
+    It rejoins from a stored ticket only in a notebook that a user has open, never in a test run.
+    """
     joined = current_session().state(Attendance).member is not None
     return current() if joined or os.environ.get("JPY_SESSION_NAME") else None
 
@@ -61,6 +64,7 @@ def enter(new_ticket: Ticket) -> Teacher | Learner:
 
 
 def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
+    """Return a new, unconnected Teacher or Learner, as the ticket says; `path` is the ticket's file."""
     from natslab.classroom.learner import Learner
     from natslab.classroom.teacher import Teacher
 

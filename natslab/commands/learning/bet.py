@@ -1,4 +1,4 @@
-"""`%%natslab predict` and `%%natslab answer`: the learner says what will happen, then the broker does."""
+"""`%%natslab predict` and `%%natslab answer`: the learner predicts a result, and the server decides."""
 
 from __future__ import annotations
 
@@ -35,17 +35,17 @@ _HOW = {
 
 
 class BetCard(Card):
-    """The card of a bet: a question, and after the run what was said beside what was seen."""
+    """The card of a bet. It shows the question and, once answered, the prediction beside the result."""
 
     def __init__(self, bet: Bet, place: str = "") -> None:
-        """`place`: which of how many it is."""
+        """Create the card; `place` gives its position, such as "2 of 3 in this lesson"."""
         super().__init__()
         self.bet, self.place = bet, place
         self.answer: Answer | None = None
         self._poll: Poll | None = None
 
     def poll(self) -> Poll | None:
-        """Its part in the class, if there is one by now."""
+        """Return the bet's Poll in the live class, creating it if the session has joined one; else None."""
         with self._session.activate() as session:
             is_open = session.state(BetCards).get(self.bet.id) is self  # a recall is private
             member = attendance.resume() if is_open else None
@@ -56,19 +56,19 @@ class BetCard(Card):
         return self._poll
 
     def say(self, what: str) -> None:
-        """Choose it, or take it back; what was seen is not to be changed."""
+        """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll."""
         if self.answer is None and not what.startswith("\t"):
             self.bet.say(what)
         if poll := self.poll():
             poll.said(what)
 
     def text(self) -> str:
-        """The question with its options, the same in each run."""
+        """Return the question and its options, without the learner's choice, so that it is deterministic."""
         bet = self.bet
         return "\n".join([bet.text, *(f"  - {option}" for option in bet.options)])
 
     def json(self) -> dict[str, object]:
-        """What was asked, said and seen."""
+        """Return a dict with the question, its options, the prediction ("said") and the result ("seen")."""
         seen = self.answer.seen if self.answer else None
         return {
             "question": self.bet.question,
@@ -78,31 +78,34 @@ class BetCard(Card):
         }
 
     def html(self, live: bool) -> str:
-        """The bet; for a teacher also the votes of the class."""
+        """Return the card's HTML; a teacher's live card also has the votes of the class."""
         return self.without_votes(live) + (self._poll.html() if self._poll and live else "")
 
     def without_votes(self, live: bool) -> str:
-        """The question; with its answer, when there is one."""
+        """Return the HTML of the question and options; a live, answered card adds verdict and reasons."""
         bet, answer = self.bet, self.answer
         if answer is not None and live:
-            soft, main = bet.question, answer.verdict()
-            foot = "".join(f"<p>{marked_up(why)}</p>" for why in answer.why())
+            intro, headline = bet.question, answer.verdict()
+            footer = "".join(f"<p>{marked_up(reason)}</p>" for reason in answer.why())
         else:
-            soft, main = bet.setting, bet.question
-            foot = f'<p class="nl-soft nl-how">{self._how()}</p>' if live else ""
-        lead = f'<p class="nl-soft">{marked_up(soft)}</p>' if soft else ""
-        question = f'<p class="nl-main">{marked_up(main)}</p>'
-        return f"{self._title()}{lead}{question}{self._options(live)}{foot}"
+            intro, headline = bet.setting, bet.question
+            footer = f'<p class="nl-soft nl-how">{self._how()}</p>' if live else ""
+        intro_html = f'<p class="nl-soft">{marked_up(intro)}</p>' if intro else ""
+        question = f'<p class="nl-main">{marked_up(headline)}</p>'
+        return f"{self._title()}{intro_html}{question}{self._options(live)}{footer}"
 
     def _title(self) -> str:
+        """Return the HTML of the card's heading: "Bet" and its position in the lesson."""
         return headed("Bet", self.place)
 
     def _how(self) -> str:
+        """Return the HTML that tells the learner what to do next: choose, or run the next cell."""
         if not self.bet.said:
             return f"{_HOW[self.bet.kind]} The answer will come from the server."
         return "<strong>Now run the next cell.</strong> Until then you can change your mind."
 
     def _options(self, live: bool) -> str:
+        """Return the options as HTML: buttons or a number field if `live`, otherwise a plain list."""
         bet = self.bet
         if not live:
             items = "".join(f"<li>{marked_up(option)}</li>" for option in bet.options)
@@ -111,60 +114,67 @@ class BetCard(Card):
         return f'<ul class="nl-options">{items}</ul>'
 
     def _field(self) -> str:
+        """Return the HTML of the number field, disabled once answered; "" if answered while empty."""
         if self.answer and not self.bet.said:
             return ""
         value, name = html.escape("".join(self.bet.said)), html.escape(self.bet.question)
-        ended = " disabled" if self.answer else ""
-        return f'<li><input data-say="" inputmode="decimal" value="{value}" aria-label="{name}"{ended}></li>'
+        disabled = " disabled" if self.answer else ""
+        return (
+            f'<li><input data-say="" inputmode="decimal" value="{value}" aria-label="{name}"{disabled}></li>'
+        )
 
     def _option(self, i: int) -> str:
+        """Return the HTML button for option `i`, marked if it was predicted or observed."""
         bet, answer, option = self.bet, self.answer, self.bet.options[i]
-        figures = all(one.isdecimal() for one in bet.options)  # a number is its own key
-        said, seen = option in bet.said, answer is not None and option in answer.seen
-        looks = {"nl-figure": figures, "nl-said": said, "nl-seen": seen}
-        place = f"{bet.said.index(option) + 1}." if bet.kind == "order" and said else str(i + 1)
-        key = "" if figures or (answer is not None and bet.kind != "order") else f"<kbd>{place}</kbd>"
-        under = ""
-        if answer is not None and bet.said and (said or seen):
-            words = "said and seen" if said and seen else "you said" if said else "seen"
-            under = f"<small>{words}</small>"
+        all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
+        chosen, observed = option in bet.said, answer is not None and option in answer.seen
+        classes = {"nl-figure": all_numeric, "nl-said": chosen, "nl-seen": observed}
+        position = f"{bet.said.index(option) + 1}." if bet.kind == "order" and chosen else str(i + 1)
+        key = "" if all_numeric or (answer is not None and bet.kind != "order") else f"<kbd>{position}</kbd>"
+        caption = ""
+        if answer is not None and bet.said and (chosen or observed):
+            label = "said and seen" if chosen and observed else "you said" if chosen else "seen"
+            caption = f"<small>{label}</small>"
         return (
-            f'<li><button class="{" ".join(name for name, holds in looks.items() if holds)}" '
-            f'data-say="{html.escape(option)}" data-key="{option if figures else i + 1}" '
-            f'aria-pressed="{str(said).lower()}"{" disabled" if answer else ""}>'
-            f"{marked_up(option)}{key}</button>{under}</li>"
+            f'<li><button class="{" ".join(name for name, applies in classes.items() if applies)}" '
+            f'data-say="{html.escape(option)}" data-key="{option if all_numeric else i + 1}" '
+            f'aria-pressed="{str(chosen).lower()}"{" disabled" if answer else ""}>'
+            f"{marked_up(option)}{key}</button>{caption}</li>"
         )
 
 
 class AnswerCard(Card):
-    """The same card once the run has answered."""
+    """The card that `%%natslab answer` shows: the bet's card with its result, and a link to the evidence."""
 
     def __init__(self, of: BetCard, answer: Answer, seen_in: Evidence | None = None) -> None:
         super().__init__()
         self.of, self.answer, self.seen_in = of, answer, seen_in
-        self.opened = False  # the picture
+        self.opened = False  # whether the picture is expanded
 
     def say(self, what: str) -> None:
-        """Show it in the live view that is open; without one open the picture here, or close it."""
+        """Handle the picture button: show the evidence in an open view, or else toggle it on the card."""
         if what == _PICTURE and self.seen_in is not None:
             self.opened = not self.opened and not self.seen_in.show()
 
     def text(self) -> str:
-        """What was seen, and what was said if anything was."""
+        """Return the verdict, with the result and any prediction, followed by the reasons."""
         return "\n".join([self.answer.verdict(), *self.answer.why()])
 
     def json(self) -> dict[str, object]:
-        """What was asked, said and seen."""
+        """Return the bet's JSON, plus whether the prediction was "right"."""
         return {**self.of.json(), "right": self.answer.right}
 
     def html(self, live: bool) -> str:
-        """The card; where there is no kernel the answer is folded, so that one can still think."""
+        """Return the card's HTML. Without a kernel the answer is collapsed, so a reader can still guess."""
         if live:
             return self.of.without_votes(True) + self._picture()
-        words = "".join(f"<p>{marked_up(line)}</p>" for line in (self.answer.facts(), *self.answer.why()))
-        return f"<details><summary>Answer</summary>{words}</details>"
+        paragraphs = "".join(
+            f"<p>{marked_up(line)}</p>" for line in (self.answer.facts(), *self.answer.why())
+        )
+        return f"<details><summary>Answer</summary>{paragraphs}</details>"
 
     def _picture(self) -> str:
+        """Return the HTML of the picture button and, if it is open, the picture; "" without evidence."""
         if self.seen_in is None:
             return ""
         label = "Close the picture" if self.opened else "Show it in the picture"
@@ -173,7 +183,7 @@ class AnswerCard(Card):
 
 
 class BetCards(dict[str, BetCard]):
-    """The bets that were placed in a session, by name."""
+    """A session's bet cards, by the bet's name."""
 
 
 @NATSLAB.verb("predict", example="%%natslab predict copies", records="", takes_body=True)
@@ -187,17 +197,17 @@ def predict(context: Context, name: str) -> BetCard:
     if context.body is None:
         raise CommandError("A bet needs a question.", f"Write it as the cell body: %%natslab predict {name}")
     cards = context.session.state(BetCards)
-    bet, before = bets.read(name, context.body), cards.get(name)
-    if before is not None and before.answer is None:
-        bet.goes_on(before.bet)
+    bet, previous = bets.read(name, context.body), cards.get(name)
+    if previous is not None and previous.answer is None:
+        bet.goes_on(previous.bet)
     card = cards[name] = BetCard(bet, _place(name))
     card.poll()
     return card
 
 
 def _place(name: str) -> str:
-    """Which bet of its lesson it is; "" where no lesson runs, so also in a test."""
-    names = [one.id for one in editions.asked(lesson_here()) if one.kind == "bet"]
+    """Return "N of M in this lesson" for a bet; "" if no lesson is running, as in a test."""
+    names = [item.id for item in editions.asked(lesson_here()) if item.kind == "bet"]
     return f"{names.index(name) + 1} of {len(names)} in this lesson" if name in names else ""
 
 
@@ -226,30 +236,30 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
         )
     card.answer = bets.answer(card.bet, _values(seen), context.body or "", band or "")
     card.again()
-    shown = AnswerCard(card, card.answer, evidence.of(context.typed))
+    result = AnswerCard(card, card.answer, evidence.of(context.typed))
     if card.bet.said and (lesson := progress.current_lesson()) is not None:
         note = progress.Note(
             lesson.name[:2], "bet", name, card.answer.right, card.bet.text,
             said=", ".join(card.bet.said), seen=card.answer.facts(), values=card.answer.seen,
         )  # fmt: skip
-        if trouble := progress.add(lesson.parent, note):
-            shown.warn(trouble)
-    return shown
+        if problem := progress.add(lesson.parent, note):
+            result.warn(problem)
+    return result
 
 
 def _nothing_between(name: str) -> bool:
-    """Whether the cell that ran before this one is the one with the bet."""
-    ran = current_session().cells()
-    return len(ran) > 1 and re.match(rf"%%natslab predict\s+{re.escape(name)}\s*\n", ran[-2]) is not None
+    """Return whether the cell that ran just before this one is this bet's `predict` cell."""
+    cells = current_session().cells()
+    return len(cells) > 1 and re.match(rf"%%natslab predict\s+{re.escape(name)}\s*\n", cells[-2]) is not None
 
 
-def _values(words: tuple[str, ...]) -> list[str]:
-    """Each value; a list of Python arrives as JSON."""
-    found: list[str] = []
-    for word in words:
+def _values(args: tuple[str, ...]) -> list[str]:
+    """Return the arguments as a list of strings, expanding any JSON list, as `{=a_list}` produces."""
+    values: list[str] = []
+    for arg in args:
         try:
-            inside = load_json(word) if word.startswith("[") else word
+            parsed = load_json(arg) if arg.startswith("[") else arg
         except ValueError:
-            inside = word
-        found += map(str, inside) if isinstance(inside, list) else [word]
-    return found
+            parsed = arg
+        values += map(str, parsed) if isinstance(parsed, list) else [arg]
+    return values

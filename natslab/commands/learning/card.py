@@ -1,4 +1,4 @@
-"""A card in a cell's output: live where there is a kernel, and readable without one."""
+"""Cards: cell outputs that are interactive with a kernel, and readable without one."""
 
 from __future__ import annotations
 
@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 
 class Card(Result):
-    """Words, and buttons that say something or run a line. A subclass gives `text`, `json` and `html`."""
+    """A result shown as a widget, with buttons that make a choice or run a command.
+
+    Subclasses implement `text`, `json` and `html`.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -23,14 +26,14 @@ class Card(Result):
         self._session = current_session()  # a click arrives outside of any command
 
     def html(self, live: bool) -> str:
-        """The card; without `live` it stands in a page that has no kernel."""
+        """Return the card's HTML: interactive if `live`, else static. Subclasses implement this."""
         raise NotImplementedError
 
     def say(self, what: str) -> None:
-        """Told what the learner chose."""
+        """Handle a choice that the learner made on the card; does nothing by default."""
 
     def widget(self) -> CardWidget:
-        """The card as a widget."""
+        """Return the card's widget, creating it on first use."""
         if self._widget is None:
             from natslab.playback.card import CardWidget
 
@@ -38,16 +41,18 @@ class Card(Result):
         return self._widget
 
     def again(self) -> None:
-        """Show what has changed."""
+        """Redraw the card's widget, if it has been created."""
         if self._widget is not None:
             self._widget.html = self.html(True)
 
-    def _said(self, what: str) -> str:
+    def _said(self, choice: str) -> str:
+        """Pass the widget's choice to `say`, in the card's session, and return the new HTML."""
         with self._session.activate():
-            self.say(what)
+            self.say(choice)
         return self.html(True)
 
     def _done(self, line: str) -> str:
+        """Run a button's command in the card's session, and return the new HTML, followed by any error."""
         from natslab import frontend
 
         try:
@@ -58,16 +63,17 @@ class Card(Result):
         return self.html(True)
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        """Return the MIME bundle (widget, live HTML, static HTML and text) and its metadata."""
         from natslab.playback.card import MIME
 
-        shown = self.widget()._repr_mimebundle_()
-        data, meta = shown if isinstance(shown, tuple) else (shown or {}, {})
+        bundle = self.widget()._repr_mimebundle_()
+        data, meta = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
         page = f'<div class="natslab-result">{self.html(False)}</div>'
         return {**data, MIME: {"html": self.html(True)}, "text/html": page, "text/plain": repr(self)}, meta
 
 
 def marked_up(text: str) -> str:
-    """Text as HTML: `code` and *stress* as in Markdown, everything else as it is."""
+    """Return the text as escaped HTML, with only Markdown's `code` and *emphasis* converted."""
     parts = re.split(r"(`[^`]+`|\*[^*\s](?:[^*]*[^*\s])?\*)", text)
     return "".join(
         f"<code>{html.escape(part[1:-1])}</code>" if part[:1] == "`" and part[1:]
@@ -77,13 +83,13 @@ def marked_up(text: str) -> str:
     )  # fmt: skip
 
 
-def headed(what: str, more: str = "") -> str:
-    """The first line of a card."""
-    return f'<p class="nl-what"><strong>{what}</strong>{f"<em>{more}</em>" if more else ""}</p>'
+def headed(title: str, subtitle: str = "") -> str:
+    """Return the HTML of a card's heading: a title and an optional subtitle, which are not escaped."""
+    return f'<p class="nl-what"><strong>{title}</strong>{f"<em>{subtitle}</em>" if subtitle else ""}</p>'
 
 
 def button(label: str, line: str) -> str:
-    """A button that runs a line."""
+    """Return the HTML of a button that runs the command `line`."""
     return (
         f'<button data-line="{html.escape(line)}" title="{html.escape(line)}">{html.escape(label)}</button>'
     )

@@ -1,4 +1,4 @@
-"""What a class looks like in a notebook: the teacher's card, a learner's card, and the votes under a bet."""
+"""The cards of a live class: the teacher's, a learner's, and the votes below a bet."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ VOTES = "\tvotes"  # no option begins with a tab
 
 
 class ClassCard(Card):
-    """Live only: code, names and the teacher's picture are not saved with the notebook."""
+    """The card of a live class. The join code, names and picture are not saved with the notebook."""
 
     def __init__(self, member: Teacher | Learner) -> None:
         super().__init__()
@@ -33,22 +33,22 @@ class ClassCard(Card):
 
     @property
     def line(self) -> str:
-        """The line with which learners join."""
-        own = self.member.ticket
-        return f"%natslab class join {own.host}:{own.port} {own.code} {NAME}"
+        """The `%natslab class join` command for learners, with the address and the code."""
+        ticket = self.member.ticket
+        return f"%natslab class join {ticket.host}:{ticket.port} {ticket.code} {NAME}"
 
     def text(self) -> str:
-        """Without code and names."""
+        """Return a fixed description for the teacher or the learner, without the code or any names."""
         if isinstance(self.member, Teacher):
             return "The class is open. The live card shows the line to join, and who has."
         return "You are in the class. The teacher sees your name and votes, and can push faults to your lab."
 
     def json(self) -> dict[str, object]:
-        """Which side this is."""
+        """Return {"role": "teacher"} or {"role": "learner"}."""
         return {"role": "teacher" if isinstance(self.member, Teacher) else "learner"}
 
     def html(self, live: bool) -> str:
-        """The card."""
+        """Return the teacher's or the learner's card as HTML; only the fixed description unless `live`."""
         if not live:
             return f"<p>{self.text()}</p>"
         if self.member.over:
@@ -56,18 +56,20 @@ class ClassCard(Card):
         return self._room(self.member) if isinstance(self.member, Teacher) else self._seat(self.member)
 
     def _room(self, teacher: Teacher) -> str:
+        """Return the HTML of the teacher's card: the join command, and who is present or away."""
         people = teacher.roster.people()
-        here = [name for name, person in people.items() if person.here]
-        away = [name for name in people if name not in here]
-        state = count_of(len(here), "learner") if teacher.client.is_connected else "waiting for its hub"
+        present = [name for name, person in people.items() if person.here]
+        absent = [name for name in people if name not in present]
+        state = count_of(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
         return (
             f'{headed("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'
-            + (f"<p>{_names(here)}</p>" if here else "")
-            + (f'<p class="nl-soft">Away: {_names(away)}</p>' if away else "")
+            + (f"<p>{_names(present)}</p>" if present else "")
+            + (f'<p class="nl-soft">Away: {_names(absent)}</p>' if absent else "")
         )
 
     def _seat(self, learner: Learner) -> str:
+        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture."""
         state = self.text() if learner.connected else "Waiting for the teacher. Your votes are sent later."
         pushed = f"<p>The teacher pushed <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         if (scene := learner.scene) != self._drawn[0]:
@@ -76,12 +78,13 @@ class ClassCard(Card):
         return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._drawn[1]}'
 
     def widget(self) -> CardWidget:
-        """The card as a widget, which follows the class."""
+        """Return the card's widget; on first use, also arrange to redraw it on each tick of the class."""
         if self._widget is None:
             self.member.ticks.add(self.again)
         return super().widget()
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        """Return the card's MIME bundle without the live HTML, so that names and the code are not saved."""
         from natslab.playback.card import MIME
 
         bundle = super()._repr_mimebundle_(include, exclude)
@@ -91,42 +94,47 @@ class ClassCard(Card):
 
 
 def _names(names: list[str]) -> str:
+    """Return the names, escaped for HTML and joined by " · "."""
     return " · ".join(escape(one_line(name)) for name in names)
 
 
 def _picture(scene: Scene) -> str:
-    """A scene from elsewhere is drawn here, with its text escaped, and only if it keeps to the vocabulary."""
+    """Return the teacher's scene as HTML with an SVG, or a notice if it cannot be drawn.
+
+    The scene is untrusted, so it is drawn locally with its text escaped, and only if all its classes are
+    known.
+    """
     try:
         svg = "" if unknown_classes(scene) else to_svg(scene)
     except (ValueError, LookupError, ArithmeticError):
         svg = ""
     if not svg:
         return "<p>This natslab cannot draw the teacher's picture. Install the teacher's version.</p>"
-    # Without class and stylesheet of its own it has the theme of the card.
+    # Without its own class and stylesheet, the SVG takes the card's theme.
     svg = re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
     return f'<div class="nl-proof" aria-live="off">{headed("From the teacher")}{svg}</div>'
 
 
 class Poll:
-    """A bet in a class: a learner's card reports the vote, the teacher's counts them."""
+    """A bet in a live class: a learner's card sends the vote, and the teacher's card counts the votes."""
 
     def __init__(self, member: Teacher | Learner, bet: Bet, card: Card) -> None:
         self.member, self.bet = member, bet
-        self.opened = False  # bars that all can see would sway who has not voted yet
+        self.opened = False  # visible bars would sway those who have not voted yet
         if isinstance(member, Teacher):
             member.ticks.add(card.again)
         elif bet.said:
             member.vote(bet)
 
-    def said(self, what: str) -> None:
-        """Told after each press on the card."""
-        if what == VOTES:
+    def said(self, choice: str) -> None:
+        """Handle a click on the bet's card: toggle the vote bars, or send a learner's current vote."""
+        if choice == VOTES:
             self.opened = not self.opened
         elif isinstance(self.member, Learner):
             self.member.vote(self.bet)
 
     def html(self) -> str:
-        """What stands under the teacher's bet."""
+        """Return the HTML below a teacher's bet: the vote count, and bars if opened; "" for a learner."""
         if not isinstance(self.member, Teacher) or self.member.over:
             return ""
         tally = self.member.roster.tally(self.bet)
@@ -137,6 +145,7 @@ class Poll:
 
 
 def _bars(tally: Tally) -> str:
+    """Return the HTML bar chart of a tally, with one bar and count per answer."""
     rows = "".join(
         f'<span>{marked_up(answer)}</span><span class="nl-share">'
         f'<i style="width:{count / max(tally.voted, 1):.0%}"></i></span><strong>{count}</strong>'

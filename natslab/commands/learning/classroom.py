@@ -34,7 +34,7 @@ from natslab.views import _contract as views
 
 CLASS = NATSLAB.group("class", help="A live class: votes, the teacher's picture, a fault for all labs.")
 
-_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"  # none that is taken for another on a projector
+_LETTERS = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
 _COPY = "Copy the line from the teacher's card, with your name at its end."
 
 
@@ -49,8 +49,10 @@ def open_(context: Context, port: int | None) -> ClassCard:
         return ClassCard(teacher)
     code = "-".join("".join(secrets.choice(_LETTERS) for _ in range(4)) for _ in range(3))
     password = secrets.token_hex(16)
-    new = Ticket("127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port())
-    return ClassCard(attendance.enter(new))
+    new_ticket = Ticket(
+        "127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port()
+    )
+    return ClassCard(attendance.enter(new_ticket))
 
 
 @CLASS.verb("join", example="%natslab class join 127.0.0.1:7422 CODE YOUR-NAME", records="")
@@ -62,26 +64,29 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
 
     The teacher sees your name and votes, and can push faults to your lab.
     """
-    called, code = " ".join(" ".join(name).split()), code.lower()
-    found = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
-    if found is None or not 0 < int(found[2]) < 65536:
+    full_name, code = " ".join(" ".join(name).split()), code.lower()
+    match = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
+    if match is None or not 0 < int(match[2]) < 65536:
         raise CommandError("The address of a class is HOST:PORT, and comes first.", _COPY)
     if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
         raise CommandError("The code of a class is three groups of four characters.", _COPY)
-    if called in ("", NAME):
+    if full_name in ("", NAME):
         raise CommandError("Your name is missing.", _COPY)
-    if len(called) > LONGEST_NAME:
+    if len(full_name) > LONGEST_NAME:
         raise CommandError(f"The name has more than {LONGEST_NAME} characters.", "Use a shorter one.")
     member = attendance.current()
     if isinstance(member, Teacher):
         raise LabError("The notebooks of this folder teach a class.", "Join from one in another folder.")
-    new = Ticket(found[1], int(found[2]), code, secrets.token_hex(16), time.time(), called)
-    if member is not None and member.ticket.code == code:  # the same person, not a second vote
-        new = msgspec.structs.replace(new, secret=member.ticket.secret, issued=member.ticket.issued)
-        if (new.host, new.port) == (member.ticket.host, member.ticket.port):
-            ticket.write(member.path, new)
+    new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
+    # the same learner, who must not get a second vote
+    if member is not None and member.ticket.code == code:
+        new_ticket = msgspec.structs.replace(
+            new_ticket, secret=member.ticket.secret, issued=member.ticket.issued
+        )
+        if (new_ticket.host, new_ticket.port) == (member.ticket.host, member.ticket.port):
+            ticket.write(member.path, new_ticket)
             return ClassCard(member)
-    return ClassCard(attendance.enter(new))
+    return ClassCard(attendance.enter(new_ticket))
 
 
 @CLASS.verb("status", "follow", example="%natslab class follow", records="")
@@ -107,14 +112,19 @@ def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
     return Text(f"The class sees your {view} view, with: %natslab class follow")
 
 
-def _scene(lab: Lab | None, view: str, of: tuple[str, ...]) -> Scene | None:
-    """Of whichever lab is up now; never of an attached NATS."""
+def _scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
+    """Return the scene of a lab's view at the tape's cursor, or None without a lab.
+
+    The view of an attached NATS is never shared.
+    """
     if lab is None:
         return None
-    at = lab.tape.cursor
-    now = None if at.mode == "paused" else at.t
-    scene = lab.view(view, *of).player.scene(at.n, now=now, mode=at.mode, selection=at.selection)
-    scene.now = 0.0  # or a picture at rest would be news each time
+    cursor = lab.tape.cursor
+    now = None if cursor.mode == "paused" else cursor.t
+    scene = lab.view(view, *filters).player.scene(
+        cursor.n, now=now, mode=cursor.mode, selection=cursor.selection
+    )
+    scene.now = 0.0  # or an unchanged picture would be sent again each time
     return scene
 
 
@@ -130,13 +140,14 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
     parse(pushed.line(), python=False)
     outcomes = run(_teacher().push(pushed))
     missed = {
-        name: max(one.text for one in own) or "No lab is up." if own else "No answer."
-        for name, own in outcomes.items()
-        if not any(one.done for one in own)
+        name: max(outcome.text for outcome in reports) or "No lab is up." if reports else "No answer."
+        for name, reports in outcomes.items()
+        if not any(outcome.done for outcome in reports)
     }
     done = len(outcomes) - len(missed)
     title = f"Done for {done} of {count_of(len(outcomes), 'learner')}."
-    rows = [[str(n), why] for why, n in Counter(missed.values()).most_common()]  # no names: it is saved
+    # no names: outputs are saved
+    rows = [[str(n), reason] for reason, n in Counter(missed.values()).most_common()]
     return Rows(title, ["Learners", "Why not"], rows, {"done": done, "missed": missed}, empty=title)
 
 
@@ -146,8 +157,8 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
 def save(context: Context, file: str, force: bool) -> Text:
     """Write names and votes to a JSON file."""
     votes = {
-        name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(one.votes.values())]
-        for name, one in run(_teacher().people()).items()
+        name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
+        for name, person in run(_teacher().people()).items()
     }
     try:
         path = Path(file).expanduser()
@@ -180,6 +191,7 @@ def close(context: Context) -> Text:
 
 
 def _teacher() -> Teacher:
+    """Return the session's Teacher. Raises LabError if no class is open or the user is a learner."""
     member = attendance.current()
     if member is None:
         raise LabError("No class is open.", "Open one: %natslab class open")

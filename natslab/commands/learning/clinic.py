@@ -1,4 +1,4 @@
-"""`%natslab clinic`: admit a patient, treat its programs, and see whether it is cured."""
+"""`%natslab clinic`: start a patient (a lab with a hidden fault), fix it, and check the cure."""
 
 from __future__ import annotations
 
@@ -24,14 +24,18 @@ NATSLAB_CLINIC = NATSLAB.group(
 
 
 class Admission(Text):
-    """What a patient complains of."""
+    """The result of `clinic admit`: the patient's seed and complaint."""
 
     def __init__(self, patient: Patient) -> None:
         complaint = patient.case.complaint
         super().__init__(f'Patient {patient.seed}: "{complaint}"', seed=patient.seed, complaint=complaint)
 
     def symptoms(self, wait: float = 5.0) -> str:
-        """What `%natslab clinic check` finds; "" once it is cured. For the check of a task."""
+        """Return the patient's remaining symptoms, after up to `wait` seconds to recover; "" if it is cured.
+
+        This is `%natslab clinic check` for a task's asserts. If another patient was admitted since, the text
+        says so.
+        """
         patient, seed = _patients().present(), self.facts["seed"]
         return (
             _symptoms(patient, wait) if patient.seed == seed else f"patient {seed} has left: admit it again"
@@ -42,29 +46,37 @@ class Admission(Text):
 @click.argument("seed", required=False, type=COUNT)
 def admit(context: Context, seed: int | None) -> Admission:
     """Start a patient in place of the last one. The same number gives the same patient; without one, any."""
-    made = Admission(_patients()(random.randint(1, 9999) if seed is None else seed))
-    made.notes.append("Cure it, and keep what its streams hold. Then: %natslab clinic check")
-    return made
+    result = Admission(_patients()(random.randint(1, 9999) if seed is None else seed))
+    result.notes.append("Cure it, and keep what its streams hold. Then: %natslab clinic check")
+    return result
 
 
 @NATSLAB_CLINIC.verb("programs", example="%natslab clinic programs", records="")
 def programs(context: Context) -> Rows:
     """List the patient's programs with their settings."""
-    found = _patients().present().programs.values()
+    deployed = _patients().present().programs.values()
     rows = [
-        [one.name, one.role, one.user, ", ".join(f"{k} {v}" for k, v in one.settings.items() if v)]
-        for one in found
+        [
+            program.name,
+            program.role,
+            program.user,
+            ", ".join(f"{k} {v}" for k, v in program.settings.items() if v),
+        ]
+        for program in deployed
     ]
-    facts = [{"name": one.name, "role": one.role, "user": one.user, **one.settings} for one in found]
-    return Rows("", ["Program", "Does", "User", "Settings"], rows, facts)
+    entries = [
+        {"name": program.name, "role": program.role, "user": program.user, **program.settings}
+        for program in deployed
+    ]
+    return Rows("", ["Program", "Does", "User", "Settings"], rows, entries)
 
 
 @NATSLAB_CLINIC.verb("logs", example="%natslab clinic logs", records="")
 def logs(context: Context) -> Rows:
     """Show the last error of each program since it was started."""
-    rows = [[one.name, one.log] for one in _patients().present().programs.values() if one.log]
-    facts = [{"name": name, "error": error} for name, error in rows]
-    return Rows("", ["Program", "Last error"], rows, facts, "No program has logged an error.")
+    rows = [[program.name, program.log] for program in _patients().present().programs.values() if program.log]
+    entries = [{"name": name, "error": error} for name, error in rows]
+    return Rows("", ["Program", "Last error"], rows, entries, "No program has logged an error.")
 
 
 @NATSLAB_CLINIC.verb("deploy", example="%natslab clinic deploy prices-2 --queue prices")
@@ -85,8 +97,8 @@ def deploy(context: Context, program: str, rollback: bool, **settings: str | Non
 def check(context: Context, wait: float) -> Text:
     """See on the servers whether the patient is cured; only then it names the disease."""
     patient = _patients().present()
-    if left := _symptoms(patient, wait):
-        result = Text(f"Not cured: {left}.", cured=False, symptoms=left)
+    if symptoms := _symptoms(patient, wait):
+        result = Text(f"Not cured: {symptoms}.", cured=False, symptoms=symptoms)
         result.notes.append("An election or a backlog takes time; --wait gives it more.")
         return result
     return Text(f"Cured. {_diagnosis(patient)}", cured=True, symptoms="")
@@ -100,14 +112,17 @@ def reveal(context: Context) -> Text:
 
 
 def _patients() -> type[Patient]:
-    from natslab.exercises.clinic.patient import Patient  # it loads the whole lab
+    """Import and return the Patient class, which is too slow to import at startup."""
+    from natslab.exercises.clinic.patient import Patient  # slow to import
 
     return Patient
 
 
 def _symptoms(patient: Patient, wait: float) -> str:
+    """Give the patient up to `wait` seconds to recover, and return its symptoms joined by "; ", or ""."""
     return "; ".join(frontend.Progress().run(patient.symptoms(wait)))
 
 
 def _diagnosis(patient: Patient) -> str:
+    """Return the name of the patient's disease and its description."""
     return f"The disease: {patient.disease.__name__.replace('_', ' ')}.\n{patient.disease.__doc__}"

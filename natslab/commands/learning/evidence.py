@@ -1,4 +1,4 @@
-"""Where an answer is to be seen: a view, the moment, and the mark that the answer is about."""
+"""Find the view, the moment and the mark in which a bet's answer can be seen."""
 
 from __future__ import annotations
 
@@ -20,35 +20,35 @@ from natslab.session import current_lab
 
 @dataclass
 class Evidence:
-    """A view shows it right after event `at`; `about`: the names and ids that the answer reads."""
+    """Where an answer can be seen: in `view`, right after event `at`, on a mark that matches `names`."""
 
     view: View
     at: int
     about: list[str]
 
     def mark(self) -> str:
-        """The key of the mark that most of these names lead to, e.g. stream/ORDERS; "" when none does."""
-        best, most = "", 0
-        # Of many messages at once the routing view draws none singly but the one that is selected.
+        """Return the key of the mark that matches the most `names`, such as "stream/ORDERS", or ""."""
+        best, best_score = "", 0
+        # In a burst, the routing view draws only the selected message individually.
         chosen = f"msg/{self.about[0]}" if self.about else ""
         for mark in walk(self.view.player.scene(self.at, mode="paused", selection=chosen).marks):
-            led = sum(f"/{name}/" in f"/{mark.key}/" for name in self.about) if mark.title else 0
-            if led > most:
-                best, most = mark.key, led
+            score = sum(f"/{name}/" in f"/{mark.key}/" for name in self.about) if mark.title else 0
+            if score > best_score:
+                best, best_score = mark.key, score
         return best
 
     def show(self) -> bool:
-        """Let a live view that is open show it; False when there is none."""
+        """Move an open live view to that moment and select the mark; return False if no such view is open."""
         tape = self.view.player.tape
         views = [self.view]
         with contextlib.suppress(LabError):
-            # A wider view of that kind shows it, too.
+            # An unfiltered view of the same kind shows it too.
             views += [v for v in current_lab().views if v.name == self.view.name and not v.player.of]
         key = self.mark()
         return any(view.show(self.at, key) for view in views if view.player.tape is tape)
 
     def svg(self) -> str:
-        """The picture in the colours of the card that it stands in."""
+        """Return that moment as an SVG with the mark selected, unstyled so that the card's theme applies."""
         drawn = to_svg(self.view.player.scene(self.at, mode="paused", selection=self.mark()))
         return re.sub(r"<style>.*?</style>", "", drawn, count=1, flags=re.DOTALL).replace(
             'class="natslab"', "", 1
@@ -56,9 +56,10 @@ class Evidence:
 
 
 def of(line: str) -> Evidence | None:
-    """What `{=routing.state.last}` in a line was read from, or `{=late.count}` of a subscription.
+    """Return the Evidence for what a command's `{=expr}` reads: a view's state, or a job's messages.
 
-    None where it was anything else: what is not on the tape has no picture.
+    Examples are `{=routing.state.last}` and `{=late.count}`. Returns None for anything else, because only
+    what is on the tape has a picture.
     """
     for view in shell_words.owners(line, "state"):
         if isinstance(view, View):
@@ -69,26 +70,29 @@ def of(line: str) -> Evidence | None:
             with contextlib.suppress(LabError):
                 if isinstance(handle, Handle):
                     routing = current_lab().view("routing")
-                    found = Evidence(routing, routing.player.tape.head, [f"sub/{handle.name}"])
-                    return found if found.mark() else None
+                    evidence = Evidence(routing, routing.player.tape.head, [f"sub/{handle.name}"])
+                    return evidence if evidence.mark() else None
     return None
 
 
 def _about(line: str, state: Any) -> Iterator[str]:
-    """The ids of messages and requests that the line reads, else the names that stand in it."""
+    """Yield the ids of the messages and requests that the `{=expr}` read, or else their string literals."""
     nodes = [
         node for code in shell_words.expressions(line) for node in ast.walk(ast.parse(code, mode="eval"))
     ]
-    found = []
+    ids = []
     for node in nodes:
         with contextlib.suppress(Exception):
             if isinstance(id := getattr(_read(node, state), "id", None), str):
-                found.append(id)
-    yield from found or (n.value for n in nodes if isinstance(n, ast.Constant) and isinstance(n.value, str))
+                ids.append(id)
+    yield from ids or (n.value for n in nodes if isinstance(n, ast.Constant) and isinstance(n.value, str))
 
 
 def _read(node: ast.AST, state: Any) -> Any:
-    """What `view.state.requests[-1]` stands for, where nothing has to be called for that."""
+    """Return the value of an attribute and index path such as `view.state.requests[-1]`, given the state.
+
+    Raises LookupError for any other node, such as a call.
+    """
     if isinstance(node, ast.Attribute):
         return state if node.attr == "state" else getattr(_read(node.value, state), node.attr)
     if isinstance(node, ast.Subscript):

@@ -1,4 +1,4 @@
-"""A run of its own: the lines that answer a question, in a process and a lab that end with them."""
+"""Run the cell that answers a recall question, in a separate process with a temporary lab."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from natslab.servers.process import disk
 from natslab.servers.process.supervisor import supervisor
 from natslab.session import current_lab
 
-_LONGEST = 20  # seconds that a run may take
+_LONGEST = 20  # seconds
 _CHILD = """\
 import sys
 sys.path.append(sys.argv[1])
@@ -30,63 +30,65 @@ own_run.main(sys.argv[2])
 
 
 def begin(cell: str) -> Future[list[str]]:
-    """Start the run of a cell and wait for nothing; gives what its last line is, each value by itself.
+    """Start running a cell in a separate process, and return a future of its last line's values as strings.
 
-    Whatever ends this kernel ends the run. Who does not want the answer any more cancels it.
+    Cancelling the future kills the process, as does the end of this kernel.
     """
     return loop().submit(_run(cell))
 
 
 async def _run(cell: str) -> list[str]:
-    looks_after = supervisor()
+    """Run a cell in a supervised child process and return its values; remove its temporary folder after."""
+    manager = supervisor()
     ended = asyncio.Event()
 
-    def heard(what: str, code: int) -> None:
-        if what in ("exited", "lost"):
+    def on_exit(event: str, code: int) -> None:
+        """Set `ended` if the supervisor reports that the child has exited or was lost."""
+        if event in ("exited", "lost"):
             ended.set()
 
-    folder = await looks_after.make_folder()
+    folder = await manager.make_folder()
     try:
         disk.write(folder / "cell", cell)
         root = str(Path(natslab.__file__).parents[1])
-        # -P: a file json.py beside the lesson is not meant
+        # -P: do not import a json.py that happens to be beside the lesson
         argv = [sys.executable, "-P", "-c", _CHILD, root, str(folder)]
-        pid = await looks_after.start(argv, folder / "output", None, heard)
+        pid = await manager.start(argv, folder / "output", None, on_exit)
         try:
             await ended.wait()
-        finally:  # it is not wanted any more
-            await looks_after.signal(pid, signal.SIGKILL)
-        seen: list[str] = json.loads((folder / "seen").read_bytes())
-        return seen
+        finally:  # the caller may have cancelled
+            await manager.signal(pid, signal.SIGKILL)
+        values: list[str] = json.loads((folder / "seen").read_bytes())
+        return values
     finally:
-        await looks_after.remove_folder(folder)
+        await manager.remove_folder(folder)
 
 
 def main(folder: str) -> None:
-    """Run the cell in that folder, and write its answer beside it."""
+    """Run the file "cell" in `folder`, and write its values to "seen" as JSON; the child's entry point."""
     from IPython.core.interactiveshell import InteractiveShell
     from traitlets.config import Config
 
     signal.alarm(_LONGEST)
     os.environ.pop("JPY_SESSION_NAME", None)  # no lesson runs here
     shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
-    seen = answer(shell, Path(folder, "cell").read_text(encoding="utf-8"))
-    disk.write(Path(folder, "seen"), json.dumps(seen))
+    values = answer(shell, Path(folder, "cell").read_text(encoding="utf-8"))
+    disk.write(Path(folder, "seen"), json.dumps(values))
 
 
 def answer(shell: Any, cell: str) -> list[str]:
-    """What the last line of the cell is, in this IPython and a new lab of one server.
+    """Reset the IPython shell, run a cell with a new one-server lab, and return its last line's values.
 
-    Raises what the cell raises.
+    A list or tuple gives one string per item. The lab is stopped afterwards. Raises what the cell raises.
     """
     shell.reset()
     shell.run_line_magic("load_ext", "natslab")
     shell.push({"natslab": natslab, "lab": Lab.up()})
     try:
-        done = shell.run_cell(cell, store_history=False)
-        done.raise_error()
+        outcome = shell.run_cell(cell, store_history=False)
+        outcome.raise_error()
     finally:
-        with contextlib.suppress(LabError):  # the cell has ended it
+        with contextlib.suppress(LabError):  # the cell may have stopped the lab
             current_lab().down()
-    values = done.result if isinstance(done.result, (list, tuple)) else [done.result]
+    values = outcome.result if isinstance(outcome.result, (list, tuple)) else [outcome.result]
     return [str(value) for value in values]

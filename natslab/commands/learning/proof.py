@@ -1,4 +1,4 @@
-"""`%%natslab proves`: asserts that test NATS, and what they show in a sentence."""
+"""`%%natslab proves`: asserts that test a claim about NATS, which is printed if they hold."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _AGAIN = "Start the lesson over: restart the kernel, and run the cells from the 
 
 
 class Proof(Result):
-    """A sentence that holds when all asserts do that run inside of it (`with proof:`)."""
+    """A claim that holds if the asserts inside its `with proof:` block pass."""
 
     def __init__(self, sentence: str) -> None:
         super().__init__()
@@ -29,11 +29,11 @@ class Proof(Result):
         self.holds = False
 
     def text(self) -> str:
-        """The sentence, the same in each run."""
+        """Return the claim after "✓" if it holds, or after "Not tried:"."""
         return f"{'✓' if self.holds else 'Not tried:'} {self.sentence}"
 
     def json(self) -> dict[str, object]:
-        """The sentence, and whether it holds."""
+        """Return a dict with the "sentence" and whether it "holds"."""
         return {"sentence": self.sentence, "holds": self.holds}
 
     def __enter__(self) -> Proof:
@@ -42,7 +42,10 @@ class Proof(Result):
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        """Say that it holds. Raises NotProved, which says why not, in place of whatever went wrong."""
+        """Set `holds` and print the claim if the block passed; otherwise raise NotProved with the reason.
+
+        A NatslabError or an interrupt propagates unchanged.
+        """
         if error is None:
             self.holds = True
             print(self)
@@ -52,6 +55,7 @@ class Proof(Result):
 
 
 def _why(error: Exception, trace: TracebackType | None) -> str:
+    """Return why a proof failed: the assert's message, a missing variable, or the line and its exception."""
     if isinstance(error, AssertionError):
         return str(error)
     if isinstance(error, NameError) and error.name:

@@ -1,4 +1,4 @@
-"""`%natslab recall`: what was missed in other lessons comes back, one question at a time."""
+"""`%natslab recall`: ask again, one at a time, the bets that the learner missed in other lessons."""
 
 from __future__ import annotations
 
@@ -17,69 +17,75 @@ from natslab.errors import CommandError
 from natslab.learning import again, bets, lessons, progress
 from natslab.learning.progress import Note
 
-MOST = 3  # questions at a time
+MOST = 3  # per recall
 _PATIENCE = 3.0  # seconds that a click waits for a run
 _ANSWER, _NEXT, _SKIP = "\tanswer", "\tnext", "\tskip"  # no option begins with a tab
 
 
 class Again(BetCard):
-    """One question with other numbers, answered by a run of its own; where there is none, or it gives no
-    answer, by what the server did when the lesson asked.
+    """A missed bet, asked again with other numbers and answered by a run in a separate lab.
+
+    If it has no variant, or the run fails, the original question and its recorded result are used.
     """
 
     def __init__(self, note: Note) -> None:
-        """Raises CommandError when the lesson does not ask that any more."""
+        """Choose the next variant of the bet in `note`. Raises CommandError if its lesson lacks it."""
         self.note = note
-        self.first, *others = again.questions(lessons.asking(note.lesson, note.id, folder_here()), note.id)
-        # Those that come next after the one that was asked last.
-        last = next((i for i, one in enumerate(others, 1) if one.bet.text == note.about), 0)
-        self.question = others[last % len(others)] if others else self.first
-        self.late = False  # its run has given no answer
+        self.first, *variants = again.questions(lessons.asking(note.lesson, note.id, folder_here()), note.id)
+        # Use the variant after the one that was asked last.
+        last = next((i for i, variant in enumerate(variants, 1) if variant.bet.text == note.about), 0)
+        self.question = variants[last % len(variants)] if variants else self.first
+        self.late = False  # its run failed or took too long
         self.run: Future[list[str]] | None = None
         super().__init__(self.question.bet)
 
     def begin(self) -> None:
-        """Let the server answer, while the learner reads."""
+        """Start the background run that answers the question, if it has one, while the learner reads."""
         if self.question.cell:
             self.run = own_run.begin(self.question.cell)
 
     def leave(self) -> None:
-        """Nobody wants the answer any more."""
+        """Cancel the background run, if one was started."""
         if self.run is not None:
             self.run.cancel()
 
     def _title(self) -> str:
+        """Return "", or if the run gave no answer, an HTML notice with the original question's setting."""
         if not self.late:
-            return ""  # the card has one
-        asked = f"Lesson {self.note.lesson} asked: {self.first.bet.setting}"
-        return f'<p class="nl-soft">The run gave no answer in time. {marked_up(asked)}</p>'
+            return ""  # the recall card has a heading
+        setting = f"Lesson {self.note.lesson} asked: {self.first.bet.setting}"
+        return f'<p class="nl-soft">The run gave no answer in time. {marked_up(setting)}</p>'
 
     def _how(self) -> str:
+        """Return a sentence that says whether the answer comes from a new run or from the earlier one."""
         if self.run is None:
             return "The server has answered it before."
         return "The answer comes from the server, in a lab of its own."
 
     def settle(self) -> str:
-        """Hold it against what was seen; returns a sentence when that cannot be noted."""
-        seen = self.note.values
+        """Wait up to 3 seconds for the run, set `answer`, and record any prediction in the progress file.
+
+        Returns a message if the progress cannot be saved, else "".
+        """
+        values = self.note.values
         if self.run is not None:
             try:
-                seen = self.run.result(_PATIENCE)
-            except Exception:  # whatever went wrong there, here a lesson begins
+                values = self.run.result(_PATIENCE)
+            except Exception:  # no failure of the run may hold up the lesson
                 self.leave()
                 self.late, self.question, self.bet = True, self.first, self.first.bet
-        self.answer = bets.answer(self.bet, seen, self.question.answer, self.question.band)
-        said, here = ", ".join(self.bet.said), progress.current_lesson()
-        if not said or here is None:
+        self.answer = bets.answer(self.bet, values, self.question.answer, self.question.band)
+        prediction, lesson = ", ".join(self.bet.said), progress.current_lesson()
+        if not prediction or lesson is None:
             return ""
-        right, seen_now = self.answer.right, self.answer.facts()
-        # Its values stay what the lesson saw.
-        note = replace(self.note, right=right, about=self.bet.text, said=said, seen=seen_now, t=0.0)
-        return progress.add(here.parent, note)
+        right, result = self.answer.right, self.answer.facts()
+        # `values` keeps the original lesson's result.
+        note = replace(self.note, right=right, about=self.bet.text, said=prediction, seen=result, t=0.0)
+        return progress.add(lesson.parent, note)
 
 
 class RecallCard(Card):
-    """Up to three questions, one after the other."""
+    """The card that asks up to three recall questions in turn; `at` is the index of the current one."""
 
     def __init__(self, questions: list[Again]) -> None:
         super().__init__()
@@ -88,19 +94,22 @@ class RecallCard(Card):
         self.questions[0].begin()
 
     def text(self) -> str:
-        """How many there are: which, is different for everybody."""
+        """Return a line with the number of questions only, because they differ between learners."""
         return f"Still know it? Questions from other lessons: {len(self.questions)}"
 
     def json(self) -> list[dict[str, object]]:
-        """The questions."""
+        """Return a list with each question's JSON."""
         return [question.json() for question in self.questions]
 
     def say(self, what: str) -> None:
-        """Choose, answer, go on or leave it."""
+        """Handle a click: make a choice, settle the current question, go to the next one, or skip the rest.
+
+        Settling a question also starts the run of the next.
+        """
         question = self.questions[self.at] if self.at < len(self.questions) else None
         if what == _SKIP:
-            for left in self.questions[self.at :]:
-                left.leave()
+            for skipped in self.questions[self.at :]:
+                skipped.leave()
             self.at = len(self.questions)
         elif what == _NEXT:
             self.at += 1
@@ -113,26 +122,27 @@ class RecallCard(Card):
                     following.begin()
 
     def html(self, live: bool) -> str:
-        """The question that is open."""
+        """Return the HTML of the current question with its buttons; only the summary line unless `live`."""
         if not live:
             return f"<p>{html.escape(self.text())}</p>"
         if self.at >= len(self.questions):
             return '<p class="nl-soft">That was all. On with the lesson.</p>'
         question = self.questions[self.at]
-        last = self.at + 1 == len(self.questions)
-        row = _button(_NEXT, "Go on" if last else "Next question")
+        is_last = self.at + 1 == len(self.questions)
+        row = _button(_NEXT, "Go on" if is_last else "Next question")
         if question.answer is None:
-            several = question.bet.kind in ("several", "order")
-            row = _button(_ANSWER, "Answer") if several else _button(_ANSWER, "Just show me", "S")
-            row += _button(_SKIP, "Skip" if last else "Skip all", "Esc")
-        whence = "like one in" if question.question.cell else "from"
-        place = f"{self.at + 1} of {len(self.questions)}, {whence} lesson {question.note.lesson}"
-        return f'{headed("Still know it?", place)}{question.html(True)}<p class="nl-row">{row}</p>'
+            needs_submit = question.bet.kind in ("several", "order")
+            row = _button(_ANSWER, "Answer") if needs_submit else _button(_ANSWER, "Just show me", "S")
+            row += _button(_SKIP, "Skip" if is_last else "Skip all", "Esc")
+        origin = "like one in" if question.question.cell else "from"
+        position = f"{self.at + 1} of {len(self.questions)}, {origin} lesson {question.note.lesson}"
+        return f'{headed("Still know it?", position)}{question.html(True)}<p class="nl-row">{row}</p>'
 
 
-def _button(say: str, label: str, key: str = "") -> str:
-    keyed = f' data-key="{key.lower()}"' if key else ""
-    return f'<button data-say="{say}"{keyed}>{label}{f"<kbd>{key}</kbd>" if key else ""}</button>'
+def _button(action: str, label: str, key: str = "") -> str:
+    """Return the HTML of a button that sends `action` to the card, with an optional shortcut key."""
+    key_attr = f' data-key="{key.lower()}"' if key else ""
+    return f'<button data-say="{action}"{key_attr}>{label}{f"<kbd>{key}</kbd>" if key else ""}</button>'
 
 
 @NATSLAB.verb("recall", example="%natslab recall", records="")
@@ -141,24 +151,24 @@ def recall(context: Context) -> RecallCard | Text | None:
 
     Most come back with other numbers, and a server of their own answers them.
     """
-    here = progress.current_lesson()
-    if here is None:
+    current = progress.current_lesson()
+    if current is None:
         return None
-    found: list[Again] = []
+    questions: list[Again] = []
     try:
-        known = progress.standings(progress.read(here.parent))
+        standings = progress.standings(progress.read(current.parent))
     except CommandError as e:
-        return Text(f"{e.what} {e.hint}")  # the lesson goes on without it
-    for (lesson, kind, _), (standing, note) in known.items():
+        return Text(f"{e.what} {e.hint}")  # the lesson continues without a recall
+    for (lesson, kind, _), (standing, note) in standings.items():
         if (
             kind == "bet"
             and standing == "shaky"
-            and lesson != here.name[:2]
+            and lesson != current.name[:2]
             and note.values
-            and len(found) < MOST
+            and len(questions) < MOST
         ):
             try:
-                found.append(Again(note))
+                questions.append(Again(note))
             except CommandError:
                 continue  # the lesson has changed
-    return RecallCard(found) if found else None
+    return RecallCard(questions) if questions else None

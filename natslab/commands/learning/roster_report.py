@@ -1,4 +1,4 @@
-"""What `natslab progress` prints: learners by bets and tasks, and the bets that split the room."""
+"""The report of `natslab progress`: each learner's bets and tasks, and the most divisive bets."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _BAR = 20  # characters for all votes
 
 
 def report(roster: Roster) -> str:
-    """A table for each lesson that was begun."""
+    """Return the text of a table for each lesson that was begun, a legend, and the most divisive bets."""
     if not roster.begun and roster.unread:
         return f"The readable files of {count_of(len(roster.learners), 'learner')} show no progress."
     if not roster.begun:
@@ -28,34 +28,37 @@ def report(roster: Roster) -> str:
 
 
 def _lesson(roster: Roster, lesson: str) -> str:
+    """Return a lesson's heading and a table of each learner's cells run, bets, tasks and minutes."""
     works = roster.of(lesson)
-    asked = {kind: roster.asked(lesson, kind) for kind in ("bet", "task")}
+    ids_by_kind = {kind: roster.asked(lesson, kind) for kind in ("bet", "task")}
     rows = [
         [
             name,
             f"{len(work.ran)} of {len(work.cells)}" if work.cells else "",
-            *(" ".join(_sign(work.counting(kind, id)) for id in ids) for kind, ids in asked.items()),
+            *(" ".join(_sign(work.counting(kind, id)) for id in ids) for kind, ids in ids_by_kind.items()),
             "" if work.minutes is None else f"{work.minutes:.0f}",
         ]
         for name, work in works.items()
     ]
     minutes = [work.minutes for work in works.values() if work.minutes is not None]
     title = f"Lesson {lesson}" + (f", median {statistics.median(minutes):.0f} min" if minutes else "")
-    above = [title, *(f"{kind}s: {', '.join(ids)}" for kind, ids in asked.items() if ids)]
+    header = [title, *(f"{kind}s: {', '.join(ids)}" for kind, ids in ids_by_kind.items() if ids)]
     return "\n".join(
-        [*map(one_line, above), rows_text(["Who", "Cells run", "Bets", "Tasks", "Minutes"], rows)]
+        [*map(one_line, header), rows_text(["Who", "Cells run", "Bets", "Tasks", "Minutes"], rows)]
     )
 
 
 def _sign(note: Note | None) -> str:
+    """Return "." for no attempt, "x" for wrong, "s" for solved after seeing the solution, else "+"."""
     if note is None:
         return "."
     return "x" if not note.right else "s" if note.seen == "solution" else "+"
 
 
 def _votes(notes: list[Note]) -> str:
+    """Return one bet's question and a text bar for each distinct prediction, the most frequent first."""
     lines = [f"{notes[0].lesson} {notes[0].id}: {notes[0].about}"]
-    for (said, right), votes in Counter((note.said, note.right) for note in notes).most_common():
+    for (prediction, right), votes in Counter((note.said, note.right) for note in notes).most_common():
         bar = "#" * max(1, round(_BAR * votes / len(notes)))
-        lines.append(f"  {bar:{_BAR}} {votes:2} said {said}{' (right)' if right else ''}")
+        lines.append(f"  {bar:{_BAR}} {votes:2} said {prediction}{' (right)' if right else ''}")
     return "\n".join(one_line(line, 400) for line in lines)

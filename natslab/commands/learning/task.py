@@ -1,4 +1,4 @@
-"""`%%natslab check`, `%natslab hint` and `%natslab solution`: how far a task is, and help with it."""
+"""`%%natslab check`, `%natslab hint` and `%natslab solution`: check a task, and help with it."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from natslab.learning import editions, progress, tasks
 from natslab.learning.tasks import SIGNS, Task, Verdict
 from natslab.session import current_session
 
-_PATIENCE = 3.0  # seconds for what is on its way
+_PATIENCE = 3.0  # seconds to wait for messages in transit
 
 _RING = '<circle cx="9" cy="9" r="8" class="edge" stroke-width="1.5"/>'
-#: The signs of the three standings, and a cross.
+#: The SVG icon for each state of a verdict.
 _PICTURES = {
     "done": '<circle cx="9" cy="9" r="9" class="fill"/>'
     '<path d="M5 9.5 8 12.5 13 6.5" class="edge ground" stroke-width="2"/>',
@@ -37,26 +37,28 @@ _PICTURES = {
 
 
 class TaskCard(Card):
-    """The card of a check: a verdict in a sentence, and hints when they are asked for."""
+    """The card of a task's check: the verdict, and any hints or solution that the learner requested."""
 
     def __init__(self, task: Task, verdict: Verdict) -> None:
         super().__init__()
         self.task, self.verdict = task, verdict
-        self.solution = ""  # the author's, once it was asked for
+        self.solution = ""  # the author's solution, once it is requested
 
     def text(self) -> str:
-        """The verdict, the same in each run, and the hints that are open."""
+        """Return the verdict, its details and the opened hints, as deterministic text."""
         verdict = self._now()
-        sign, lead = SIGNS[verdict.state], "" if verdict.state == "no lab" else f"{verdict.state}: "
-        more = [verdict.detail, self._next(), verdict.muddled, *self._hints()]
-        return "\n".join([f"{sign} {lead}{verdict.sentence}", *(f"    {line}" for line in more if line)])
+        symbol, prefix = SIGNS[verdict.state], "" if verdict.state == "no lab" else f"{verdict.state}: "
+        details = [verdict.detail, self._next(), verdict.muddled, *self._hints()]
+        return "\n".join(
+            [f"{symbol} {prefix}{verdict.sentence}", *(f"    {line}" for line in details if line)]
+        )
 
     def json(self) -> dict[str, object]:
-        """The verdict."""
+        """Return a dict with the task's id, and the verdict's state and sentence."""
         return {"task": self.task.id, "state": self.verdict.state, "sentence": self.verdict.sentence}
 
     def _now(self) -> Verdict:
-        """The verdict; where a lab was missing, and a click has started it, what comes next."""
+        """Return the verdict, or if it was "no lab" and a lab has started since, one that says to rerun."""
         if self.verdict.state == "no lab":
             with contextlib.suppress(LabError):
                 self._session.require_lab()
@@ -64,24 +66,26 @@ class TaskCard(Card):
         return self.verdict
 
     def _next(self) -> str:
+        """Return instructions if the learner has tried nothing yet; otherwise ""."""
         if self.verdict.state == "nothing tried":
             return "Write your lines in the cell above, run it, then run this one again."
         return ""
 
     def _hints(self) -> list[str]:
+        """Return the opened hints as "Hint I of N: …" lines; [] once the task is done."""
         hints = self.task.hints
         if self.verdict.state == "done":
             return []
         return [f"Hint {i} of {len(hints)}: {hint}" for i, hint in enumerate(hints[: self.task.open], 1)]
 
     def html(self, live: bool) -> str:
-        """The verdict as a card."""
+        """Return the HTML of the verdict, opened hints and any solution; if `live`, with icon and buttons."""
         verdict = self._now()
-        lead = "" if verdict.state == "no lab" else f"{verdict.state.capitalize()}: "
-        sentence = verdict.sentence if lead else verdict.sentence[:1].upper() + verdict.sentence[1:]
-        picture = _PICTURES[verdict.state]
-        sign = f'<svg class="nl-sign" viewBox="0 0 18 18" aria-hidden="true">{picture}</svg>' if live else ""
-        parts = [f'<p class="nl-main">{sign}{marked_up(lead + sentence)}</p>']
+        prefix = "" if verdict.state == "no lab" else f"{verdict.state.capitalize()}: "
+        sentence = verdict.sentence if prefix else verdict.sentence[:1].upper() + verdict.sentence[1:]
+        shapes = _PICTURES[verdict.state]
+        icon = f'<svg class="nl-sign" viewBox="0 0 18 18" aria-hidden="true">{shapes}</svg>' if live else ""
+        parts = [f'<p class="nl-main">{icon}{marked_up(prefix + sentence)}</p>']
         parts += [
             f'<p class="nl-soft">{marked_up(line)}</p>'
             for line in (verdict.detail, self._next(), verdict.muddled)
@@ -95,19 +99,20 @@ class TaskCard(Card):
         return "".join(parts)
 
     def _buttons(self) -> list[str]:
+        """Return the HTML of each button that applies now: start the lab, next hint, show a solution."""
         task, state = self.task, self.verdict.state
         if state == "no lab":
             return [button("Start the lab", "%natslab up")] if self._now() is self.verdict else []
-        found = []
+        buttons = []
         if state != "done" and task.open < len(task.hints):
-            found.append(button("Next hint" if task.open else "First hint", f"%natslab hint {task.id}"))
+            buttons.append(button("Next hint" if task.open else "First hint", f"%natslab hint {task.id}"))
         if not self.solution and (state == "done" or task.tries >= tasks.TRIES):
-            found.append(button("A solution beside mine", f"%natslab solution {task.id}"))
-        return found
+            buttons.append(button("A solution beside mine", f"%natslab solution {task.id}"))
+        return buttons
 
 
 class TaskCards(dict[str, TaskCard]):
-    """The tasks that were checked in a session, by name."""
+    """A session's task cards, by the task's name."""
 
 
 @NATSLAB.verb("check", example="%%natslab check everything", records="", takes_body=True)
@@ -123,53 +128,57 @@ def check(context: Context, name: str) -> TaskCard:
             "A check needs something to look at.", f"Write asserts as the cell body: %%natslab check {name}"
         )
     task, cards = tasks.read(name, context.body), context.session.state(TaskCards)
-    if (before := cards.get(name)) is not None:
-        task.tries, task.open, task.looked = before.task.tries, before.task.open, before.task.looked
+    if (previous := cards.get(name)) is not None:
+        task.tries, task.open, task.looked = previous.task.tries, previous.task.open, previous.task.looked
     verdict = _judged(task, context.names)
     if verdict.state == "not yet":
         task.tries += 1
         verdict.muddled = tasks.muddled(current_session().cells(), lesson_here())
     card = cards[name] = TaskCard(task, verdict)
     if verdict.state in ("done", "not yet") and (lesson := progress.current_lesson()) is not None:
-        about = next((a.about for a in editions.asked(lesson_here()) if a.id == name), name)
+        title = next((a.about for a in editions.asked(lesson_here()) if a.id == name), name)
         looked = "solution" if task.looked else ""
-        note = progress.Note(lesson.name[:2], "task", name, verdict.state == "done", about, seen=looked)
-        if trouble := progress.add(lesson.parent, note):
-            card.warn(trouble)
+        note = progress.Note(lesson.name[:2], "task", name, verdict.state == "done", title, seen=looked)
+        if problem := progress.add(lesson.parent, note):
+            card.warn(problem)
     if os.environ.get("NBGRADER_EXECUTION") and verdict.state != "done":
-        raise CommandError(f"{verdict.state.capitalize()}: {verdict.sentence}.", verdict.detail)  # no points
+        # fail the cell
+        raise CommandError(f"{verdict.state.capitalize()}: {verdict.sentence}.", verdict.detail)
     return card
 
 
-def _judged(task: Task, names: Mapping[str, Any]) -> Verdict:
-    """The verdict, once what was sent has arrived."""
-    end = time.monotonic() + _PATIENCE
+def _judged(task: Task, variables: Mapping[str, Any]) -> Verdict:
+    """Run the task's asserts and return the verdict, retrying a "not yet" for up to 3 seconds."""
+    deadline = time.monotonic() + _PATIENCE
     while True:
         try:
             current_session().target().settle()
         except LabError:
-            end = 0.0
-        verdict = tasks.judge(task, _with_jobs(names), current_session().cells())
-        if verdict.state != "not yet" or time.monotonic() > end:
+            deadline = 0.0
+        verdict = tasks.judge(task, _with_jobs(variables), current_session().cells())
+        if verdict.state != "not yet" or time.monotonic() > deadline:
             return verdict
         time.sleep(0.05)
 
 
-def _with_jobs(names: Mapping[str, Any]) -> dict[str, Any]:
-    """The notebook's names. What a line began with `--as NAME` has its name, also when nobody kept it in a
-    variable, or an older one is there.
+def _with_jobs(variables: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a copy of the notebook's variables, plus each running job under its connection name.
+
+    A job started with `--as NAME` thus needs no variable. It replaces a variable only if that holds an older
+    job.
     """
-    found = dict(names)
+    merged = dict(variables)
     with contextlib.suppress(LabError):
         for job in current_session().target().jobs.values():
             name = job.name.partition("#")[0]
-            known = found.get(name)
-            if name not in found or (isinstance(known, Handle) and known.id < job.id):
-                found[name] = job
-    return found
+            existing = merged.get(name)
+            if name not in merged or (isinstance(existing, Handle) and existing.id < job.id):
+                merged[name] = job
+    return merged
 
 
 def _card(name: str) -> TaskCard:
+    """Return the card of the task `name`. Raises CommandError if it has not been checked in this session."""
     cards = current_session().state(TaskCards)
     if name not in cards:
         raise CommandError(
@@ -199,9 +208,9 @@ def solution(context: Context, name: str) -> Text:
     card = _card(name)
     task, done = card.task, card.verdict.state == "done"
     if not done and task.tries < tasks.TRIES:
-        left = count_of(tasks.TRIES - task.tries, "more try", "more tries")
+        remaining = count_of(tasks.TRIES - task.tries, "more try", "more tries")
         raise CommandError(
-            f"The solution of {name} comes after {left}.", f"A hint helps: %natslab hint {name}"
+            f"The solution of {name} comes after {remaining}.", f"A hint helps: %natslab hint {name}"
         )
     task.looked = task.looked or not done
     card.solution = editions.solution_of(lesson_here(), name)
