@@ -1,1 +1,1 @@
-"""`nats bench`: how many messages a second, measured by processes of its own."""
+"""`nats bench` and `nats latency`: measure throughput and latency."""

@@ -1,4 +1,4 @@
-"""`nats bench js`: read a stream, with a consumer or without."""
+"""`nats bench js`: benchmarks that read a stream, with or without a consumer."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ from natslab.commands.common.flags import flag, many, several, switch, together
 from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, NatslabError
 
-_OWN = "nats-bench"  # the consumer that a run makes for itself
-_IDLE = 10 * 10**9  # ns after which the server removes one that was left behind
+_OWN = "nats-bench"  # a run creates and deletes this one itself
+_IDLE = 10 * 10**9  # ns after which the server removes a leftover consumer
 _ACK_WAIT = 30 * 10**9  # ns, the server's default
 _ACK_LAG = 1.0  # seconds to wait for the server to apply the acks that it has received
 _PUBLISH = "%nats bench js pub async foo --create"
@@ -52,16 +52,21 @@ async def ordered(context: Context, **flags: Any) -> Measured:
     """Read the stream in order, each client all of it: no acks, and no gap unnoticed."""
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
-        there = Counted(api, stream)
-        await there.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
-        async with contextlib.AsyncExitStack() as made:
+        counter = Counted(api, stream)
+        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
+        async with contextlib.AsyncExitStack() as stack:
             names = []
             for _ in range(flags["clients"]):
                 names.append(f"{_OWN}-{secrets.token_hex(4)}")
-                await made.enter_async_context(_made(api, stream, names[-1], "none", -1, flags))
-            reading = {"acks": "none", "doubleack": False, "ordered": True, "api": api.prefix}
+                await stack.enter_async_context(_made(api, stream, names[-1], "none", -1, flags))
+            options = {"acks": "none", "doubleack": False, "ordered": True, "api": api.prefix}
             job = Job(
-                context, "js-consume", flags, shared=False, each=[{"consumer": n} for n in names], **reading
+                context,
+                "js-consume",
+                flags,
+                shared=False,
+                per_client=[{"consumer": n} for n in names],
+                **options,
             )
             meters, _ = await job.measure()
     return _read(job, meters, "js-ordered", stream, ", in order and without a gap")
@@ -83,20 +88,25 @@ async def fetch(context: Context, **flags: Any) -> Measured:
 
 
 async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+    """Run the consume or fetch benchmark `run` on a consumer, and return the result with its ack counts.
+
+    The default consumer is created for the run, and deleted afterwards.
+    """
     stream, consumer = check_name(flags["stream"], "stream"), check_name(flags["consumer"], "consumer")
     acks = flags["acks"]
     async with context.jetstream(named=False) as api:
         job = Job(context, run, flags, ordered=False, api=api.prefix)
-        there = Counted(api, stream)
-        await there.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
+        counter = Counted(api, stream)
+        await counter.begin(purge=flags["purge"], hint=f"Make one with messages: {_PUBLISH}")
         pending = job.clients * flags["batch"] if acks != "none" else -1
 
-        def own() -> contextlib.AbstractAsyncContextManager[None]:
+        def consumer_scope() -> contextlib.AbstractAsyncContextManager[None]:
+            """Return a context that creates and deletes the default consumer; a no-op for any other."""
             if consumer != _OWN:
                 return contextlib.nullcontext()
             return _made(api, stream, consumer, acks, pending, flags)
 
-        async with own():
+        async with consumer_scope():
             before = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
             meters, _ = await job.measure()
             after = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
@@ -105,26 +115,26 @@ async def _consume(context: Context, run: str, flags: dict[str, Any]) -> Measure
             while after["num_ack_pending"] > before["num_ack_pending"] and time.monotonic() < deadline:
                 await asyncio.sleep(0.02)
                 after = await api.call(f"CONSUMER.INFO.{stream}.{consumer}")
-        beside = None
+        comparison = None
         if flags.get("nats_py"):
-            async with own():
-                beside = await job.beside()
-    handed = after["delivered"]["consumer_seq"] - before["delivered"]["consumer_seq"]
-    left = after["num_ack_pending"]
-    words = ""
+            async with consumer_scope():
+                comparison = await job.beside()
+    delivered = after["delivered"]["consumer_seq"] - before["delivered"]["consumer_seq"]
+    unacked = after["num_ack_pending"]
+    suffix = ""
     if acks != "none":
-        words = f"; {left:,} are not acked" if left else ", and the server has every ack"
-    if (again := handed - sum(meter.count for meter in meters)) > 0:
-        words += f"; {again:,} more were handed out, and not counted"
-    return _read(job, meters, run, stream, words, beside)
+        suffix = f"; {unacked:,} are not acked" if unacked else ", and the server has every ack"
+    if (uncounted := delivered - sum(meter.count for meter in meters)) > 0:
+        suffix += f"; {uncounted:,} more were handed out, and not counted"
+    return _read(job, meters, run, stream, suffix, comparison)
 
 
 @contextlib.asynccontextmanager
 async def _made(
     api: Api, stream: str, name: str, acks: str, pending: int, flags: dict[str, Any]
 ) -> AsyncIterator[None]:
-    """A consumer for one run, which begins with the first message."""
-    pauses = int(flags["batch"] * flags["sleep"] * 1e9)  # for so long a client works on what it has
+    """Create a consumer that starts at the stream's first message, and delete it on exit."""
+    pauses = int(flags["batch"] * flags["sleep"] * 1e9)  # ns that a client sleeps per batch
     config: dict[str, Any] = {
         "name": name,
         "deliver_policy": "all",
@@ -138,7 +148,7 @@ async def _made(
     }
     if name == _OWN:
         config |= {"durable_name": name, "mem_storage": False}
-        with contextlib.suppress(NatslabError):  # one that was left behind has read the stream already
+        with contextlib.suppress(NatslabError):  # a leftover one has already read the stream
             await api.call(f"CONSUMER.DELETE.{stream}.{name}")
     await api.call(f"CONSUMER.CREATE.{stream}.{name}", {"stream_name": stream, "config": config})
     try:
@@ -149,16 +159,26 @@ async def _made(
 
 
 def _read(
-    job: Job, meters: list[Meter], run: str, stream: str, words: str, beside: dict[str, float] | None = None
+    job: Job,
+    meters: list[Meter],
+    run: str,
+    stream: str,
+    suffix: str,
+    comparison: dict[str, float] | None = None,
 ) -> Measured:
+    """Return the Measured of a reading benchmark, with `suffix` after its summary.
+
+    Raises ClientError if no message was read.
+    """
     if not any(meter.count for meter in meters):
         raise ClientError(f"{stream} has no message that was to be read.", f"Publish some first: {_PUBLISH}")
 
-    def did(count: int) -> str:
-        of = f" of {job.total:,}" if count < job.total else ""
-        return f"{count:,}{of} messages read from {stream}{job.by}{words}"
+    def summarize(count: int) -> str:
+        """Return "N messages read from STREAM", with the planned total if fewer were read."""
+        out_of = f" of {job.total:,}" if count < job.total else ""
+        return f"{count:,}{out_of} messages read from {stream}{job.by}{suffix}"
 
-    return Measured(job, meters, did, {"benchmark": run, "stream": stream}, beside=beside)
+    return Measured(job, meters, summarize, {"benchmark": run, "stream": stream}, beside=comparison)
 
 
 @JS_GET.verb("sync", example="%nats bench js get sync --msgs 10000")
@@ -176,17 +196,21 @@ async def batch(context: Context, **flags: Any) -> Measured:
 
 
 async def _get(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+    """Run the direct get benchmark `run`, and return the result.
+
+    Raises ClientError if the stream does not allow direct gets, or has too few messages.
+    """
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
-        there = Counted(api, stream)
-        await there.begin(hint=f"Make one with messages: {_PUBLISH}")
-        if not there.config.get("allow_direct"):
+        counter = Counted(api, stream)
+        await counter.begin(hint=f"Make one with messages: {_PUBLISH}")
+        if not counter.config.get("allow_direct"):
             raise ClientError(
                 f"{stream} does not allow to be read directly.",
                 f"Allow it: %js stream edit {quoted(stream)} --allow-direct",
             )
-        there.need(flags["msgs"], _PUBLISH)
-        each = [{"first": there.state["first_seq"]}] * flags["clients"]
-        job = Job(context, run, flags, shared=False, each=each, api=api.prefix)
+        counter.need(flags["msgs"], _PUBLISH)
+        per_client = [{"first": counter.state["first_seq"]}] * flags["clients"]
+        job = Job(context, run, flags, shared=False, per_client=per_client, api=api.prefix)
         meters, _ = await job.measure()
     return _read(job, meters, run, stream, "")

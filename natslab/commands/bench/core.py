@@ -1,4 +1,4 @@
-"""`nats bench pub` and `sub`."""
+"""`nats bench pub` and `sub`: core NATS benchmarks."""
 
 from __future__ import annotations
 
@@ -31,30 +31,36 @@ async def pub(context: Context, **flags: Any) -> Measured:
     It is over when the server has read the last message, and has counted all of them.
     """
     job = Job(context, "pub", flags)
-    heard = [
-        one
-        for one in jobs(context.session).values()
-        if isinstance(one, Receiving) and one.hears(flags["subject"])
+    receivers = [
+        handle
+        for handle in jobs(context.session).values()
+        if isinstance(handle, Receiving) and handle.hears(flags["subject"])
     ]
-    meters, came = await job.measure()
+    meters, server_count = await job.measure()
 
-    def did(count: int) -> str:
-        if came not in (None, count):
+    def summarize(count: int) -> str:
+        """Return the summary for `count` messages. Raises ClientError if the server's count differs."""
+        if server_count not in (None, count):
             raise ClientError(
-                f"{counted(count, 'message')} were sent, and {job.place.name} counts {came:,}.",
+                f"{counted(count, 'message')} were sent, and {job.place.name} counts {server_count:,}.",
                 "Was it restarted? %natslab status shows.",
             )
-        said = f"{counted(count, 'message')} of {size(len(job.payload))} published to "
-        said += f"{one_line(flags['subject'])}{job.by}"
-        return said if came is None else f"{said}; {job.place.name} counts the same"
+        summary = f"{counted(count, 'message')} of {size(len(job.payload))} published to "
+        summary += f"{one_line(flags['subject'])}{job.by}"
+        return summary if server_count is None else f"{summary}; {job.place.name} counts the same"
 
-    facts = {"benchmark": "pub", "subject": flags["subject"], "size": len(job.payload), "counted": came}
+    fields = {
+        "benchmark": "pub",
+        "subject": flags["subject"],
+        "size": len(job.payload),
+        "counted": server_count,
+    }
     counts = {"sent": sum(meter.count for meter in meters)}
-    result = Measured(job, meters, did, facts, counts)
-    for one in heard:
-        with contextlib.suppress(Timeout):  # they wait for more than these
-            await one.until(1.0)
-        result.heard.append(one)
+    result = Measured(job, meters, summarize, fields, counts)
+    for receiver in receivers:
+        with contextlib.suppress(Timeout):  # the subscriber may expect more messages
+            await receiver.until(1.0)
+        result.heard.append(receiver)
     result.beside = await job.beside()
     return result
 
@@ -70,13 +76,16 @@ async def sub(context: Context, **flags: Any) -> Receiving:
     time is that from the first message to the last.
     """
     job = Job(context, "sub", flags, shared=False)
-    on = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")
+    subject = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")
 
-    def came(count: int) -> str:
-        of = "" if count == job.total else f" of {job.total:,}"
-        each = f", {job.msgs:,} to each of {job.clients} clients" if job.clients > 1 and not of else ""
-        return f"{count:,}{of} messages came on {on}{each}"
+    def summarize(count: int) -> str:
+        """Return the summary for `count` received messages, with the expected total if that differs."""
+        out_of = "" if count == job.total else f" of {job.total:,}"
+        per_client = (
+            f", {job.msgs:,} to each of {job.clients} clients" if job.clients > 1 and not out_of else ""
+        )
+        return f"{count:,}{out_of} messages came on {subject}{per_client}"
 
-    handle = Receiving(job, "bench-sub", f"bench sub {on}", came)
+    handle = Receiving(job, "bench-sub", f"bench sub {subject}", summarize)
     await handle.go()
     return handle

@@ -1,4 +1,4 @@
-"""`--csv`: what each client measured, in the columns of the nats command line."""
+"""`--csv`: write each client's measurements in the nats CLI's columns."""
 
 from __future__ import annotations
 
@@ -18,15 +18,17 @@ _WAITS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]
 
 
 def write(path: Path, meters: list[Meter]) -> None:
-    """One line for each client. Raises ClientError."""
-    waits = any(meter.waits for meter in meters)
-    run = secrets.token_hex(11)
+    """Write a CSV file with one row per client's meter. Raises ClientError if it cannot be written."""
+    has_latencies = any(meter.waits for meter in meters)
+    run_id = secrets.token_hex(11)
     table = io.StringIO()
-    out = csv.writer(table)
-    out.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _WAITS if waits)])
-    for number, one in enumerate(meters):
-        rate = [round(one.rate), one.rate * one.bytes / max(1, one.count), one.seconds]
-        out.writerow([run, number, one.count, one.bytes, *rate, *(_waits(one) if waits else ())])
+    writer = csv.writer(table)
+    writer.writerow([*_COLUMNS, *(f"{name}LatencyMicroSecs" for name in _WAITS if has_latencies)])
+    for number, meter in enumerate(meters):
+        rates = [round(meter.rate), meter.rate * meter.bytes / max(1, meter.count), meter.seconds]
+        writer.writerow(
+            [run_id, number, meter.count, meter.bytes, *rates, *(_waits(meter) if has_latencies else ())]
+        )
     try:
         write_atomic(path, table.getvalue())
     except OSError as e:
@@ -36,12 +38,14 @@ def write(path: Path, meters: list[Meter]) -> None:
 
 
 def _waits(meter: Meter) -> list[float]:
-    """Microseconds, in the order of the columns."""
+    """Return a meter's min, mean, max, percentiles and standard deviation in microseconds; zeros if none."""
     if not meter.waits:
         return [0.0] * len(_WAITS)
     count = sum(meter.waits.values())
     mean = meter.waited / count
-    spread = sum(n * (10 ** ((at + 0.5) / DECADE) - mean) ** 2 for at, n in meter.waits.items())
-    parts = [meter.percentile(part) for part in (0.5, 0.9, 0.99, 0.999)]
-    least = 10 ** (min(meter.waits) / DECADE)
-    return [round(ns / 1000, 3) for ns in (least, mean, meter.longest, *parts, math.sqrt(spread / count))]
+    squares = sum(n * (10 ** ((bucket + 0.5) / DECADE) - mean) ** 2 for bucket, n in meter.waits.items())
+    percentiles = [meter.percentile(fraction) for fraction in (0.5, 0.9, 0.99, 0.999)]
+    minimum = 10 ** (min(meter.waits) / DECADE)
+    return [
+        round(ns / 1000, 3) for ns in (minimum, mean, meter.longest, *percentiles, math.sqrt(squares / count))
+    ]

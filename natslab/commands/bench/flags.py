@@ -1,4 +1,4 @@
-"""The group, and the flags that its verbs share; names and defaults are the CLI's."""
+"""The `nats bench` group and the flags that its commands share, with the CLI's names and defaults."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ BENCH = NATS.group(
     ),
 )
 
-MOST = 1_000_000_000  # messages: half an hour of the fastest
+MOST = 1_000_000_000  # half an hour at the highest rate
 CLIENTS = 250
 
 MEASURED = together(

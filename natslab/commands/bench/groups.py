@@ -1,4 +1,4 @@
-"""The groups inside `nats bench`, with the flags that may also stand before their verbs."""
+"""The subgroups of `nats bench`, with the flags that may also precede their commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A finished run goes on the tape, where the view `latency` compares it with others."""
+"""Record finished benchmarks on the tape, where the `latency` view compares them."""
 
 from __future__ import annotations
 
@@ -19,17 +19,21 @@ _SHAPING = (
 )  # fmt: skip
 
 
-def record(context: Context, about: str, meter: Meter, rate: float, loop: str) -> None:
-    """Append the Snap "bench" to the tape of the NATS that was measured, if it has one."""
+def record(context: Context, label: str, meter: Meter, rate: float, loop: str) -> None:
+    """Append a benchmark's result as a "bench" Snap to the tape of the measured NATS, if that has one.
+
+    `label` identifies the run, `rate` is in messages a second, and `loop` names the method, such as "open
+    loop".
+    """
     if context.elsewhere and context.attached is None:
         return
-    words = [context.path.removeprefix("nats ").removeprefix("bench "), about, *_flags(context)]
-    run = Benchmark(list(filter(None, words)), meter.count, rate, loop)
+    parts = [context.path.removeprefix("nats ").removeprefix("bench "), label, *_flags(context)]
+    run = Benchmark(list(filter(None, parts)), meter.count, rate, loop)
     if meter.waits:
         run.percentiles = {f"p{p}": meter.percentile(p / 100) for p in (50, 90, 99)} | {"max": meter.longest}
         bins: Counter[int] = Counter()
-        for at, count in meter.waits.items():
-            bins[at * BINS // DECADE] += count
+        for bucket, count in meter.waits.items():
+            bins[bucket * BINS // DECADE] += count
         run.histogram = sorted(bins.items())
     tape = (context.attached or context.lab).tape
     if not tape.over:
@@ -37,11 +41,14 @@ def record(context: Context, about: str, meter: Meter, rate: float, loop: str) -
 
 
 def _flags(context: Context) -> list[str]:
-    """From the values and not the text, which in a loop is the same for every run."""
+    """Return the load-shaping flags that the user gave, as strings such as "--size 16".
+
+    They are built from the values, because in a loop the command's text is the same for every run.
+    """
     flags = []
     for name in _SHAPING:
         if name in context.given and (value := context.values.get(name)):
             flag = f"--{name.replace('_', '-')}"
-            shown = duration(round(value * 1e9)) if name == "sleep" else value
-            flags.append(flag if value is True else f"{flag} {shown}")
+            text = duration(round(value * 1e9)) if name == "sleep" else value
+            flags.append(flag if value is True else f"{flag} {text}")
     return flags

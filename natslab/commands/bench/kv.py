@@ -1,4 +1,4 @@
-"""`nats bench kv`: put and get."""
+"""`nats bench kv`: put and get benchmarks for key-value buckets."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, Number, flag
 from natslab.errors import NatslabError
 
-_OWN = "benchbucket"  # the bucket that a run makes when it is not there
+_OWN = "benchbucket"  # a run creates this one if it does not exist
 _RANDOM = flag(
     "--randomize", type=NUMBER, default=0, help="keys by chance, so many of them; 0: one after the other"
 )
@@ -37,25 +37,25 @@ async def put(context: Context, **flags: Any) -> Measured:
     job = Job(context, "kv-put", flags)
     async with context.jetstream(named=False) as api:
         job.spec["api"] = api.prefix
-        if flags["purge"]:  # there is no other way to be rid of all keys at once
+        if flags["purge"]:  # the only way to remove all keys at once
             with contextlib.suppress(NatslabError):
                 await api.call(f"STREAM.DELETE.KV_{bucket}")
         if bucket == _OWN or flags["purge"]:
-            said = {
+            settings = {
                 "history": flags["history"],
                 "storage": flags["storage"],
                 "num_replicas": flags["replicas"],
             }
-            config = kv_stream(bucket, {**said, "max_bytes": room(context, flags)})
+            config = kv_stream(bucket, {**settings, "max_bytes": room(context, flags)})
             await api.call(f"STREAM.CREATE.KV_{bucket}", config)
-        there = Counted(api, f"KV_{bucket}")
-        await there.begin(hint=f"Make it first: %js kv add {bucket}")
-        meters, came = await job.measure()
-        await there.end()
-        beside = await job.beside()
-    facts = {"benchmark": "kv-put", "bucket": bucket, "size": len(job.payload), "stored": there.new}
-    words, counts = there.compared(job, meters, came)
-    return Measured(job, meters, lambda _: words, facts, counts, beside)
+        counter = Counted(api, f"KV_{bucket}")
+        await counter.begin(hint=f"Make it first: %js kv add {bucket}")
+        meters, server_count = await job.measure()
+        await counter.end()
+        comparison = await job.beside()
+    fields = {"benchmark": "kv-put", "bucket": bucket, "size": len(job.payload), "stored": counter.new}
+    summary, counts = counter.compared(job, meters, server_count)
+    return Measured(job, meters, lambda _: summary, fields, counts, comparison)
 
 
 @BENCH_KV.verb("get", example="%nats bench kv get --msgs 20000")
@@ -66,11 +66,11 @@ async def get(context: Context, **flags: Any) -> Measured:
     bucket = check_bucket(flags["bucket"])
     async with context.jetstream(named=False) as api:
         job = Job(context, "kv-get", flags, api=api.prefix)
-        there = Counted(api, f"KV_{bucket}")
-        await there.begin(hint="Put some values first: %nats bench kv put")
+        counter = Counted(api, f"KV_{bucket}")
+        await counter.begin(hint="Put some values first: %nats bench kv put")
         meters, _ = await job.measure()
-        beside = await job.beside()
+        comparison = await job.beside()
     return Measured(
         job, meters, lambda count: f"{count:,} values got from {bucket}{job.by}",
-        {"benchmark": "kv-get", "bucket": bucket}, beside=beside,
+        {"benchmark": "kv-get", "bucket": bucket}, beside=comparison,
     )  # fmt: skip

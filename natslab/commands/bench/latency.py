@@ -1,4 +1,4 @@
-"""`nats latency`: how long messages are on their way between two servers."""
+"""`nats latency`: measure the one-way latency of messages between two servers."""
 
 from __future__ import annotations
 
@@ -24,31 +24,35 @@ from natslab.errors import ClientError, CommandError, LabError
 from natslab.servers.process.disk import write
 
 _PARTS = (10, 25, 50, 75, 90, 99, 99.9, 99.99, 100)
-_MOST = 1_000_000  # messages of one run
+_MOST = 1_000_000  # per run
 
 
 class Latency(Result):
-    """`.times`: seconds of each message, in the order in which they came."""
+    """The result of `latency`.
+
+    `times` has each message's latency in seconds, in order of arrival, and `took` the same in nanoseconds,
+    sorted. `size` is the payload's bytes, and `where` describes the route.
+    """
 
     def __init__(self, took: list[int], size: int, where: str) -> None:
         super().__init__()
         self.took = sorted(took)
-        self.times = [one / 1e9 for one in took]
+        self.times = [ns / 1e9 for ns in took]
         self.size = size
         self.where = where
 
     def within(self, percent: float) -> int:
-        """Nanoseconds within which that part of the messages came."""
+        """Return the latency at this percentile (0 to 100), in nanoseconds."""
         return self.took[max(0, math.ceil(len(self.took) * percent / 100) - 1)]
 
     def text(self) -> str:
-        """How many came, and below it how long they took."""
-        within = ", ".join(f"{p:g} % within {waited(self.within(p))}" for p in (50, 90, 99, 99.9))
-        did = f"{counted(len(self.took), 'message')} of {in_bytes(self.size)} went {self.where}"
-        return f"{did}\nmeasured: {within}, the last after {waited(self.took[-1])}"
+        """Return the message count and route, then a line with the latency percentiles and the maximum."""
+        percentiles = ", ".join(f"{p:g} % within {waited(self.within(p))}" for p in (50, 90, 99, 99.9))
+        summary = f"{counted(len(self.took), 'message')} of {in_bytes(self.size)} went {self.where}"
+        return f"{summary}\nmeasured: {percentiles}, the last after {waited(self.took[-1])}"
 
     def json(self) -> Any:
-        """Seconds."""
+        """Return a dict with the message count and size, and the percentiles, min and max in seconds."""
         return {
             "messages": len(self.took),
             "size": self.size,
@@ -58,14 +62,14 @@ class Latency(Result):
         }
 
     def write(self, path: Path) -> None:
-        """Milliseconds: of each message in PATH.raw, and as a distribution in PATH.histogram."""
-        write(Path(f"{path}.raw"), "".join(f"{1000 * one:f}\n" for one in self.times))
+        """Write each latency to PATH.raw and their distribution to PATH.histogram, in milliseconds."""
+        write(Path(f"{path}.raw"), "".join(f"{1000 * secs:f}\n" for secs in self.times))
         rows = ["Value    Percentile    TotalCount    1/(1-Percentile)\n\n"]
         for percent in _PARTS:
-            value, part = self.within(percent) / 1e6, percent / 100
-            count = sum(one <= self.within(percent) for one in self.took)
-            rest = f"{1 / (1 - part):f}" if part < 1 else "inf"
-            rows.append(f"{value:f}    {part:f}    {count}    {rest}\n")
+            value, fraction = self.within(percent) / 1e6, percent / 100
+            count = sum(ns <= self.within(percent) for ns in self.took)
+            inverse = f"{1 / (1 - fraction):f}" if fraction < 1 else "inf"
+            rows.append(f"{value:f}    {fraction:f}    {count}    {inverse}\n")
         write(Path(f"{path}.histogram"), "".join(rows))
 
 
@@ -77,7 +81,7 @@ class Latency(Result):
         "One connection publishes at a steady rate, each message with the time in it; another one, with the "
         "second server, compares that with its own clock."
     ),
-    wire=lambda line: ["(to the second server) SUB _INBOX.… 1", f"PUB _INBOX.… {line.values['size']}"],
+    wire=lambda context: ["(to the second server) SUB _INBOX.… 1", f"PUB _INBOX.… {context.values['size']}"],
 )
 @flag("--server-b", required=True, help="the server that receives: its name in the lab, or its URL")
 @flag("--size", type=Number(8), default="8", show_default=True, help="bytes of a message")
@@ -96,17 +100,18 @@ async def latency(
         )
     first = Place(context)
     second = Place(_at(context, server_b))
-    where = f"from {first.name} to {second.name}" if first.name and second.name else "to the second server"
+    route = f"from {first.name} to {second.name}" if first.name and second.name else "to the second server"
     stopped = threading.Event()
 
     def run() -> list[int]:
+        """Connect to both servers, send the messages, and return their latencies in nanoseconds. Blocks."""
         clients: list[RawClient] = []
         try:
-            for one, name in ((first, "latency-pub"), (second, "latency-sub")):
-                login = {"name": context.name(name), **one.login}
-                clients.append(RawClient(one.host, one.port, login, context.timeout))
-            if size > (most := clients[0].info.get("max_payload", 0)):
-                raise Trouble(f"A message has {most:,} bytes at most.", "Give a smaller --size.")
+            for server, name in ((first, "latency-pub"), (second, "latency-sub")):
+                login = {"name": context.name(name), **server.login}
+                clients.append(RawClient(server.host, server.port, login, context.timeout))
+            if size > (max_payload := clients[0].info.get("max_payload", 0)):
+                raise Trouble(f"A message has {max_payload:,} bytes at most.", "Give a smaller --size.")
             return measure(clients[0], clients[1], size, rate, count, stopped)
         finally:
             for client in clients:
@@ -120,21 +125,21 @@ async def latency(
         stopped.set()
     if len(took) < count:
         raise ClientError(
-            f"{len(took):,} of {count:,} messages came {where}.",
+            f"{len(took):,} of {count:,} messages came {route}.",
             "Is the way between them cut? %natslab status",
         )
-    made = Latency(took, size, where)
+    result = Latency(took, size, route)
     meter = Meter()
     await asyncio.to_thread(meter.answered, 0, took, 0)
-    history.record(context, where, meter, 0, "one way")  # its rate is asked for, not measured
+    history.record(context, route, meter, 0, "one way")  # its rate is set, not measured
     if histogram is not None:
-        made.write(histogram)
-        made.notes.append(f"the times are in {histogram}.raw and {histogram}.histogram.")
-    return made
+        result.write(histogram)
+        result.notes.append(f"the times are in {histogram}.raw and {histogram}.histogram.")
+    return result
 
 
 def _at(context: Context, server: str) -> Context:
-    """The same login at that server."""
+    """Return a new Context with the same credentials that targets `server`: a lab server or a URL."""
     common = dict(context.common)
     if "://" in server or ":" in server:
         common |= {"server_url": server, "on": None}

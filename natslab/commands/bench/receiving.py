@@ -1,4 +1,4 @@
-"""Receivers of a benchmark: processes that go on in the background until all messages came."""
+"""Benchmark receivers: worker processes that run in the background until all messages have arrived."""
 
 from __future__ import annotations
 
@@ -14,25 +14,25 @@ from natslab.errors import NatslabError
 
 
 class Receiving(Handle):
-    """A run in the background. `result` is what was measured, None until it has ended.
+    """A benchmark that runs as a background job. `result` is its Measured, or None until it completes.
 
-    `came` says in words what a run did that got so many messages.
+    `summarize` returns the summary for a given number of received messages.
     """
 
     def __init__(
-        self, job: Job, kind: str, what: str, came: Callable[[int], str], unit: str = "messages"
+        self, job: Job, kind: str, what: str, summarize: Callable[[int], str], unit: str = "messages"
     ) -> None:
         super().__init__(job.context, kind, what, job.total)
         self.name = str(job.spec["login"]["name"])
         self.subject = str(job.flags.get("subject", ""))
         self.result: Measured | None = None
         self._job = job
-        self._came = came
+        self._came = summarize
         self._unit = unit
         self._run = Run(self._heard)
 
     async def go(self) -> None:
-        """Begin; the server knows every subscription when this returns."""
+        """Start the worker processes and register the job; on return the server has every subscription."""
         try:
             await self._job.start(self._run)
         except BaseException:
@@ -42,18 +42,20 @@ class Receiving(Handle):
         self._place.spawn(self._follow())
 
     def hears(self, subject: str) -> bool:
-        """Whether a benchmark that publishes there is for this one."""
+        """Return whether this benchmark subscribes to exactly `subject`."""
         return self.subject == subject
 
     def _heard(self, count: int) -> None:
+        """Set `count` to the number of messages received so far, and wake those who wait on the job."""
         self.count = count
         self._news.set()
 
     async def _follow(self) -> None:
+        """Wait for the workers, store their Measured in `result`, and end the job; on failure, as broken."""
         try:
             meters = await self._run.done()
-            facts = {"benchmark": self.kind, "subject": self.subject}
-            self.result = Measured(self._job, meters, self._came, facts)
+            fields = {"benchmark": self.kind, "subject": self.subject}
+            self.result = Measured(self._job, meters, self._came, fields)
         except (NatslabError, Refused) as e:
             if not self.why:
                 self.broken = True
@@ -63,31 +65,39 @@ class Receiving(Handle):
         await self.finish("all came" if self.count >= self.limit else "nothing came any more")
 
     def _ended(self) -> None:
+        """Stop the worker processes."""
         self._run.end()
 
-    # what it shows
+    # Display
 
     async def lines(self) -> list[bytes]:
-        """The result, when it has ended."""
+        """Wait for the job to end, and return its text as one terminal line; [] on later calls."""
         await self._closed.wait()
-        shown, self._shown = self._shown, 1
-        return [] if shown else [self.text().encode()]
+        printed, self._shown = self._shown, 1
+        return [] if printed else [self.text().encode()]
 
     def text(self) -> str:
-        """How many came, or what was measured."""
+        """Return the result's text once there is one; otherwise the count so far, and any reason it ended."""
         if self.result is not None:
             return self.result.text()
         return self._lead() + (f"; it ended: {self.why}" if self.ended else "")
 
     def _lead(self) -> str:
-        of = f" of {self.limit:,}" if self.limit else ""
-        return f"{self.what} as {self.name}: {self.count:,}{of} {self._unit}"
+        """Return the job's heading, such as "bench sub foo as bench-sub: 5 of 100 messages"."""
+        out_of = f" of {self.limit:,}" if self.limit else ""
+        return f"{self.what} as {self.name}: {self.count:,}{out_of} {self._unit}"
 
     def tables(self) -> list[tuple[str, list[str], list[list[str]]]]:
-        """None."""
+        """Return [], so that a notebook shows the text and not a table."""
         return []
 
     def json(self) -> Any:
-        """How many came, and what was measured."""
-        said = {"id": self.id, "verb": self.kind, "name": self.name, "count": self.count, "ended": self.ended}
-        return {**said, **(self.result.json() if self.result is not None else {})}
+        """Return a dict with the job's id, kind, name, count and end state, plus any result's JSON."""
+        fields = {
+            "id": self.id,
+            "verb": self.kind,
+            "name": self.name,
+            "count": self.count,
+            "ended": self.ended,
+        }
+        return {**fields, **(self.result.json() if self.result is not None else {})}

@@ -1,4 +1,4 @@
-"""What a benchmark shows: counts that agree, and below them what was measured."""
+"""The result of a benchmark: its verified counts, and its measurements."""
 
 from __future__ import annotations
 
@@ -15,12 +15,17 @@ from natslab.drawing.svg import to_svg
 
 
 class Measured(Result):
-    """One run of a benchmark.
+    """The result of one benchmark run. Creating it records the run on the tape and writes any --csv file.
 
-    Attributes: `count`, messages; `bytes`, of payload; `seconds`, from the first to the last; `rate`,
-    messages a second; `meter`, everything that was measured.
-
-    `did` says in words what a run did that got so many messages, `counts` how many were sent, acked, stored.
+    Attributes
+    ----------
+    count: the number of messages.
+    bytes: the sum of their payload sizes.
+    seconds: the time from the first message to the last.
+    rate: messages a second.
+    meter: the merged measurements of all clients.
+    did: the summary of what was done; the constructor takes a function from `count` to it.
+    counts: how many messages were sent, acked and stored.
     """
 
     def __init__(
@@ -34,8 +39,8 @@ class Measured(Result):
     ) -> None:
         super().__init__()
         meter = Meter()
-        for one in meters:
-            meter.merge(one.facts())
+        for client_meter in meters:
+            meter.merge(client_meter.facts())
         self.line = job.context.text
         self.clients = job.clients
         self.meter = meter
@@ -44,13 +49,13 @@ class Measured(Result):
         self.seconds = meter.seconds
         self.rate = meter.rate
         self.facts = facts
-        self.heard: list[Result] = []  # who received it, in this notebook
+        self.heard: list[Result] = []  # the session's `bench sub` jobs that received it
         self.did = did(self.count)
         self.counts = counts or {}
         self.lab, self.servers = job.place.seen(job.context)
         self.loop = job.loop
         self.where = f"{size(len(job.payload))} each, {os.cpu_count()} processors"
-        #: What others do with the same line, by name: messages a second.
+        #: The rates of other clients on the same benchmark, by name, in messages a second.
         self.beside = beside or {}
         loop = "open loop" if job.open_loop else "closed loop"
         history.record(job.context, job.flags.get("subject", ""), meter, self.rate, loop)
@@ -61,44 +66,51 @@ class Measured(Result):
             self.notes.append(f"what each client measured is in {job.flags['csv']}.")
 
     def text(self) -> str:
-        """What was done and checked, and below it what was measured."""
-        return "\n".join([f"{self.did}\nmeasured: {self.measured()}", *(one.text() for one in self.heard)])
+        """Return the summary, a "measured:" line with the rates, and the results of any receivers."""
+        return "\n".join(
+            [f"{self.did}\nmeasured: {self.measured()}", *(receiver.text() for receiver in self.heard)]
+        )
 
     @property
     def byte_rate(self) -> float:
-        """Bytes of payload a second."""
+        """The payload throughput, in bytes a second."""
         return self.rate * self.bytes / max(1, self.count)
 
     def slower_than(self, seconds: float) -> int:
-        """How many answers took longer, to within 1.2 % of that time."""
+        """Return how many replies took longer than `seconds`; that threshold is accurate to 1.2 %."""
         limit = step(round(seconds * 1e9))
-        return sum(count for at, count in self.meter.waits.items() if at > limit)
+        return sum(count for bucket, count in self.meter.waits.items() if bucket > limit)
 
     def measured(self) -> str:
-        """How fast, in words."""
+        """Return the message and byte rates, and any comparison and latency percentiles, as one line."""
         if not self.rate:
             return "too few messages to tell how fast they were"
-        said = f"{self.rate:,.0f} messages a second, {size(round(self.byte_rate))} a second"
-        said += "".join(f"; {name} does {rate:,.0f}" for name, rate in self.beside.items())
+        text = f"{self.rate:,.0f} messages a second, {size(round(self.byte_rate))} a second"
+        text += "".join(f"; {name} does {rate:,.0f}" for name, rate in self.beside.items())
         if self.meter.waits:
-            within = ", ".join(
-                f"{name} within {waited(self.meter.percentile(part))}" for name, part in picture.PARTS.items()
+            percentiles = ", ".join(
+                f"{name} within {waited(self.meter.percentile(fraction))}"
+                for name, fraction in picture.PARTS.items()
             )
-            said += f"; answers: {within}, the last after {waited(self.meter.longest)}"
-        return said
+            text += f"; answers: {percentiles}, the last after {waited(self.meter.longest)}"
+        return text
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> dict[str, str]:
+        """Return Jupyter's MIME bundle: the text and, unless --json was given, the chart as SVG."""
         bundle = {"text/plain": repr(self)}
         return bundle if self.shown_as_json else {**bundle, "image/svg+xml": to_svg(picture.scene(self))}
 
     def json(self) -> Any:
-        """All of it; times in seconds."""
+        """Return a dict of the counts, rates, latencies (in seconds) and messages per tenth of a second."""
         meter = self.meter
-        waits = {
-            name: meter.percentile(part) / 1e9
-            for name, part in (("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999))
+        latencies = {
+            name: meter.percentile(fraction) / 1e9
+            for name, fraction in (("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999))
         }
-        waits |= {"mean": meter.waited / max(1, sum(meter.waits.values())) / 1e9, "max": meter.longest / 1e9}
+        latencies |= {
+            "mean": meter.waited / max(1, sum(meter.waits.values())) / 1e9,
+            "max": meter.longest / 1e9,
+        }
         first = min(meter.series, default=0)
         return {
             **self.facts,
@@ -108,7 +120,9 @@ class Measured(Result):
             "seconds": self.seconds,
             "messages_per_second": self.rate,
             "bytes_per_second": self.byte_rate,
-            **({"answers": waits} if meter.waits else {}),
+            **({"answers": latencies} if meter.waits else {}),
             **({"beside": self.beside} if self.beside else {}),
-            "tenths": [meter.series.get(at, 0) for at in range(first, max(meter.series, default=-1) + 1)],
+            "tenths": [
+                meter.series.get(window, 0) for window in range(first, max(meter.series, default=-1) + 1)
+            ],
         }

@@ -1,4 +1,4 @@
-"""From a line to a run: where it connects, what each client does, and what came of it."""
+"""Turn a `bench` command into a run: the server to connect to, each worker's share, and the results."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ from natslab.commands.common.context import Context
 from natslab.commands.core.message import header_of
 from natslab.errors import ClientError, CommandError
 
-_LONGEST = 3600.0  # seconds that a run may plan to take
-_PARTS = 20  # of the bar
-#: Flags that a client needs to know as they are.
+_LONGEST = 3600.0  # the longest that a run may be planned to take
+_PARTS = 20  # characters of the progress bar
+#: Flags that are passed to the workers unchanged.
 _TOLD = (
     "subject", "sleep", "multisubject", "multisubjectmax", "multisubjectrandomize", "batch", "stream",
     "consumer", "acks", "doubleack", "filter", "bucket", "randomize", "max_outstanding_acks",
@@ -31,25 +31,25 @@ _TOLD = (
 
 
 class Place:
-    """The server that a run connects to; `name` is the lab's for it, or ""."""
+    """The server that a benchmark connects to, and the `login` for it. `name` is "" outside the lab."""
 
     def __init__(self, context: Context) -> None:
-        said = context.common
-        if said.get("socks_proxy"):
+        flags = context.common
+        if flags.get("socks_proxy"):
             raise CommandError("bench connects without a proxy.", "Leave out --socks-proxy.")
         self.name = ""
-        if context.elsewhere and said.get("server_url"):
+        if context.elsewhere and flags.get("server_url"):
             address = _first_reachable(context.addresses(), context.timeout)
             credentials = context.credentials().with_userinfo(address.userinfo)
         else:
             context.alive()
             fleet = context.lab.fleet
             home = [name for name in fleet.topology.home if fleet.servers[name].state in ("up", "lame duck")]
-            self.name = str(said.get("on") or "") or (home or fleet.topology.home)[0]
+            self.name = str(flags.get("on") or "") or (home or fleet.topology.home)[0]
             login = context.lab_login(self.name)
             address = parse_addresses(login["servers"][0])[0]
-            own = {**login, "creds": login.get("user_credentials"), "nkey": login.get("nkeys_seed")}
-            credentials = login_files.from_flags(said if context.elsewhere else own, in_url=False)
+            lab_flags = {**login, "creds": login.get("user_credentials"), "nkey": login.get("nkeys_seed")}
+            credentials = login_files.from_flags(flags if context.elsewhere else lab_flags, in_url=False)
         self.host, self.port = address.host, address.port
         self.login: dict[str, Any] = {**credentials.unsigned_fields()}
         if credentials.seed:
@@ -57,12 +57,12 @@ class Place:
         if (tls := context.tls_options()) or address.secure:
             files = tls["tls"].files if "tls" in tls else {}
             self.login["tls"] = {**files, "first": "tls_handshake_first" in tls}
-        if prefix := str(said.get("inbox_prefix") or "").rstrip("."):
+        if prefix := str(flags.get("inbox_prefix") or "").rstrip("."):
             check_subject(prefix)
             self.login["inbox"] = prefix
 
     def seen(self, context: Context) -> tuple[str, list[tuple[str, str]]]:
-        """For a picture: the lab, and its servers with their states."""
+        """Return the lab's name and each server's (name, state); if external, "elsewhere" and the host."""
         if not self.name:
             return "elsewhere", [(self.host, "up")]
         lab = context.lab
@@ -80,11 +80,15 @@ def _first_reachable(addresses: list[Address], timeout: float) -> Address:
 
 
 class Job:
-    """What the processes are told.
+    """The specification of a benchmark for its worker processes, and the methods that run it.
 
-    `run` is a name of natslab.bench.worker.RUNS, `flags` are those of the line, `more` what else they
-    need to know, and `each` what only one of them does. `shared`: the clients share the messages out;
-    else each does all of them.
+    Parameters
+    ----------
+    run: the benchmark's name in natslab.bench.worker.RUNS.
+    flags: the command's flags.
+    shared: whether the clients divide the messages among them; otherwise each handles all.
+    per_client: additional fields for each client's specification.
+    extra: additional fields for all clients.
     """
 
     def __init__(
@@ -94,8 +98,8 @@ class Job:
         flags: dict[str, Any],
         *,
         shared: bool = True,
-        each: list[dict[str, Any]] | None = None,
-        **more: Any,
+        per_client: list[dict[str, Any]] | None = None,
+        **extra: Any,
     ) -> None:
         self.context = context
         self.flags = flags
@@ -119,37 +123,43 @@ class Job:
             "headers": [header_of(h) for h in flags.get("header", ())],
             "rate": flags.get("throughput", 0) / self.clients,
             **{name: flags[name] for name in _TOLD if name in flags},
-            **more,
+            **extra,
             "clients": [
-                {**part, **own}
-                for part, own in zip(self._parts(shared), each or [{}] * self.clients, strict=True)
+                {**share, **fields}
+                for share, fields in zip(self._parts(shared), per_client or [{}] * self.clients, strict=True)
             ],
         }
 
     def _parts(self, shared: bool) -> list[dict[str, Any]]:
-        """The messages of each client: the first, and how many."""
+        """Return each client's share: its "first" message, its "msgs" count and, if shared, its "phase"."""
         if not shared:
             return [{"first": 0, "msgs": self.msgs}] * self.clients
         ends = [i * self.msgs // self.clients for i in range(self.clients + 1)]
-        parts: list[dict[str, Any]] = [
+        shares: list[dict[str, Any]] = [
             {"first": begin, "msgs": end - begin} for begin, end in itertools.pairwise(ends)
         ]
-        # By the clock they take turns; those with one message more begin, so that no turn stays empty.
-        for turn, part in enumerate(sorted(parts, key=lambda part: -part["msgs"]), 1):
-            part["phase"] = turn / self.clients
-        return parts
+        # At a fixed rate the clients take turns; those with an extra message go first, so no turn is empty.
+        for turn, share in enumerate(sorted(shares, key=lambda share: -share["msgs"]), 1):
+            share["phase"] = turn / self.clients
+        return shares
 
     async def start(self, run: Run) -> None:
-        """Start its processes. Where login or TLS fails, an ordinary client fails alike, and says why."""
+        """Start the worker processes of `run`.
+
+        If they fail to log in or to negotiate TLS, an ordinary client connects, to raise its clearer error.
+        """
         try:
             await run.start(self.spec, self.payload)
         except (Refused, ClientError) as e:
-            if REFUSED.search(str(e)) or any(sign in str(e) for sign in ("_ssl.c", "TLS", "closed")):
+            if REFUSED.search(str(e)) or any(marker in str(e) for marker in ("_ssl.c", "TLS", "closed")):
                 await (await self.context.open("bench")).close()
             raise
 
     async def measure(self) -> tuple[list[Meter], int | None]:
-        """Run it: what each client measured, and how many messages the lab's server counts from them."""
+        """Run the benchmark, and return each client's meter and the lab server's count of their messages.
+
+        That count is None if it is unavailable, as for an external server.
+        """
         run = Run(self._progress)
         try:
             with self.context.lab.measured() if self.place.name else contextlib.nullcontext():
@@ -160,7 +170,7 @@ class Job:
             run.end()
 
     async def beside(self) -> dict[str, float]:
-        """What nats-py does with the same job, in messages a second, where the line asks for it."""
+        """With --nats-py, rerun the benchmark with nats-py and return {"nats-py": rate}; else {}."""
         if not self.flags.get("nats_py"):
             return {}
         run = Run()
@@ -169,70 +179,81 @@ class Job:
             meters = await run.done()
         finally:
             run.end()
-        together = Meter()
+        total = Meter()
         for meter in meters:
-            together.merge(meter.facts())
-        return {"nats-py": together.rate}
+            total.merge(meter.facts())
+        return {"nats-py": total.rate}
 
     def _progress(self, count: int) -> None:
+        """Show a progress bar for `count` messages of the total, unless --no-progress was given."""
         if self.flags["progress"]:
-            part = count / self.total
-            full = round(part * _PARTS)
-            bar = "█" * full + "░" * (_PARTS - full)
-            self.context.waits(f"{bar} {part:.0%}, {count:,} of {self.total:,} messages")
+            fraction = count / self.total
+            filled = round(fraction * _PARTS)
+            bar = "█" * filled + "░" * (_PARTS - filled)
+            self.context.waits(f"{bar} {fraction:.0%}, {count:,} of {self.total:,} messages")
 
     async def _counted(self, cids: list[int]) -> int | None:
+        """Return how many messages the lab's server received from these connection ids.
+
+        Returns None for an external server, or if it does not list all of the connections.
+        """
         if not self.place.name:
             return None
-        said = await self.context.lab.fleet.ask(self.place.name, "connz", limit=10_000)
-        own = [one for one in said.get("connections") or [] if one["cid"] in cids]
-        return sum(one["in_msgs"] for one in own) if len(own) == len(cids) else None
+        connz = await self.context.lab.fleet.ask(self.place.name, "connz", limit=10_000)
+        connections = [conn for conn in connz.get("connections") or [] if conn["cid"] in cids]
+        return sum(conn["in_msgs"] for conn in connections) if len(connections) == len(cids) else None
 
     @property
     def open_loop(self) -> bool:
-        """Whether latencies count from when messages were due; with --sleep, --throughput is only a limit."""
+        """Whether latencies count from when messages were due: with --throughput and no --sleep."""
         return bool(self.spec["rate"]) and not self.flags.get("sleep")
 
     @property
     def loop(self) -> str:
-        """What the clients wait for before they send more: what the times of the answers mean."""
+        """A sentence on what the clients wait for before sending more, which defines the measured latency."""
         if self.open_loop:
             rate = f"{self.flags['throughput']:,}"
             return f"Open loop: sent by the clock, {rate} a second. Waiting to be sent counts."
         if self.spec["run"] == "js-pub-async":
             return f"Closed loop: {self.flags['batch']:,} go out, then it waits for all their acks."
         if self.spec["run"] == "js-pub-fast":
-            most = self.flags["batch"] * self.flags["max_outstanding_acks"]
-            return f"Closed loop: at most {most:,} are under way, and one ack answers many."
+            max_in_flight = self.flags["batch"] * self.flags["max_outstanding_acks"]
+            return f"Closed loop: at most {max_in_flight:,} are under way, and one ack answers many."
         if "batch" in self.flags:
             return f"Closed loop: a batch of {self.flags['batch']:,} counts as one answer."
         return "Closed loop: the next is sent when the answer is there."
 
     @property
     def by(self) -> str:
-        """For a sentence: who does it, when they are several."""
+        """The phrase " by N clients" for a summary, or "" for one client."""
         return f" by {self.clients} clients" if self.clients > 1 else ""
 
 
 def _planned(flags: dict[str, Any]) -> int:
-    """How many messages, as far as that takes a reasonable time. Raises CommandError."""
+    """Return the number of messages to send: --msgs, or --throughput times --duration.
+
+    Raises CommandError for --duration without --throughput, for no message at all, or for a run above an
+    hour.
+    """
     msgs: int = flags["msgs"]
-    rate, long = flags.get("throughput", 0), flags.get("duration", 0.0)
-    if long and not rate:
+    rate, secs = flags.get("throughput", 0), flags.get("duration", 0.0)
+    if secs and not rate:
         raise CommandError("--duration needs --throughput.", "For example: --throughput 50000 --duration 10s")
-    if long:
-        msgs = round(rate * long)
+    if secs:
+        msgs = round(rate * secs)
         if not msgs:
-            raise CommandError(f"{long:g} s are too short for one message.", "Give a longer --duration.")
-    takes = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
-    if takes > _LONGEST:
+            raise CommandError(f"{secs:g} s are too short for one message.", "Give a longer --duration.")
+    estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
+    if estimate > _LONGEST:
         raise CommandError(
-            f"That would take {duration(int(takes) * 10**9)}; a run is an hour at most.", "Give fewer --msgs."
+            f"That would take {duration(int(estimate) * 10**9)}; a run is an hour at most.",
+            "Give fewer --msgs.",
         )
     return msgs
 
 
 def _payload(flags: dict[str, Any]) -> bytes:
+    """Return the contents of the --payload file, or else --size zero bytes. Raises NatslabError."""
     path: Path | None = flags.get("payload")
     if path is None:
         return bytes(max(0, flags["size"]))

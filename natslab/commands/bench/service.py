@@ -1,4 +1,4 @@
-"""`nats bench service`: requests, and who answers them."""
+"""`nats bench service`: request-reply benchmarks, and their responder."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ async def request(context: Context, **flags: Any) -> Measured:
     """Ask, wait for the answer, and ask again. Somebody has to serve: %nats bench service serve SUBJECT"""
     job = Job(context, "request", flags)
     meters, _ = await job.measure()
-    beside = await job.beside()
+    comparison = await job.beside()
     subject = flags["subject"]
     return Measured(
         job, meters, lambda count: f"{count:,} requests on {one_line(subject)}{job.by}, all answered",
-        {"benchmark": "service-request", "subject": subject, "size": len(job.payload)}, beside=beside,
+        {"benchmark": "service-request", "subject": subject, "size": len(job.payload)}, beside=comparison,
     )  # fmt: skip
 
 
@@ -39,9 +39,9 @@ async def request(context: Context, **flags: Any) -> Measured:
 @click.argument("subject")
 async def serve(context: Context, **flags: Any) -> Receiving:
     """Answer every request with "ok", in the background, until it is stopped."""
-    on = one_line(flags["subject"])
+    subject = one_line(flags["subject"])
     job = Job(context, "serve", flags, shared=False)
     job.total = 0
-    handle = Receiving(job, "bench-serve", f"bench service serve {on}", str, "requests")
+    handle = Receiving(job, "bench-serve", f"bench service serve {subject}", str, "requests")
     await handle.go()
     return handle

@@ -1,4 +1,4 @@
-"""`nats bench js pub`: publish to a stream, and count the acks."""
+"""`nats bench js pub`: benchmarks that publish to a stream and count the acks."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from natslab.commands.common.flags import flag as with_value
 from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, CommandError
 
-#: What a stream has to allow for a run: the field, and its flag.
+#: The stream setting that a benchmark requires: its field and its flag.
 _NEEDS = {
     "js-pub-atomic": ("allow_atomic", "--allow-batch"),
     "js-pub-fast": ("allow_batched", "--allow-fast"),
 }
-_FLOW = 65_535  # the most messages that one ack of a fast batch is for
+_FLOW = 65_535  # the most messages that one ack of a fast batch can cover
 _STREAM = together(
     switch("--create", help="make the stream first, or see that it is as these flags say"),
     STORAGE,
@@ -89,36 +89,42 @@ async def fast(context: Context, **flags: Any) -> Measured:
 
 
 async def _publish(context: Context, run: str, flags: dict[str, Any]) -> Measured:
+    """Run the JetStream publish benchmark `run`; return the result with sent, acked and stored counts.
+
+    First creates or purges the stream if the flags say so. Raises ClientError if the stream does not accept
+    the subject or the kind of batch.
+    """
     stream = check_name(flags["stream"], "stream")
     job = Job(context, run, flags, dedup=secrets.token_hex(8) if flags["dedup"] else "")
     async with context.jetstream(named=False) as api:
         job.spec["api"] = api.prefix
         if flags["create"]:
             await api.call(f"STREAM.CREATE.{stream}", _config(context, flags))
-        there = Counted(api, stream)
-        await there.begin(purge=flags["purge"], hint="Let this line make it: --create")
+        counter = Counted(api, stream)
+        await counter.begin(purge=flags["purge"], hint="Let this line make it: --create")
         if not context.common.get("js_api_prefix"):  # an import may give the stream's subjects other names
-            there.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
-        if run in _NEEDS and not there.config.get(_NEEDS[run][0]):
+            counter.takes(flags["subject"] + (".0" if flags["multisubject"] else ""))
+        if run in _NEEDS and not counter.config.get(_NEEDS[run][0]):
             raise ClientError(
                 f"{stream} takes no {run.removeprefix('js-pub-')} batches.",
                 f"Allow them: {command('%js stream edit', stream, flags=f'{_NEEDS[run][1]} -f')}",
             )
-        meters, came = await job.measure()
-        await there.end()
-        beside = await job.beside()
-    facts: dict[str, Any] = {
+        meters, server_count = await job.measure()
+        await counter.end()
+        comparison = await job.beside()
+    fields: dict[str, Any] = {
         "benchmark": run,
         "subject": flags["subject"],
         "stream": stream,
         "size": len(job.payload),
     }
-    facts["stored"] = there.new
-    said, counts = there.compared(job, meters, came)
-    return Measured(job, meters, lambda _: said, facts, counts, beside)
+    fields["stored"] = counter.new
+    summary, counts = counter.compared(job, meters, server_count)
+    return Measured(job, meters, lambda _: summary, fields, counts, comparison)
 
 
 def _config(context: Context, flags: dict[str, Any]) -> dict[str, Any]:
+    """Return the configuration of the stream that --create makes, from the benchmark's flags."""
     subject = flags["subject"]
     persist = {"persist_mode": "async"} if flags["persistasync"] else {}
     return {

@@ -1,4 +1,4 @@
-"""The stream of a benchmark, asked before and after: what the clients counted has to be there."""
+"""Inspect a benchmark's stream before and after the run, to verify the clients' counts."""
 
 from __future__ import annotations
 
@@ -17,12 +17,15 @@ _NO_STREAM = 10059
 
 
 def room(context: Context, flags: dict[str, Any]) -> int:
-    """The largest size of what a line makes. What it reserves a lab would not have for others."""
+    """Return max_bytes for a new stream or bucket: --maxbytes, but -1 in a lab unless the flag was given.
+
+    A limit reserves storage, which the lab would then lack for other streams.
+    """
     return int(flags["maxbytes"]) if context.elsewhere or "maxbytes" in context.given else -1
 
 
 class Counted:
-    """A stream and how many messages came into it meanwhile: `new`."""
+    """A stream's `config` and `state`, and in `added` the messages it stored between `begin` and `end`."""
 
     def __init__(self, api: Api, stream: str) -> None:
         self._api = api
@@ -34,7 +37,10 @@ class Counted:
         self.new = 0
 
     async def begin(self, *, purge: bool = False, hint: str = "") -> None:
-        """Look; `hint` says what to do when there is no such stream."""
+        """Fetch the stream's info, purge the stream if `purge` is set, and keep its state as the baseline.
+
+        Raises JetStreamError, with `hint` as its hint if the stream does not exist.
+        """
         try:
             await self._look()
         except JetStreamError as e:
@@ -48,54 +54,56 @@ class Counted:
         self._last, self._held = self.state["last_seq"], self.state["messages"]
 
     async def end(self) -> None:
-        """Look again."""
+        """Fetch the stream's info again, and set `added` to the number of messages stored since `begin`."""
         await self._look()
         self.new = self.state["last_seq"] - self._last
 
     async def _look(self) -> None:
-        said = await self._api.call(f"STREAM.INFO.{self.stream}")
-        self.config, self.state = said["config"], said["state"]
+        """Request STREAM.INFO, and store its `config` and `state`."""
+        info = await self._api.call(f"STREAM.INFO.{self.stream}")
+        self.config, self.state = info["config"], info["state"]
 
     def takes(self, subject: str) -> None:
-        """Raise ClientError when messages on that subject do not come into it."""
+        """Raise ClientError if the stream does not capture `subject`."""
         subjects = self.config.get("subjects") or []
-        if not any(matches(own, subject) for own in subjects):
-            theirs = listed(map(one_line, subjects))
+        if not any(matches(pattern, subject) for pattern in subjects):
+            captured = listed(map(one_line, subjects))
             raise ClientError(
-                f"{self.stream} does not take {one_line(subject)}: it takes {theirs}.",
+                f"{self.stream} does not take {one_line(subject)}: it takes {captured}.",
                 "Use such a subject, or another --stream with --create.",
             )
 
     def need(self, count: int, publish: str) -> None:
-        """Raise ClientError when it holds fewer messages."""
-        there = self.state["messages"]
-        if there < count:
+        """Raise ClientError, which suggests `publish`, if the stream has fewer than `count` messages."""
+        stored = self.state["messages"]
+        if stored < count:
             raise ClientError(
-                f"{self.stream} has {there:,} messages, and {count:,} were to be read.",
-                f"Give --msgs {there}, or publish more: {publish}"
-                if there
+                f"{self.stream} has {stored:,} messages, and {count:,} were to be read.",
+                f"Give --msgs {stored}, or publish more: {publish}"
+                if stored
                 else f"Publish some first: {publish}",
             )
 
-    def compared(self, job: Job, meters: list[Meter], came: int | None) -> tuple[str, dict[str, int]]:
-        """What was done, in words, and the counts of three who do not know of each other.
+    def compared(self, job: Job, meters: list[Meter], server_count: int | None) -> tuple[str, dict[str, int]]:
+        """Return a summary of the run, and a dict of three independent counts: "sent", "acked" and "stored".
 
-        Sent is what the server counts as coming in from the clients (`came`; elsewhere nobody can be
-        asked, and it is what they had to send); acked is what they got answers to; stored is what the
-        stream gave a sequence to, which its limits or retention may have removed since.
+        Sent is the server's count of the clients' messages, or the planned total if `server_count` is None.
+        Acked is how many acks the clients received. Stored is how many got a stream sequence, although limits
+        or retention may have removed them since.
         """
-        acked, again = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
-        sent = job.total if came is None else came
-        said = f"{counted(sent, 'message')} of {size(len(job.payload))} sent{job.by}"
+        acked, duplicates = sum(meter.count for meter in meters), sum(meter.again for meter in meters)
+        sent = job.total if server_count is None else server_count
+        summary = f"{counted(sent, 'message')} of {size(len(job.payload))} sent{job.by}"
         held = self.state["messages"]
-        older = min(self._held, max(0, self._last + 1 - self.state["first_seq"]))  # at most so many are left
+        # at most this many remain
+        older = min(self._held, max(0, self._last + 1 - self.state["first_seq"]))
         if sent == acked == self.new <= held - older:
-            said += f", all of them acked, and {self.stream} has each of them once"
+            summary += f", all of them acked, and {self.stream} has each of them once"
         else:
-            had = f", {again:,} of them as duplicates" if again else ""
-            said += f", {acked:,} acked{had}; {self.stream} "
+            duplicate_note = f", {duplicates:,} of them as duplicates" if duplicates else ""
+            summary += f", {acked:,} acked{duplicate_note}; {self.stream} "
             if held - self._held == self.new:
-                said += f"has {self.new:,} more than before"
+                summary += f"has {self.new:,} more than before"
             else:
-                said += f"accepted {self.new:,} and now holds {counted(held, 'message')}"
-        return said, {"sent": sent, "acked": acked, "stored": self.new}
+                summary += f"accepted {self.new:,} and now holds {counted(held, 'message')}"
+        return summary, {"sent": sent, "acked": acked, "stored": self.new}
