@@ -3,5 +3,5 @@
 import shlex
 import sys
 
-#: A program, as one word of a line, that writes its input in capitals.
+#: A program that prints its input in upper case, quoted as one command-line argument.
 UPPER = shlex.quote(shlex.join([sys.executable, "-c", "print(input().upper())"]))

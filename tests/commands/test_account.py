@@ -1,4 +1,4 @@
-"""`nats account`: what belongs to the account of a line, reported, written out and read back."""
+"""`nats account`: reports, backup and restore of the current account."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What was typed arrives as it was meant: lists, minus one, JSON in flags, marks of a shell."""
+"""Parsing of typed input: lists, -1, JSON in flags, and shell operators."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def test_a_line_says_what_a_name_stood_for(line: str, want: str) -> None:
 
 
 def test_a_hint_keeps_names_names(snapshot) -> None:
-    """A stream may be called what looks like a flag."""
+    """A stream's name may look like a flag."""
     hint = explain(10058, "STREAM.CREATE.-f", {}, "taken")[1]
     assert_message(hint, snapshot, "%js stream edit -- -f")
     hint = explain(10054, "STREAM.CREATE.-f", {}, "too large")[1]

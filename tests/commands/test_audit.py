@@ -1,4 +1,4 @@
-"""`nats audit`: what servers say, in a file, looked through for trouble and read by reports."""
+"""`nats audit`: gathering monitoring data into an archive, analysing it, and running reports on it."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_what_the_servers_say_is_kept(lab: Lab, go: Bench, tmp_path: Path) -> No
 
 
 def server(name: str, cluster: str = "C", **changes: Any) -> dict[str, dict[str, Any]]:
-    """What a healthy server says, with changes to it: VARZ={"cpu": 400}."""
+    """Return a healthy server's monitoring replies, with overrides such as VARZ={"cpu": 400}."""
     varz = {
         "version": "2.12.0",
         "mem": 100,
@@ -78,7 +78,7 @@ def stream(last: int, **config: Any) -> dict[str, Any]:
 def outcomes(
     path: Path, *servers: dict[str, Any], streams: dict[str, Any] | None = None, account: Any = None
 ) -> set[str]:
-    """The checks that find something in such an archive."""
+    """Write an archive of these reports and return the codes of the checks that warn or fail."""
     archive = capture.Writer()
     for said in servers:
         for what, answer in said.items():

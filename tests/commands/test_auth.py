@@ -1,4 +1,4 @@
-"""Operators, accounts and users by the line: what is signed here, a real server accepts or refuses."""
+"""`nats auth`: a real server accepts or refuses the operators, accounts and users that it signs."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.kit.wording import stable
 
 @pytest.fixture(scope="module", autouse=True)
 def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
-    """The person's folders, with an operator LAB and its accounts TEAM and OTHER."""
+    """The user's data and config folder, with an operator LAB and its accounts TEAM and OTHER."""
     folder = tmp_path_factory.mktemp("home")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("XDG_DATA_HOME", str(folder))
@@ -40,7 +40,7 @@ def home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
 
 @pytest.fixture(scope="module")
 def server(home: Path) -> Iterator[str]:
-    """The flags that lead to a server which trusts LAB."""
+    """The flags for connecting to a server that trusts LAB."""
     go("auth user add admin SYSTEM --credential admin.creds")
     port = free_port()
     go(f"server generate srv --port {port}")
@@ -56,7 +56,7 @@ def server(home: Path) -> Iterator[str]:
 
 
 def pushed(server: str, account: str = "TEAM") -> None:
-    """Tell the server what is signed about the account."""
+    """Push the account's JWT to the server and assert that it was updated."""
     result = go(f"auth account push {account} {server} --creds admin.creds")
     assert [state for _, state in result.rows] == ["updated"]
 

@@ -1,4 +1,4 @@
-"""A stream as a folder and back: everything comes back, and nothing that is there is lost."""
+"""`stream backup` and `stream restore`: everything is restored, and no existing data is lost."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.kit.streams import Bench, refusal
 
 @pytest.fixture
 def orders(go: Bench, lab: Lab, wait_for) -> None:
-    """1 000 messages with headers, gaps, and a consumer that has some in flight."""
+    """A stream of 1,000 messages with headers and gaps, and a consumer with pending acks."""
     go("js stream add ORDERS --subjects 'orders.>' --max-age 1d --metadata a:b")
     go("pub 'orders.{{Count}}' 'order {{Count}}' --count 1000 -H 'No:{{Count}}' -H Region:eu")
 

@@ -1,4 +1,4 @@
-"""`nats bench`: small runs, counted where they arrive."""
+"""`nats bench`: small runs, checked against the messages that were received or stored."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ Waiting = Callable[..., float]
 
 
 def workers() -> list[int]:
-    """The processes of runs that are under way, of this test run."""
+    """Return the pids of the running benchmark workers that this process started."""
     found = []
     for path in Path("/proc").glob("[0-9]*/cmdline"):
         try:
@@ -118,7 +118,7 @@ def state(go: Bench) -> dict[str, int]:
 
 
 def clients_of(leader: int) -> list[int]:
-    """The processes that a leader has made."""
+    """Return the pids of a leader process's children."""
     return [int(pid) for pid in Path(f"/proc/{leader}/task/{leader}/children").read_text().split()]
 
 
@@ -307,7 +307,7 @@ def test_the_course_of_a_run() -> None:
     meter.ended = 29 * WINDOW + WINDOW // 2
     rates, each = picture.course(meter)
     assert each == 1
-    assert len(rates) == 20  # the first tenth hardly belongs to it
+    assert len(rates) == 20  # the run barely overlaps the first window
     assert all(95 <= rate <= 205 for rate in rates)
 
 

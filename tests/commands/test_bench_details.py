@@ -1,4 +1,4 @@
-"""`nats bench`: flags, failures and the picture of a run."""
+"""`nats bench`: flags, failures and the result chart."""
 
 import contextlib
 import csv

@@ -1,4 +1,4 @@
-"""A lab with an auth callout: the server obeys the function, and each refusal is explained."""
+"""A lab with an auth callout: the server applies the handler's decision, and each refusal is explained."""
 
 from __future__ import annotations
 

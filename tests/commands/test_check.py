@@ -1,4 +1,4 @@
-"""The card of a check, when a click on it does something."""
+"""Buttons on the result card of `%%natslab check`."""
 
 from __future__ import annotations
 

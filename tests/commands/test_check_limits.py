@@ -1,4 +1,4 @@
-"""`nats server check`: states that a healthy lab does not have, from reports and on servers with limits."""
+"""`nats server check`: unhealthy states, from synthetic reports and on a server with limits."""
 
 import datetime
 import time
@@ -85,7 +85,7 @@ def test_each_stream_counts_in_one_replica_metric(replicas, report, metric):
 
 @pytest.fixture(scope="module")
 def server(tmp_path_factory):
-    """Flags for a server with TLS for one more day, and an account that may have two streams."""
+    """Flags for a server whose certificate expires in a day and whose account is limited to two streams."""
     folder = tmp_path_factory.mktemp("limits")
     authority, tomorrow = trustme.CA(), datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=1)
     authority.cert_pem.write_to_path(folder / "ca.pem")
@@ -109,7 +109,8 @@ def test_limits_of_a_real_server(server):
         f"server --name alpha --tls-cert-warn 1h {system}": ("OK", "TLS"),
         f"server --name alpha --tls-cert-warn 2d --tls-cert-crit 1h {system}": ("WARNING", "172800s"),
         f"server --name alpha --tls-cert-warn 3d --tls-cert-crit 2d {system}": ("CRITICAL", "172800s"),
-        f"server --name alp {system}": ("CRITICAL", "alpha"),  # servers match a part of their name
+        # servers match on a substring of their name
+        f"server --name alp {system}": ("CRITICAL", "alpha"),
         "jetstream --streams-warn 50 --streams-critical 90": ("OK", "1 stream"),
         "jetstream --streams-warn 40 --streams-critical 90": ("WARNING", "50%"),
         "jetstream --streams-warn 30 --streams-critical 40": ("CRITICAL", "50%"),

@@ -1,4 +1,4 @@
-"""Leaders and replicas by the line, on three real servers; what is said is held against what they report."""
+"""Leader and replica commands on three real servers, checked against the servers' monitoring reports."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ NAMES = ("n1", "n2", "n3")
 
 
 def reported(lab: Lab, stream: str) -> dict[str, str]:
-    """Each server that has a replica, and who leads the stream by its own word."""
+    """Map each running server that has a replica of the stream to the leader that it reports."""
     found = {}
     for name, server in lab.fleet.servers.items():
         if server.state != "up":
@@ -293,7 +293,7 @@ class TestMeta:
 
 
 class TestMissing:
-    """Two of three are missing: nothing is decided, and the sentence says who and why."""
+    """With two of three servers unavailable there is no quorum, and errors say which servers and why."""
 
     def stream_on_n1(self, go: Bench) -> None:
         end = time.monotonic() + 30
@@ -301,7 +301,7 @@ class TestMissing:
             try:
                 go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
                 break
-            except JetStreamError as e:  # the test before has broken something
+            except JetStreamError as e:  # the cluster is still recovering from the previous test
                 if e.code != 10005 or time.monotonic() > end:
                     raise
                 time.sleep(0.2)
@@ -319,7 +319,8 @@ class TestMissing:
             error = refusal(f"{line} --on n1 --timeout 700ms")
             assert mentions(error.what, "JetStream", 2, 3, "n1", "n2", "down", "n3", "frozen"), line
             assert mentions(error.hint, "%natslab restart n2", "%natslab thaw n3")
-            if line.startswith("pub"):  # a leader may have it, and stores it when it has a majority again
+            # a leader may have the message, and stores it once it has a quorum again
+            if line.startswith("pub"):
                 assert error.hint.endswith("%natslab thaw n3") != isinstance(error, Timeout)
             assert isinstance(error, (Timeout, NoResponders, JetStreamError))
         listed = go("server ls")
@@ -328,7 +329,7 @@ class TestMissing:
         assert mentions(notes[0], "n2", "down") and mentions(notes[1], "n3", "frozen") and notes == snapshot
 
     def test_every_verb_says_who_is_missing(self, lab: Lab, go: Bench, tmp_path: Path) -> None:
-        """Or answers all the same: nothing waits longer than it was told, and nothing is lost."""
+        """Each command names the down servers or succeeds; none overruns its timeout, and no data is lost."""
         file = tmp_path / "file"
         file.write_text("x")
         self.stream_on_n1(go)
@@ -369,7 +370,8 @@ class TestMissing:
         assert "server report jetstream" in answered and "stream add X" not in " ".join(answered)
         for line in ("kill leader(ORDERS)", "freeze meta"):
             error = refusal(f"natslab {line}")
-            if isinstance(error, NobodyLeads):  # a leader notices after some seconds that it is alone
+            # a leader takes a few seconds to notice that it has no quorum
+            if isinstance(error, NobodyLeads):
                 assert mentions(error, "n2", "n3", "down", "%natslab restart n2", "%natslab restart n3")
             else:
                 assert mentions(error, "n1", "--force")
@@ -405,7 +407,7 @@ class TestMissing:
     def test_a_stream_that_only_one_server_has(
         self, lab: Lab, go: Bench, seen: bool, wait_for: Callable[..., float], snapshot
     ) -> None:
-        """Nobody else reports it: the lab remembers, also of one that was made a moment ago."""
+        """No other server reports the stream, so the lab remembers its host, even if it was just created."""
         go("js stream add ONE --subjects one --defaults")
         head = lab.tape.head
         go("pub one x -J")
@@ -429,7 +431,7 @@ class TestMissing:
         error = refusal("js stream add X --subjects x --replicas 3 --defaults --on n1 --timeout 700ms")
         assert mentions(error.what, "JetStream", 2, 3, *NAMES)
         assert mentions(error.hint, "%natslab heal", "--on n2")
-        # From the other side it is n1 that is missing, and two decide.
+        # Seen from the other side, n1 is missing and the other two have a quorum.
         states = {r["name"]: r["state"] for r in go("server ls")}
         assert states == {"n1": "cut off from n2", "n2": "up", "n3": "up"}
         assert {r["name"]: r["state"] for r in go("server ls --on n1")}["n2"] == "cut off from n1"
@@ -444,7 +446,8 @@ class TestMissing:
         if lab.leader("ORDERS") != "n1":
             go("js stream cluster step-down ORDERS --preferred n1")
         lab.isolate("n1")
-        for line in ("stream info ORDERS", "stream get ORDERS 1"):  # it believes that it leads
+        # n1 still considers itself the leader
+        for line in ("stream info ORDERS", "stream get ORDERS 1"):
             (note,) = go(f"js {line} --on n1").notes
             assert mentions(note, "n1", 1, 3) and note == snapshot, line
 
@@ -494,7 +497,7 @@ def test_a_list_does_not_say_0_of_what_nobody_tells(
     here = next(name for name in NAMES if name != holder)
     go(f"natslab term {holder}")
 
-    def noticed() -> bool:  # by those that are left, which choose a leader first
+    def noticed() -> bool:  # by the remaining servers, which first elect a leader
         with contextlib.suppress(NatslabError):
             return bool(go(f"js stream ls --all --on {here}").notes)
         return False
@@ -560,10 +563,11 @@ def test_the_refusals_are_of_the_line(lab: Lab, go: Bench) -> None:
 def test_a_trace_waits_for_the_first_server_s_report_though_a_later_one_comes_first(
     lab: Lab, go: Bench
 ) -> None:
-    watched = run(lab.fleet.watcher())._server_info["server_name"]  # where the reports come together
+    # the server that collects the trace reports
+    watched = run(lab.fleet.watcher())._server_info["server_name"]
     first, second = (name for name in NAMES if name != watched)
     go(f"sub news --as ear --on {second}")
-    go(f"trace news --as mouth --on {first}")  # both are connected, and known everywhere
+    go(f"trace news --as mouth --on {first}")  # connects both clients and propagates the interest
     lab.delay(first, watched, 0.3)
     result = go(f"trace news --as mouth --on {first}")
     assert [(h.server, h.step, h.name) for h in result.hops] == [

@@ -1,4 +1,4 @@
-"""`%%natslab conf`: any configuration, on loopback, and nothing changed by one that is refused."""
+"""`%%natslab conf`: any configuration stays on loopback, and a refused one changes nothing."""
 
 from __future__ import annotations
 
@@ -121,7 +121,7 @@ def test_a_refusal_is_explained_and_changes_nothing(n1, snapshot):
         assert "hunter2" not in texts[body[:80]]
         assert n1.conf() == before
         assert n1.report("varz")["max_payload"] == 1048576
-    # nats-server reads the blocks in random order, and words this conflict after the one that it reads last.
+    # nats-server reads the blocks in random order, and the wording of this conflict depends on the last one.
     token = "authorization { token: hunter2 }"
     texts[token] = re.sub("a token and .*", "a token and <users>", texts[token])
     assert texts == snapshot

@@ -1,4 +1,4 @@
-"""Configurations in YAML and JSON: what is read, what is refused, and whether the server agrees."""
+"""YAML and JSON configurations: what is parsed, what is refused, and whether the server agrees."""
 
 from __future__ import annotations
 
@@ -157,7 +157,7 @@ def test_sizes(text: str, want: int | None) -> None:
 
 
 def value(kind: Any) -> Any:
-    """Something of that kind that reads well; whether it makes sense there is another matter."""
+    """Return a well-formed value for a schema type. The server may still reject it for that field."""
     if isinstance(kind, Mapping):
         return {k: value(v) for k, v in kind.items()}
     if isinstance(kind, Each):
@@ -178,7 +178,7 @@ def value(kind: Any) -> Any:
 
 
 def not_misread(lab: Lab, work: Coroutine[Any, Any, None]) -> None:
-    """The server may refuse the value, but it reads strictly: an unknown field would be 10025."""
+    """Run the request and assert that it does not fail with 10025 (unknown field). Other errors pass."""
     code = 0
     try:
         lab.do(work)

@@ -1,4 +1,4 @@
-"""Consumers by the line: made, changed, looked at, paused, reset, removed; on a real server."""
+"""Consumer commands on a real server: add, edit, inspect, pause, reset and remove."""
 
 from __future__ import annotations
 
@@ -248,7 +248,7 @@ class TestChange:
         assert set(after.diff) == {"description", "metadata"}
         config = go.info("c")["config"]
         assert (config["max_deliver"], config["filter_subject"]) == (4, f"{go.subject}.a")
-        assert "a" not in config["metadata"]  # the line says all of it
+        assert "a" not in config["metadata"]  # --metadata replaces all of the metadata
         assert go("con edit {S} c --max-deliver -1").diff == {"max_deliver": (4, -1)}
 
     def test_edit_with_a_body_and_a_filter_that_turns_deaf(self, go: Bench, snapshot) -> None:

@@ -1,4 +1,4 @@
-"""Fetching from consumers, on a real server: what comes, what does not come and why."""
+"""`consumer next` on a real server: which messages arrive, and why the others do not."""
 
 from __future__ import annotations
 
@@ -274,7 +274,7 @@ class TestTrouble:
         assert_message(asked.why, snapshot, asked.status, volatile=["40[48]"])
         assert '"expires": 200000000, "no_wait": true' in repr(asked)
         go("con pause {S} c 1h -f")
-        paused = go("con next {S} c --wait 9m --trace")  # at once: the pause is longer than the wait
+        paused = go("con next {S} c --wait 9m --trace")  # returns at once: the pause outlasts the wait
         assert_message(paused.why, snapshot, "paused", volatile=["40[48]"])
         assert '"expires": 200000000, "no_wait": true' in repr(paused)
 
@@ -295,7 +295,7 @@ class TestTrouble:
         go("con add {S} c")
         go("con next {S} c")
         go("con next {S} c --hold")
-        # What was handed out less than 100 ms before a SIGKILL is forgotten (measured): wait for its file.
+        # A delivery less than 100 ms before a SIGKILL is lost (measured), so wait for the state file.
         state = next(go.lab.fleet.folder.rglob(f"{go.stream}/obs/c/o.dat"))
         wait_for(lambda: state.read_bytes()[5] == 2)  # the stream sequence that was delivered last
         waiting = go.later("con next {S} c --count 3 --wait 30s")

@@ -1,4 +1,4 @@
-"""Live handles on streams, on a real server."""
+"""Background subscriptions to streams and consumers, on a real server."""
 
 from __future__ import annotations
 

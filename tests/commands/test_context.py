@@ -1,4 +1,4 @@
-"""Contexts by the line: in the files of the nats command line, and used by lines that name them."""
+"""Context commands: contexts are stored in the nats CLI's files and used by commands that name them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.kit.wording import mentions
 
 @pytest.fixture(autouse=True)
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The person's configuration, as the CLI lays it out."""
+    """The user's configuration folder, in the nats CLI's layout."""
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     return tmp_path / "nats"
 

@@ -1,4 +1,4 @@
-"""Counters by the line, on a real server."""
+"""Counter commands on a real server."""
 
 from __future__ import annotations
 

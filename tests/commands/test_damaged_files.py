@@ -1,4 +1,4 @@
-"""Commands on a full disk, and with damaged or explosive files."""
+"""Commands on a full disk, and with damaged files or files that expand enormously."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""How step-down and balance report elections that do not end as asked.
+"""How step-down and balance report elections that do not end as requested.
 
-A real election cannot be made to fail on demand, so each test scripts who leads at each look.
+A real election cannot be made to fail on demand, so each test scripts the leader that each poll finds.
 """
 
 import itertools
@@ -18,7 +18,7 @@ PEERS = ("n1", "n2", "n3")
 
 
 def looks(*leaders):
-    """A function that reports these leaders in turn, and then the last one for ever."""
+    """Return a poll function that reports these leaders in turn, then repeats the last one."""
     script = itertools.chain(leaders, itertools.repeat(leaders[-1]))
 
     async def look(_timeout):

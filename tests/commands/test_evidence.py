@@ -1,4 +1,4 @@
-"""An answer is shown where it was read from: in the live view that is open, or on its card."""
+"""The evidence for an answer is shown in the open live view, or otherwise on the answer's card."""
 
 from __future__ import annotations
 

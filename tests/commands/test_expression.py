@@ -35,8 +35,8 @@ SCOPE = {
         ("(state.messages + 3) % 5 == 0 ? config.max_msgs == -1 : false", True),
         ("state.subjects['a.b'] == 4", True),
         ('config.subjects[1] == "more"', True),
-        ("state.FirstSeq == 3 && state.Msgs == 12", True),  # as the server's program calls them
-        ("state.num_deleted == 0", True),  # left out by the server
+        ("state.FirstSeq == 3 && state.Msgs == 12", True),  # the Go field names
+        ("state.num_deleted == 0", True),  # omitted by the server
         ("state.num_deleted > 0 or config.description != ''", False),
         ("lower(config.name) in ['orders', 'x']", True),
         ("state.messages in 10..20", True),

@@ -1,4 +1,4 @@
-"""Generated lines: each gives a result or one of our errors, never a traceback."""
+"""Randomly generated commands: each gives a result or a NatslabError, never a traceback."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ VERBS = [
     for path, verb in root.walk()
 ]
 
-# Hostile or merely odd words, for any place of a line.
+# Hostile or merely odd arguments, for any position in a command.
 NASTY = [
     *"| |a|a.b|a..b|.a|a.|a.*|*|a*|-|--|-1|0|1|7|99999999999999999999|1.5|1s|10ms|-5s|1e9|inf|nan".split("|"),
     *'true|on|n1|n9|{}|{"a": 1}|{a:1}|{=x}|{=|{{Count}}|{{Random 1 9}}|{{Random 9 99999999999}}'.split("|"),
@@ -85,7 +85,7 @@ _NOT_RUN_WITH = {
     "token",
     "for_",
 }
-# Verbs that would end the lab, take long by themselves, or write a file.
+# Commands that would stop the lab, run for a long time, or write a file.
 _NOT_RUN = {
     "up",
     "metrics",
@@ -114,12 +114,12 @@ _NOT_RUN = {
 
 @pytest.fixture(autouse=True)
 def own_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Some lines write files."""
+    """Run in a temporary folder, because some commands write files."""
     monkeypatch.chdir(tmp_path)
 
 
 def junk(chance: random.Random, most: int) -> str:
-    """Text of any characters, half of them characters that mean something in a line."""
+    """Return random text, about half of it characters that are special in a command line."""
     return "".join(
         chance.choice(" '\"\\#{}=-.>*|\n\t")
         if chance.random() < 0.5
@@ -133,7 +133,7 @@ def word(chance: random.Random) -> str:
 
 
 def shaped(chance: random.Random, calm: bool = False) -> str:
-    """A line that has the shape of one, with anything in its places."""
+    """Return a real command name followed by random flags and arguments."""
     root, path, options = chance.choice(VERBS)
     said = [root, *path]
     if calm:
@@ -157,7 +157,7 @@ def shaped(chance: random.Random, calm: bool = False) -> str:
 
 
 def read(line: str, body: str | None) -> bool:
-    """Whether it is understood; any other error than ours goes through."""
+    """Return whether the command parses. Exceptions other than NatslabError propagate."""
     try:
         parse(line, body)
     except NatslabError as e:
@@ -173,7 +173,7 @@ def read(line: str, body: str | None) -> bool:
 def test_shaped_lines(count: int) -> None:
     chance = random.Random(20)
     understood = sum(read(shaped(chance), chance.choice(BODIES)) for _ in range(count))
-    assert count / 8 < understood < count * 7 / 8  # both sides are tried
+    assert count / 8 < understood < count * 7 / 8  # both outcomes occur
 
 
 @pytest.mark.parametrize("count", [500, pytest.param(2000, marks=pytest.mark.soak)])
@@ -219,7 +219,7 @@ def test_300_of_them_run(lab: Lab) -> None:
         assert "fault of natslab" not in shown, (line, shown)
         for handle in list(lab.jobs.values()):
             handle.stop()
-    assert 30 < failed < 270  # both sides are tried
+    assert 30 < failed < 270  # both outcomes occur
 
 
 def test_the_lab_is_as_good_as_before(lab: Lab) -> None:

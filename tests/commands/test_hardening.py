@@ -1,4 +1,4 @@
-"""`%natslab audit`: each check finds its fault, and only that."""
+"""`%natslab audit`: each check detects its own misconfiguration and no other."""
 
 from __future__ import annotations
 

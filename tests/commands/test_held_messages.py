@@ -1,4 +1,4 @@
-"""Held messages and what is said about them, on a real server."""
+"""Messages fetched with `--hold`, and their ack, nak, wpi and term, on a real server."""
 
 from __future__ import annotations
 
@@ -142,7 +142,8 @@ def test_given_up_at_its_last_attempt(go: Bench, snapshot) -> None:
     assert_message(later.why, snapshot, 408)
     assert pending(go) == 0
     assert_message(repr(go("natslab ack {S} c 1")), snapshot, go.stream, 1, "c", "ack")
-    assert go.info("c")["ack_floor"]["stream_seq"] == 0  # the server's floor does not pass it (measured)
+    # the ack floor does not advance past it (measured)
+    assert go.info("c")["ack_floor"]["stream_seq"] == 0
 
 
 def test_what_the_run_is_on_the_tape(go: Bench) -> None:
@@ -211,7 +212,7 @@ def test_another_client_may_hold(go: Bench) -> None:
     go.fill_with(2)
     go("con add {S} c")
     go("con next {S} c --hold --as alice")
-    assert go.lab.hub.clients["alice"].holds is False  # only while it fetched
+    assert go.lab.hub.clients["alice"].holds is False  # true only during the fetch
     go("natslab ack {S} c 1")
     assert pending(go) == 0
 

@@ -1,4 +1,4 @@
-"""Key-value buckets by the line, on a real server."""
+"""Key-value commands on a real server."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class TestBuckets:
     def test_what_is_published_again(self, go: Bench) -> None:
         go("kv add {S} --republish-destination '{s}.>'")
         config = go("js stream info KV_{S}").config
-        assert config.republish.src == ">"  # as the nats command line has it
+        assert config.republish.src == ">"  # the same default as the nats CLI
 
     def test_in_the_cell_body(self, go: Bench, snapshot) -> None:
         body = "history: 3\nmax_bytes: 1MB\nstorage: memory\n"
@@ -249,7 +249,7 @@ class TestKeys:
         with raises(ClientError, snapshot, 1, "CFG"):
             go("kv revert CFG a 1 --force")
         with raises(ClientError, snapshot, 5):
-            go("kv get CFG a --revision 5")  # it is one of b
+            go("kv get CFG a --revision 5")  # revision 5 belongs to key b
         with raises(ClientError, snapshot, "c"):
             go("kv history CFG c")
         go("kv add ONE")
@@ -293,7 +293,7 @@ class TestKeys:
         lab.do(fill())
         entries = list(go("kv ls MANY"))
         assert [(e.key, e.value) for e in entries] == [(f"k{i:04}", b"%d" % i) for i in range(1500)]
-        assert len(asked) == answers  # each costs the server as much as thousands of keys
+        assert len(asked) == answers  # each request costs the server as much as thousands of keys
 
     def test_values_that_do_not_fit_one_answer(self, go: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(direct_get, "_BYTES", 1000)
@@ -314,7 +314,7 @@ class TestKeys:
         assert go("kv get COPY colour").value == b"blue"
 
     def test_a_bucket_of_another_client(self, go: Bench, lab: Lab, snapshot) -> None:
-        """Without direct gets, as nats-py makes them."""
+        """nats-py creates buckets without direct get."""
 
         async def made() -> None:
             kv = await (await lab.client("other")).jetstream().create_key_value(bucket="PY", history=3)
@@ -468,7 +468,7 @@ class TestWatch:
         go("kv add CFG")
         go("kv put CFG a 1")
 
-        def write() -> None:  # once the watcher has what was there before
+        def write() -> None:  # once the watcher's consumer exists
             while not go("kv info CFG").stream.state.consumer_count:
                 time.sleep(0.01)
             go("kv put CFG b 2")
@@ -494,7 +494,7 @@ class TestWatch:
 
 @pytest.mark.parametrize("path", sorted(p for p in VERBS if p.split()[0] in ("kv", "object", "counter")))
 def test_explanations(path: str) -> None:
-    """They need no lab and send nothing."""
+    """`--explain` needs no lab and sends nothing."""
     words = {
         "BUCKET": "CFG", "KEY": "a", "VALUE": "1", "REVISION": "7", "SUBJECT": "hits", "FILE": "f",
     }  # fmt: skip

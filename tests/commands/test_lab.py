@@ -1,4 +1,4 @@
-"""%natslab: the lab, faults, views, the tape, live verbs."""
+"""%natslab: starting the lab, faults, views, the tape and background jobs."""
 
 from __future__ import annotations
 
@@ -118,7 +118,10 @@ def test_kill_a_client(lab: Lab) -> None:
 
 
 def test_kill_a_client_of_a_cell(lab: Lab) -> None:
-    """Its loop waits for the verb, as a notebook's does; the server knows at once, and it stays dead."""
+    """The command blocks the client's loop, as in a notebook.
+
+    The server sees the disconnect at once, and the client does not reconnect.
+    """
 
     async def cell() -> None:
         client = await lab.connect("worker")

@@ -1,4 +1,4 @@
-"""Accounts and users that are added to a running lab, in every shape and with every kind of login."""
+"""Accounts and users added to a running lab, in every topology and auth mode."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The verbs for several servers where there are leafnodes."""
+"""Multi-server commands in a lab with leafnodes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What servers, streams and consumers allow at once is heeded, and all comes nevertheless."""
+"""Commands stay within server, stream and consumer limits, and still transfer everything."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Subject mappings worked out here agree with a real server's."""
+"""natslab computes the same subject mappings as a real server."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from tests.kit.refusals import all_refused
 
-# Destinations for the source m<i>.*.* (or m<i>.*.>), by all functions that are not random.
+# Destinations for the source m<i>.*.* (or m<i>.*.>), covering every deterministic mapping function.
 TWO = [
     "out.{{wildcard(2)}}.{{wildcard(1)}}",
     "out.$2.$1",

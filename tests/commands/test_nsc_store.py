@@ -1,4 +1,4 @@
-"""Stores as nsc leaves them: edits change only what they name, and what is signed a real server accepts."""
+"""Stores written by nsc: an edit changes only the named claim, and a real server accepts what is signed."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_an_edit_changes_only_the_named_claim(seed):
     rng = random.Random(seed)
 
     def some(**fields):
-        """Any of the fields, as zeros are left out, and one that natslab does not know."""
+        """Return a random subset of the fields (nsc omits zero values) and one unknown to natslab."""
         return {"future": [{"n": 2**62}], **{name: v for name, v in fields.items() if rng.random() < 0.5}}
 
     tags = some(tags=["Mixed", "twice", "twice"])

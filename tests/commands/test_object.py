@@ -1,4 +1,4 @@
-"""Object stores by the line, on a real server."""
+"""Object store commands on a real server."""
 
 from __future__ import annotations
 
@@ -190,7 +190,7 @@ class TestObjects:
         go("obj add SMALL --max-bucket-size 1KB")
         with pytest.raises(JetStreamError):
             go("%%nats obj put SMALL --name a --chunk-size 100", "x" * 2000)
-        assert go("obj info SMALL").values == 0  # what was stored of it is gone again
+        assert go("obj info SMALL").values == 0  # the chunks that were stored have been removed
         with pytest.raises(ClientError, match="max_payload"):
             go("%%nats obj put SMALL --name a --chunk-size 2MB", "x" * 2**21)
 

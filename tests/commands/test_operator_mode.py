@@ -1,4 +1,4 @@
-"""A lab in operator mode: what is signed and pushed its servers obey, and the rest works as in any lab."""
+"""A lab in operator mode: its servers enforce pushed JWTs, and everything else works as in any lab."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.kit.streams import go, refusal
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """The person's own folders, which are not there yet."""
+    """The user's data and config folder, which does not exist yet."""
     for variable in ("XDG_DATA_HOME", "XDG_CONFIG_HOME"):
         monkeypatch.setenv(variable, str(tmp_path / "home"))
     monkeypatch.chdir(tmp_path)

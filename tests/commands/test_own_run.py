@@ -1,4 +1,4 @@
-"""The run that answers a question which comes back: a process and a lab that end with it."""
+"""The background run that computes the answer to a recall question. Its process and lab end with it."""
 
 from __future__ import annotations
 

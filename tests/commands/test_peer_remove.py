@@ -1,4 +1,4 @@
-"""A server less: it is taken out of JetStream's meta group."""
+"""Removing a server from JetStream's meta group."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A line that is refused says by which rule, and its smallest change works; in each kind of lab."""
+"""Permission errors name the rule, and the smallest suggested change fixes them, in every auth mode."""
 
 from __future__ import annotations
 

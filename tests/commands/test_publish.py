@@ -202,7 +202,7 @@ class TestTrace:
         assert "µs" not in text and "µs" in repr(go("trace orders.new -T"))
 
     def test_steps_stand_in_one_order(self) -> None:
-        """Servers name who got a message in any order."""
+        """Servers report the receivers of a message in any order."""
 
         def report(server: str, path: str, *steps: dict[str, Any]) -> dict[str, Any]:
             header = {"Nats-Trace-Hop": [path]} if path else {}

@@ -1,4 +1,4 @@
-"""Publishing to streams by the line, on a real server: acknowledgements, batches, schedules."""
+"""Publishing to streams on a real server: acks, batches and schedules."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.kit.streams import Bench, refusal
 
 @pytest.fixture
 def stream(lab: Lab) -> Iterator[Callable[..., str]]:
-    """`stream("S", allow_atomic=True)`: a stream of the subjects s.>; gone after the test."""
+    """Factory for streams that are deleted after the test: `stream("S", allow_atomic=True)` captures s.>."""
     made: list[str] = []
 
     async def call(subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -40,7 +40,7 @@ def stream(lab: Lab) -> Iterator[Callable[..., str]]:
 
 
 def stores(lab: Lab, stream: str) -> list[event.Store]:
-    """What the clients of the lab were answered by that stream, in order."""
+    """Return the stream's Store events for publishes by the lab's clients, in order."""
     lab.settle()
     events = lab.tape.between(0, lab.tape.head)
     return [e for e in events if isinstance(e, event.Store) and e.client and e.stream == stream]
@@ -299,7 +299,7 @@ class TestSchedule:
 
 
 def test_a_full_disk_is_no_missing_subscriber(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
-    """A server that cannot store a message says nothing, as if a subscriber had it that does not answer."""
+    """A server that cannot store a message sends no reply, which looks like a silent subscriber."""
     go("sub {s}.full")
     assert_message(refusal(go.fill("pub {s}.full x -J --timeout 50ms")), snapshot)
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=4096))

@@ -1,4 +1,4 @@
-"""Who counts when JetStream has no majority."""
+"""Which servers are counted when JetStream has no quorum."""
 
 from natslab import Lab
 from tests.kit.foreign import until

@@ -1,4 +1,4 @@
-"""What was missed comes back in another lesson, and is noted when it is right."""
+"""`%natslab recall`: a missed bet is asked again in a later lesson, and a correct answer is recorded."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def test_without_an_answer_from_its_run_the_one_of_the_lesson_serves(
     assert isinstance(card, RecallCard)
     card.say("3")
     assert_message(text_of(card), snapshot, 5)
-    assert len(progress.read(folder)) == 3  # nothing was said to that question
+    assert len(progress.read(folder)) == 3  # no answer to that question was recorded
 
 
 def done(what: list[str] | Exception) -> Future[list[str]]:

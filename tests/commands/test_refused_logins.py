@@ -1,4 +1,4 @@
-"""Each way in which a real server refuses a login is told apart, and the change that is named mends it."""
+"""Each reason for which a real server refuses a login is identified, and the suggested change fixes it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The tree of verbs against the command line's own surface, and the sentences for what it cannot read."""
+"""The command tree checked against the nats CLI's interface, and the errors for unparsable commands."""
 
 from __future__ import annotations
 
@@ -24,18 +24,18 @@ DATA = Path(__file__).parents[1] / "data"
 SURFACE = json.loads((DATA / "commands.json").read_text(encoding="utf-8"))
 DOCUMENTED = (DATA / "documented-commands.txt").read_text(encoding="utf-8").splitlines()
 
-#: What differs from the CLI on purpose, and why.
+#: Deliberate differences from the CLI, with their reasons.
 LEFT_OUT = {
     ("*", "env"),  # the notebook's lab is the target, whatever the kernel's environment says
     ("server list", "sort", "default"),  # by name: an order by round trip differs from run to run
     ("*", "no-no-context"),  # the flag is itself the negation
 }
-#: Configurations: what a line does not say is not sent, and is then as the server's default.
+#: These commands omit fields that were not given, so the server's defaults apply.
 UNSAID = ("stream add", "stream edit", "stream copy")
 
 load()
 VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
-MINE = sorted({*VERBS} - {"cheat"})  # which the CLI has built in, and not in its surface
+MINE = sorted({*VERBS} - {"cheat"})  # built into the CLI, but absent from its recorded interface
 GROUPS = sorted({path.rpartition(" ")[0] for path in MINE} - {""})
 
 
@@ -83,7 +83,8 @@ def test_every_command_is_there_or_left_out_for_a_reason() -> None:
         assert mentions(caught.value.what, f"nats {path.split()[0]}", caught.value.word), path
         assert caught.value.hint, path
         known -= {*path.split(), *said["aliases"]}
-    assert known == {"backup", "restore"}, "these are there now, or never were"  # two of older versions
+    # both are from older CLI versions
+    assert known == {"backup", "restore"}, "these are there now, or never were"
 
 
 @pytest.mark.parametrize("path", MINE)
@@ -126,7 +127,7 @@ def test_global_flags(flag: dict[str, Any]) -> None:
 
 
 def refusal(line: str) -> str:
-    """The sentence with which the line is refused, or ""."""
+    """Return the error message with which the command is refused, or "" if it parses."""
     try:
         parse(line)
     except CommandError as e:
@@ -242,7 +243,7 @@ def test_help_of_natslab(path: str) -> None:
 def test_a_tree_s_help(line: str) -> None:
     shown = parse(line).run()
     assert "Verbs:" in repr(shown)
-    assert shown.exit_status == int(line == "server")  # a program that left out the verb has to know
+    assert shown.exit_status == int(line == "server")  # a script that omits the subcommand must fail
 
 
 @pytest.mark.parametrize(

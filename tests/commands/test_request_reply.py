@@ -106,7 +106,7 @@ class TestReply:
         result = go("req echo hello -H A:b")
         assert result.data == b"hello"
         assert result.headers == {"A": "b", "NATS-Reply-Counter": "0"}
-        go("reply echo2")  # as the CLI: nothing said means echo
+        go("reply echo2")  # like the CLI, echoes if no response is given
         assert go("req echo2 x").data == b"x"
 
     def test_count(self, go: Bench) -> None:

@@ -1,4 +1,4 @@
-"""Results: stable text, escaped HTML, facts as JSON."""
+"""Command results: stable text, escaped HTML and JSON data."""
 
 from __future__ import annotations
 

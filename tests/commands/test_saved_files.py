@@ -1,4 +1,4 @@
-"""Files that people, editors and Windows saved give what the clean file gives."""
+"""Files saved by editors or on Windows are read like the clean file."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from natslab.tape.tape import Tape
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal
 
-#: What programs do to a file that they save.
+#: The ways in which programs alter a file when they save it.
 SAVED: list[Callable[[str], bytes]] = [
     lambda text: text.encode("utf-8-sig"),
     lambda text: text.encode("utf-16"),
@@ -30,7 +30,7 @@ SAVED: list[Callable[[str], bytes]] = [
 
 @pytest.fixture(params=SAVED, ids=["mark", "utf-16", "crlf", "blank lines"])
 def saved(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[[str], Path]:
-    """`saved(text)`: a file with that text, as a program saved it."""
+    """`saved(text)` writes the text with one of these alterations and returns the path."""
 
     def write(text: str) -> Path:
         path = tmp_path / "file"

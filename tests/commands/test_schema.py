@@ -1,4 +1,4 @@
-"""`nats schema` and `nats cheat`: what the server says fits its type, and each line of a cheat parses."""
+"""`nats schema` and `nats cheat`: server replies match their schemas, and cheat sheet commands parse."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`nats server account` on one server and on three: what is said is held against the servers' own reports."""
+"""`nats server account` on one server and on three, checked against the servers' monitoring reports."""
 
 from __future__ import annotations
 
@@ -65,10 +65,11 @@ def test_purge(lab: Lab, snapshot) -> None:
 
 
 def test_purge_without_a_majority(lab: Lab) -> None:
-    """After the others: it is not known whether it still happens, and the sentence says so."""
+    """Runs after the other tests. The purge may still happen later, and the error reports that."""
     if len(lab.servers) == 1:
         go("js stream add ORDERS --subjects 'orders.>' --defaults")
-        assert go("server account purge A -f").facts["streams"] == ["ORDERS"]  # one server decides alone
+        # a single server is its own quorum
+        assert go("server account purge A -f").facts["streams"] == ["ORDERS"]
         return
     go("js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults")
     for name in ("n2", "n3"):

@@ -1,4 +1,4 @@
-"""Health checks on a real server: what is well, what is not, and how monitoring systems read it."""
+"""`nats server check` on a real server: healthy and unhealthy states, and the output formats."""
 
 from __future__ import annotations
 
@@ -38,12 +38,13 @@ def orders(shared: Lab) -> None:
     go("js kv put CFG gone 1")
     go("js kv del CFG gone -f")
     go("reply help.me 'yes, gladly'")
-    until(lambda: go("account info").json()["jetstream"]["consumers"] == 2)  # the source's comes later
+    # the source's consumer is created later
+    until(lambda: go("account info").json()["jetstream"]["consumers"] == 2)
     until(lambda: go("js stream state COPY").messages == 5)
 
 
 CONSUMER = "consumer --stream ORDERS --consumer W"
-#: The status of each check, and the facts that it names. Limits that no busy machine reaches are 1h.
+#: The expected status of each check, and the values it mentions. 1h is a limit that no busy machine reaches.
 CHECKS = {
     "conn SLOW": "OK PING",
     "conn SLOW --rtt-warn 1us": "WARNING PING",
@@ -141,7 +142,7 @@ class TestFormats:
 
     def test_prometheus(self) -> None:
         made = check(f"{self.LINE} --format prometheus --namespace lab")
-        assert made.exit_status == 0  # else what reads it takes nothing
+        assert made.exit_status == 0  # otherwise the collector discards the output
         text = repr(made)
         assert 'lab_consumer_ack_pending{item="ORDERS_W"} 2\n' in text
         assert text.endswith('lab_consumer_status_code{item="ORDERS_W",status="CRITICAL"} 2')

@@ -1,4 +1,4 @@
-"""Reports and requests about several servers, held against what each server says itself."""
+"""`server report` and `server request` on three servers, checked against each server's monitoring data."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.kit.wording import mentions, stable
 pytestmark = pytest.mark.lab(servers=3)
 
 NAMES = ["n1", "n2", "n3"]
-#: What differs from run to run: a time, an address, an id of a server, a path.
+#: Values that differ between runs: times, addresses, server ids and paths.
 UNSTEADY = re.compile(r"\d:\d\d|127\.0\.0\.1|\b[A-Z0-9]{50,}\b|\d(?:ms|µs|s)\b|/tmp")
 
 
@@ -300,7 +300,8 @@ class TestRequests:
         assert go("server request subscriptions --detail --limit 3")["n2"].data.subscriptions_list
         assert len(go("server request subscriptions --detail --limit 3")["n2"].data.subscriptions_list) == 3
         assert go("server request connections --filter-state closed --name n1").names == ["n1"]
-        assert go("server request --name n2 variables").names == ["n2"]  # of the group, before the verb
+        # a flag of the group, before the subcommand
+        assert go("server request --name n2 variables").names == ["n2"]
         assert go("server request accounts --account A")["n1"].data.account_detail.jetstream_enabled is True
         with pytest.raises(KeyError):
             go("server request variables")["n9"]
@@ -383,7 +384,8 @@ class TestOthers:
                 or "--user" in line
             ):
                 continue
-            if "WEATHER" in line or "example.net" in line:  # an account, a server of the documentation
+            # an account or a server that exists only in the documentation
+            if "WEATHER" in line or "example.net" in line:
                 assert refusal(line)
             else:
                 go(line)
@@ -483,5 +485,6 @@ class TestOptions:
 
 
 def test_a_slow_server_of_the_lab_is_waited_for(lab: Lab) -> None:
-    lab.delay("n1", "n3", 0.25)  # its reply comes after the pause that ends the wait for unknown servers
+    # delays its reply beyond the gap that ends the wait for unknown servers
+    lab.delay("n1", "n3", 0.25)
     assert go("server request variables --on n1").names == NAMES

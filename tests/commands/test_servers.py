@@ -1,4 +1,4 @@
-"""%natslab where there are several servers: starting them, faults, wires, who is meant by a word."""
+"""%natslab with several servers: starting them, faults, links, and selectors such as `leader(ORDERS)`."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def says(line: str) -> str:
 
 
 def passed_over(text: str) -> str:
-    """What is left of a result for the comparison of a notebook's outputs."""
+    """Return the text with server names masked as they are when notebook outputs are compared."""
     rules = configparser.RawConfigParser()
     rules.read(Path(__file__).parents[2] / "notebooks" / "sanitize.cfg")
     rule = rules["server that was called by what it does"]
@@ -82,7 +82,7 @@ def test_who_is_meant(lab: Lab) -> None:
     leader = lab.leader("ORDERS")
     assert lab.followers("ORDERS") == [name for name in lab.servers if name != leader]
     for word, name in (("leader(ORDERS)", leader), ("'leader( ORDERS )'", leader), ("meta", lab.leader())):
-        # A line that changes nothing says whom it means.
+        # `conf` changes nothing and reports which server was selected.
         assert go(f"natslab conf {word}").json()["server"] == name
     assert go("natslab conf 'follower(ORDERS)'").json()["server"] == lab.followers("ORDERS")[0]
     assert go("natslab conf leader(ORDERS,W)").json()["server"] == lab.leader("ORDERS", "W")
@@ -250,7 +250,7 @@ def test_a_server_more_and_less(lab: Lab, snapshot) -> None:
 
 
 def test_the_other_shapes(snapshot) -> None:
-    """After the lab of the module: only one is up at a time."""
+    """Runs after the tests that use the module's lab, because only one lab is up at a time."""
     if current_session().lab is not None:
         go("natslab down")
     texts = {}

@@ -1,4 +1,4 @@
-"""Services by the line: found, counted, asked; written with nats-py's own module or with a cell."""
+"""Service commands: discovery, statistics and requests, for services written with nats-py or in a cell."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A line becomes words as a POSIX shell makes them."""
+"""A command line is split into arguments as a POSIX shell would split it."""
 
 from __future__ import annotations
 
@@ -19,12 +19,12 @@ from tests.kit.refusals import cases, raises
 
 DOCUMENTED = Path(__file__).parents[1] / "data" / "documented-commands.txt"
 
-# What a shell would do more than split: expand, substitute, pipe, group.
+# Excludes characters with which a shell does more than split: expand, substitute, pipe or group.
 _PLAIN = st.text(st.sampled_from("ab .'\"\\\n\t#,:/=-_>".replace(">", "")), max_size=30)
 
 
 def shell(line: str) -> list[str]:
-    """What `sh` makes of it."""
+    """Return the arguments into which `sh` splits the line."""
     done = subprocess.run(
         ["sh", "-c", f"printf '%s\\0' x {line}"], capture_output=True, timeout=10, check=True
     )

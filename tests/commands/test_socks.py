@@ -1,4 +1,4 @@
-"""`--socks-proxy`: lines that go through a proxy, one of the test's own."""
+"""`--socks-proxy`: commands that connect through a proxy started by the test."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.kit.streams import Bench
 
 
 class Proxy:
-    """A SOCKS5 proxy on 127.0.0.1; with a `login` it lets nobody else through."""
+    """A SOCKS5 proxy on 127.0.0.1. With `login`, it requires those credentials."""
 
     def __init__(self, login: bytes = b"") -> None:
         self.login = login
@@ -63,7 +63,7 @@ class Proxy:
 
 @pytest.fixture
 def proxy(request: pytest.FixtureRequest) -> Iterator[tuple[Proxy, int]]:
-    """One that runs, and its port."""
+    """A running proxy and its port."""
     made = Proxy(getattr(request, "param", b""))
     port = run(made.start())
     yield made, port

@@ -89,7 +89,7 @@ class TestAdd:
         printed = capsys.readouterr().out
         assert len(printed.splitlines()) == 2 and mentions(printed, *created.notes)
         assert not go("js stream edit S --description x").notes
-        quiet = go("%%js stream add PLAIN -q", "max_msgs: 9")  # what is only good to know is not shown
+        quiet = go("%%js stream add PLAIN -q", "max_msgs: 9")  # informational notes are not shown
         quiet._ipython_display_()
         assert quiet.notes and not capsys.readouterr().out
 
@@ -240,7 +240,7 @@ def test_no_room_names_who_has_it(go: Bench, snapshot) -> None:
     go("js stream add MORE --subjects more --max-bytes 24MB")
     error = refusal("js stream add SMALL --subjects small")
     assert_message(error, snapshot, "SMALL", "BIG", 1000, "MORE", 24, 10047)
-    go("js stream edit BIG --max-bytes 10MB")  # what the hint says
+    go("js stream edit BIG --max-bytes 10MB")  # as the hint suggests
     assert "js stream edit BIG --max-bytes" in error.hint
     assert go("js stream add SMALL --subjects small").name == "SMALL"
 

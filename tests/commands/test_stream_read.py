@@ -16,7 +16,7 @@ from tests.kit.streams import Bench, refusal
 
 
 def test_the_only_stream_is_meant(go: Bench) -> None:
-    """With --all those of buckets count too."""
+    """With --all, the streams of buckets count too."""
     go("js kv add CFG")
     assert go("js stream state --all").stream == "KV_CFG"
     go("js stream add ORDERS --subjects orders")

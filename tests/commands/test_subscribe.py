@@ -57,7 +57,7 @@ class TestSubscribe:
         go("pub w2 x")
         assert waiting.result(30).count == 1
         begun = time.monotonic()
-        subscriber = go("sub w3 --wait 300ms")  # the CLI's: until nothing came for so long
+        subscriber = go("sub w3 --wait 300ms")  # as in the CLI: ends after that long without a message
         assert subscriber.ended and time.monotonic() - begun >= 0.3
 
     def test_handle_wait_and_stop(self, go: Bench, snapshot) -> None:

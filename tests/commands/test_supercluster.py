@@ -1,4 +1,4 @@
-"""The verbs for several servers where there are two clusters."""
+"""Multi-server commands in a supercluster of two clusters."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def whole(lab: Lab) -> Iterator[None]:
 
 
 def test_all_wires_between_two_clusters(lab: Lab, wait_for: Callable[..., float], snapshot) -> None:
-    """Named by their clusters; each goes on with its own streams, and neither can make another."""
+    """Links are selected by cluster name. Each cluster still serves its streams but cannot add one."""
     for cluster in ("EAST", "WEST"):
         go(f"js stream add {cluster} --subjects {cluster} --replicas 2 --cluster {cluster} --defaults")
     between = {pair for pair in lab.fleet.links if pair[0][:4] != pair[1][:4]}

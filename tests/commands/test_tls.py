@@ -1,4 +1,4 @@
-"""A lab with TLS: all works as in any lab, and each way in which a handshake fails is explained."""
+"""A lab with TLS: everything works as in any lab, and each kind of handshake failure is explained."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def refused(lab: Lab, **options: object) -> ClientError:
 
 
 def cause(*errors: ClientError) -> str:
-    """The one cause and remedy that several failed handshakes have in common."""
+    """Return the cause and hint that these handshake errors share, asserting that there is only one."""
     assert all(mentions(error.what, "TLS") for error in errors)
     (text,) = {f"{error.what.rpartition(': ')[2]}\n{error.hint}" for error in errors}
     return text

@@ -1,4 +1,4 @@
-"""What `up` may be told holds for a supercluster and for leafnodes too."""
+"""The options of `up` also apply to superclusters and leafnodes."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Pa
         go("natslab down")
         go(f"natslab {shape} --store {tmp_path / 'kept'}")
         end = time.monotonic() + 30
-        while True:  # its servers elect
+        while True:  # until the servers have elected a leader
             try:
                 assert go(f"js stream info KEPT {domain} --timeout 2s").state.messages == 1
                 return

@@ -1,4 +1,4 @@
-"""Who reaches whom, and the sentence about those who are missing: no server is needed for that."""
+"""Reachability between servers, the message about missing ones, and leader balancing. Needs no server."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def routes(*cut: tuple[str, str], state: str = "cut") -> list[Wire]:
 
 def test_all_reach_all() -> None:
     assert reached("n2", UP, routes()) == set(UP)
-    assert reached("n2", UP, []) == set(UP)  # without wires of ours
+    assert reached("n2", UP, []) == set(UP)  # without proxied links
 
 
 @pytest.mark.parametrize("state", ["down", "frozen", "starting", "removed"])
@@ -46,7 +46,7 @@ def test_a_slow_wire_is_a_wire() -> None:
 
 
 def test_a_route_passes_nothing_on_to_another_route() -> None:
-    """So a single cut wire leaves a server that two others reach and that cannot join them."""
+    """After one link is cut, the third server reaches both ends but cannot connect them."""
     assert reached("n1", UP, routes(("n1", "n2"))) == {"n1", "n3"}
     assert reached("n3", UP, routes(("n1", "n2"))) == set(UP)
 

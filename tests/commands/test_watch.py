@@ -1,4 +1,4 @@
-"""Reports that are made again and again: `server watch`, `top`, `--watch`."""
+"""Reports that refresh repeatedly: `server watch`, `top` and `--watch`."""
 
 from __future__ import annotations
 
