@@ -121,8 +121,9 @@ def _maps_certificates(listener: Settings) -> bool:
 
 
 @_check("login", "every listener asks for a login", "Add users or authorization; remove no_auth_user.")
-def _login(it: _Audited) -> _Judged:
-    for name, block in it.listeners.items():
+def _login(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each listener requires authentication."""
+    for name, block in target.listeners.items():
         tls = _block(block, "tls")
         authorization = _block(block, "authorization") if name != "clients" else {}
         if name in ("cluster", "gateway"):
@@ -132,19 +133,24 @@ def _login(it: _Audited) -> _Judged:
         elif block.get("no_auth_user"):
             yield name, False
         else:
-            yield name, _single_login(authorization) or authorization.get("users") or not it.admits_anybody
+            yield (
+                name,
+                _single_login(authorization) or authorization.get("users") or not target.admits_anybody,
+            )
 
 
 @_check("tls", "every listener demands TLS", "Give each a tls block, and no allow_non_tls; a lab: --tls")
-def _tls(it: _Audited) -> _Judged:
-    for name, block in it.listeners.items():
+def _tls(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each listener requires TLS."""
+    for name, block in target.listeners.items():
         tls = _block(block, "tls")
         yield name, tls and not tls.get("insecure") and not block.get("allow_non_tls")
 
 
 @_check("monitoring", "ports without a login stay on loopback", 'Write http: "127.0.0.1:8222"; no prof_port.')
-def _monitoring(it: _Audited) -> _Judged:
-    settings = it.settings
+def _monitoring(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each monitoring or profiling port is on loopback."""
+    settings = target.settings
     default_host = str(settings.get("listen", "")).rpartition(":")[0] or settings.get("host", "")
     for name in ("http", "https", "prof_port"):
         host = str(settings.get(name, "")).rpartition(":")[0] or default_host
@@ -152,18 +158,20 @@ def _monitoring(it: _Audited) -> _Judged:
 
 
 @_check("passwords", "users have a bcrypt hash or an nkey", "Store what `nats server passwd` prints.")
-def _passwords(it: _Audited) -> _Judged:
-    for name, user in it.users.items():
+def _passwords(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each user has a bcrypt hash or an nkey."""
+    for name, user in target.users.items():
         secret = str(user.get("password") or user.get("token") or "")
-        uses_key = "nkey" in user or any(map(_maps_certificates, it.listeners.values()))
+        uses_key = "nkey" in user or any(map(_maps_certificates, target.listeners.values()))
         yield name, _BCRYPT.match(secret) if secret else uses_key
 
 
 @_check("permissions", "users have allow lists", "List subjects under publish and subscribe, and not >.")
-def _permissions(it: _Audited) -> _Judged:
-    for name, user in it.users.items():
+def _permissions(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each user has restrictive allow lists."""
+    for name, user in target.users.items():
         if (
-            user["account"] not in (it.system, it.callout.get("account"))
+            user["account"] not in (target.system, target.callout.get("account"))
             and user.get("listener") != "leafnodes"
         ):
             permissions = _block(user, "permissions")
@@ -184,39 +192,45 @@ def _narrow(rule: Any, *, closed_by_default: bool = False) -> bool:
 
 
 @_check("callout", "the auth callout has an account to itself", "Move them: they can read every login.")
-def _callout(it: _Audited) -> _Judged:
-    if it.callout:
-        yield GLOBAL, it.callout.get("account", GLOBAL) != GLOBAL  # the default account of users
-        for name, user in it.users.items():
+def _callout(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether the auth callout has its account to itself, where that applies."""
+    if target.callout:
+        yield GLOBAL, target.callout.get("account", GLOBAL) != GLOBAL  # the default account of users
+        for name, user in target.users.items():
             yield (
                 name,
-                user["account"] != it.callout.get("account") or name in it.callout.get("auth_users", []),
+                user["account"] != target.callout.get("account")
+                or name in target.callout.get("auth_users", []),
             )
 
 
 @_check("origins", "the WebSocket names its pages", "Set allowed_origins in websocket; a lab: --origin")
-def _origins(it: _Audited) -> _Judged:
-    if block := it.listeners.get("websocket"):
+def _origins(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether the WebSocket listener restricts origins, where that applies."""
+    if block := target.listeners.get("websocket"):
         yield "websocket", block.get("same_origin") or block.get("allowed_origins")
 
 
 @_check("exports", "exports name who may import", "Add accounts: [NAME] to each export.")
-def _exports(it: _Audited) -> _Judged:
-    for name, account in it.accounts.items():
+def _exports(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each export names the accounts that may import it."""
+    for name, account in target.accounts.items():
         if exports := account.get("exports"):
             yield name, all(e.get("accounts") or e.get("account_token_position") for e in exports)
 
 
 @_check("connections", "accounts have a connection limit", "In the account: limits {max_connections: 100}")
-def _connections(it: _Audited) -> _Judged:
-    for name, account in it.accounts.items():
-        if name != it.system:
+def _connections(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each account has a connection limit."""
+    for name, account in target.accounts.items():
+        if name != target.system:
             yield name, _limited(_block(account, "limits").get("max_connections"))
 
 
 @_check("storage", "JetStream has a disk quota", "In server and account: jetstream {max_file: 100MB}")
-def _storage(it: _Audited) -> _Judged:
-    for name, block in {"the server": it.settings, **it.accounts}.items():
+def _storage(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether each JetStream server or account has a disk quota."""
+    for name, block in {"the server": target.settings, **target.accounts}.items():
         jetstream = _block(block, "jetstream")
         switch = jetstream.get("enabled", block.get("jetstream", False))
         if str(switch).lower() not in ("false", "disabled", "disable"):
@@ -224,7 +238,8 @@ def _storage(it: _Audited) -> _Judged:
 
 
 @_check("trace", "payloads stay out of the log", "Set trace and trace_verbose to false.")
-def _trace(it: _Audited) -> _Judged:
-    traces = it.settings.get("trace") or it.settings.get("trace_verbose")
+def _trace(target: _Audited) -> _Judged:
+    """Yield (name, passes) for whether message tracing to the log is off, where that applies."""
+    traces = target.settings.get("trace") or target.settings.get("trace_verbose")
     # trace_headers omits the payloads
-    yield "the server", not traces or it.settings.get("trace_headers")
+    yield "the server", not traces or target.settings.get("trace_headers")
