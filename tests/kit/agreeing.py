@@ -1,4 +1,4 @@
-"""Whether the acks view says of a consumer what the server says, for tests."""
+"""Compare the acks view with the server's consumer info."""
 
 from __future__ import annotations
 
@@ -10,15 +10,15 @@ from natslab.loop import run
 
 
 async def call(lab: Lab, subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-    """Ask the JetStream API as a client of the lab."""
+    """Send a JetStream API request as the lab's client `tester`, and return the response."""
     return await Api(await lab.client("tester"), timeout=30).call(subject, body)
 
 
 def agree(lab: Lab, stream: str, consumer: str, *, each: bool = True, state: Any = None) -> dict[str, Any]:
-    """Assert that the view and the server say the same; gives back what the server says.
+    """Assert that the acks view matches the server's consumer info, and return that info.
 
-    `state` is the view's, when it was taken already. `each`: every message in flight has a cell of its
-    own, so that cells alone must add up.
+    `state` is the view's state, if the caller already has it. With `each`, every in-flight message must also
+    have its own cell in the view.
     """
     said = run(call(lab, f"CONSUMER.INFO.{stream}.{consumer}"))
     state = state or lab.view("acks", stream).state

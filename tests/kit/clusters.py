@@ -1,4 +1,4 @@
-"""What tests of several servers need: who leads, and whether the views say what the leaders say."""
+"""Helpers for cluster tests: find leaders, and compare views with the leaders' reports."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from tests.kit.streams import Bench
 
 
 def tcp_ports(pid: int | None) -> set[int]:
-    """The ports of this machine that a process listens on or is connected from."""
+    """Return the local TCP ports that a process listens on or is connected from."""
     sockets = set()
     for fd in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(FileNotFoundError):  # closed meanwhile
@@ -31,7 +31,7 @@ def tcp_ports(pid: int | None) -> set[int]:
 
 
 def ask(lab: Lab, subject: str, body: dict[str, Any] | None = None, timeout: float = 30) -> dict[str, Any]:
-    """Ask the JetStream API until it answers; while there is no leader it does not."""
+    """Return the response to a JetStream API request, retrying while there is no leader to answer it."""
 
     async def once() -> dict[str, Any]:
         return await Api(await lab.client("tester"), timeout=1).call(subject, body)
@@ -47,7 +47,7 @@ def ask(lab: Lab, subject: str, body: dict[str, Any] | None = None, timeout: flo
 
 
 def remove(lab: Lab, stream: str) -> None:
-    """Delete the stream; when the answer to the first try was lost it is gone by the second."""
+    """Delete a stream. Ignore "not found", which a retry gets if the first response was lost."""
     try:
         ask(lab, f"STREAM.DELETE.{stream}")
     except JetStreamError as e:
@@ -56,7 +56,7 @@ def remove(lab: Lab, stream: str) -> None:
 
 
 def attach(lab: Lab, server: str, *names: str) -> None:
-    """The lab's own clients of these names are connected to that server from now on."""
+    """Replace the lab's clients with these names by new ones connected to `server`."""
 
     async def anew(name: str) -> None:
         old = lab._clients.pop(name, None)
@@ -69,7 +69,7 @@ def attach(lab: Lab, server: str, *names: str) -> None:
 
 
 def led(lab: Lab, stream: str, consumer: str | None = None) -> str:
-    """The server that leads it, as soon as one does."""
+    """Wait until the stream or consumer has a leader, and return that server's name."""
     subject = f"CONSUMER.INFO.{stream}.{consumer}" if consumer else f"STREAM.INFO.{stream}"
     end = time.monotonic() + 30
     while not (leader := ask(lab, subject).get("cluster", {}).get("leader", "")):
@@ -97,12 +97,12 @@ def rejoined(lab, stream):
 
 
 def other(lab: Lab, *names: str) -> str:
-    """A server that is none of these."""
+    """Return the name of a server that is not in `names`."""
     return next(name for name in lab.servers if name not in names)
 
 
 def soon(lab: Lab, check: Callable[[], Any], timeout: float = 15.0) -> Any:
-    """What `check` gives once it does not fail: reports come once a second, and state files later."""
+    """Retry `check` until it passes and return its result. Reports come once a second, state files later."""
     end = time.monotonic() + timeout
     while True:
         lab.settle(3)
@@ -115,7 +115,7 @@ def soon(lab: Lab, check: Callable[[], Any], timeout: float = 15.0) -> Any:
 
 
 def agrees(lab: Lab, stream: str, *consumers: str, timeout: float = 15.0) -> None:
-    """The views of the stream and of its consumers say what their leaders say, at the latest in a while."""
+    """Wait until the views of the stream and its consumers match their leaders' reports."""
 
     def check() -> None:
         said = ask(lab, f"STREAM.INFO.{stream}")["state"]
@@ -132,9 +132,9 @@ def events(lab: Lab) -> list[Event]:
 
 
 def told_once(lab: Lab, stream: str, *, acks_too: bool = True) -> None:
-    """Every message that the stream stored is told once, as read from it; so are acks and announcements.
+    """Assert that the tape has each stored message, advisory, ack and delivery of the stream only once.
 
-    Not `acks_too`: a leader died, and what it had handed out, unknown to others, was handed out again.
+    Pass `acks_too=False` if a leader died: deliveries that it had not replicated are then repeated.
     """
     stored: Counter[int] = Counter()
     acks: Counter[tuple[Any, ...]] = Counter()
@@ -157,7 +157,7 @@ def told_once(lab: Lab, stream: str, *, acks_too: bool = True) -> None:
 
 
 class Group(Bench):
-    """A bench whose stream has three replicas; a line that finds no leader is run again."""
+    """A `Bench` whose stream has three replicas. It retries a command that finds no leader."""
 
     def __call__(self, line: str, body: str | None = None) -> Any:
         end = time.monotonic() + 20
@@ -170,7 +170,7 @@ class Group(Bench):
                 time.sleep(0.1)
 
     def make(self, *consumers: str, replicas: int = 3, **config: Any) -> None:
-        """The stream, and pull consumers of it."""
+        """Create the stream and the named pull consumers."""
         ask(
             self.lab,
             f"STREAM.CREATE.{self.stream}",
@@ -186,7 +186,7 @@ class Group(Bench):
             led(self.lab, self.stream, name)
 
     def step_down(self, consumer: str | None = None) -> str:
-        """Its leader leads no more; gives the next one."""
+        """Make the leader of the stream or consumer step down, and return the new leader's name."""
         before = led(self.lab, self.stream, consumer)
         what = (
             f"CONSUMER.LEADER.STEPDOWN.{self.stream}.{consumer}"

@@ -59,7 +59,7 @@ class Deployment(ExternalServers):
         return f"leafnodes {{remotes: [{', '.join(remotes)}]}}\n"
 
     def gateway(self, name, *others):
-        """The configuration of a cluster of one server, with gateways to others of the kind."""
+        """The configuration of a one-server cluster, with gateways to other one-server clusters."""
         remotes = (
             f'{{name: {o.upper()}, url: "nats://gw:{PASSWORD}@{self.address(o, "gateway")}"}}' for o in others
         )

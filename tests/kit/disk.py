@@ -1,4 +1,4 @@
-"""A full disk, and a way to see that it changed nothing."""
+"""Simulate a full disk, and snapshot a folder to check that it did not change."""
 
 from __future__ import annotations
 

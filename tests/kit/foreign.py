@@ -1,4 +1,4 @@
-"""A NATS that is not ours: plain nats-servers with the accounts SHOP and SYS, and plain nats-py clients."""
+"""An external NATS: plain nats-servers with the accounts SHOP and SYS, and plain nats-py clients."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def until(condition, timeout=30.0, pause=0.05):
 
 
 class ExternalServers:
-    """Server processes and clients that end together. A subclass starts the servers and has `address`."""
+    """Server processes and clients that stop together. A subclass starts the servers and has `address`."""
 
     def __init__(self, folder: Path, pause: float):
         self.folder = folder
@@ -74,7 +74,7 @@ class ExternalServers:
         )
 
     async def connect(self, name="client", on="e1", user="app", **options):
-        """A client, on natslab's loop."""
+        """Connect and return a client. Call this on natslab's loop."""
         self.clients.append(await nats.connect(self.url(user, on), name=name, error_cb=quiet, **options))
         return self.clients[-1]
 

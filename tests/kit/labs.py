@@ -1,4 +1,4 @@
-"""A lab that many tests share: each finds it as the one before did."""
+"""Restore a lab that many tests share to its state before each test."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from natslab.servers.config.server import LEARNER
 
 
 def streams(lab: Lab) -> dict[str, str]:
-    """Each stream, and a server that has it, as the servers report: no client connects for it."""
+    """Map each stream to a server that hosts it. Use monitoring, so that no client has to connect."""
     up = [name for name, server in lab.servers.items() if server.state == "up"]
     return {s["name"]: name for name in up for s in lab.do(lab.fleet.streams(name, account=LEARNER))}
 
 
 def mend(lab: Lab) -> None:
-    """Every server runs, every wire is open, and they work together."""
+    """Start or thaw every server, heal every link, and wait until servers and clients are ready."""
     for server in lab.servers.values():
         if server.state == "frozen":
             server.thaw()
@@ -33,10 +33,10 @@ def mend(lab: Lab) -> None:
 
 @contextlib.contextmanager
 def left_as_found(lab: Lab) -> Iterator[None]:
-    """What is done inside leaves no stream, no line that runs, no message in hand, and nothing broken."""
+    """On exit, remove the streams, jobs and held messages that the block added, and undo its faults."""
     before, jobs, held = streams(lab), set(lab.jobs), set(lab.held)
     yield
-    for number, handle in list(lab.jobs.items()):  # one may end by itself meanwhile
+    for number, handle in list(lab.jobs.items()):  # a job may finish meanwhile
         if number not in jobs:
             handle.stop()
     for message in set(lab.held) - held:
@@ -46,5 +46,5 @@ def left_as_found(lab: Lab) -> Iterator[None]:
     while new := {name: server for name, server in streams(lab).items() if name not in before}:
         assert time.monotonic() < end, f"{new} cannot be removed"
         for name, server in new.items():
-            with contextlib.suppress(NatslabError):  # it has just gone, or is without a leader for a moment
+            with contextlib.suppress(NatslabError):  # already deleted, or briefly without a leader
                 parse(f"js stream rm '{name}' -f --on {server} --timeout 2s").run()

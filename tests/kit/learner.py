@@ -1,4 +1,4 @@
-"""A learner at a copy of a lesson: runs its cells in a real kernel, presses bets, fills gaps, and saves."""
+"""A simulated learner: runs a copy of a lesson in a real kernel, places bets, solves tasks, and saves."""
 
 from __future__ import annotations
 
@@ -20,15 +20,15 @@ WIDGET = "application/vnd.jupyter.widget-view+json"
 
 @dataclass
 class Learner:
-    """Whatever they do, every proof has to hold, and every bet to get its stored answer."""
+    """Plays lessons. Whatever it chooses, every proof must pass and every bet must get its stored answer."""
 
     folder: Path
     tries: tuple[str, ...] = ("right",)  # at each task, in order: "wrong" or "right"
-    option: int = 0  # which one they press in each bet
+    option: int = 0  # the option to choose in each bet
     python: Path = Path(sys.executable)
 
     def play(self, name: str, skip: Collection[str]) -> None:
-        """Go through a lesson, but for the sections with these titles."""
+        """Run and save a lesson, except for the sections whose titles are in `skip`."""
         path = self.folder / name
         book = nbformat.read(path, as_version=4)
         authors = nbformat.read(lessons.shipped() / name, as_version=4).cells
@@ -67,7 +67,7 @@ class Learner:
             assert verdict.startswith(sign), f"{written.id}: {verdict}"
 
     def _bet(self, client: NotebookClient, cell: nbformat.NotebookNode) -> None:
-        """Send what a click on the card sends."""
+        """Send the comm message that a click on the bet's card sends."""
         options = bets.read("bet", cell.source.partition("\n")[2]).options or ["0", "1"]
         data = {"method": "custom", "content": {"say": options[self.option % len(options)]}}
         content = {"comm_id": cell.outputs[-1].data[WIDGET]["model_id"], "data": data}
@@ -78,7 +78,7 @@ class Learner:
 def _run(client: NotebookClient, number: int) -> None:
     cell = client.nb.cells[number]
     client.execute_cell(cell, number)
-    ran = client.nb.metadata.setdefault("natslab", {}).setdefault("ran", [])  # as the panel notes it
+    ran = client.nb.metadata.setdefault("natslab", {}).setdefault("ran", [])  # as the panel records it
     if cell.id not in ran:
         ran.append(cell.id)
 

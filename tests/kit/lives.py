@@ -1,4 +1,4 @@
-"""Tapes as a lab could have written them, made up from a seed: for tests and benchmarks."""
+"""Realistic synthetic tapes for tests and benchmarks, generated from a seed."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ _VERBS: list[_Verb] = ["ack", "ack", "ack", "ack", "ack", "ack", "ack", "nak", "
 
 
 def core(seed: int, messages: int) -> Iterator[Event]:
-    """Clients who come and go, and traced messages to a queue group, plain subscribers and nobody."""
+    """Yield subscription changes, and traced messages for a queue group, plain subscribers or no one."""
     dice = random.Random(seed)
     yield Server(name="n1", state="up", version="2.15.1")
     for i in range(1, 7):
@@ -56,7 +56,7 @@ def core(seed: int, messages: int) -> Iterator[Event]:
 
 
 def jetstream(seed: int, messages: int) -> Iterator[Event]:
-    """One stream with a limit, and two consumers who acknowledge, refuse and forget."""
+    """Yield the events of a limited stream and two consumers that ack, nak, terminate and time out."""
     dice = random.Random(seed)
     yield Server(name="n1", state="up", version="2.15.1")
     yield Conn(client="shop", no=1, place="n1")

@@ -1,4 +1,4 @@
-"""Three real servers with a stream of three replicas, and what can happen to them.
+"""Three real servers with a replicated stream, and a sequence of faults for them.
 
 `python -m tests.kit.replicas` records `data/raft.tape`, which `tests.views.test_raft` plays.
 """
@@ -38,27 +38,27 @@ class Trio:
 
     @property
     def state(self) -> raft.State:
-        """The newest."""
+        """The current state of the raft view."""
         state: raft.State = self.view.state
         return state
 
     @property
     def group(self) -> raft.Group:
-        """The group of ORDERS."""
+        """The RAFT group of ORDERS."""
         return self.state.group("ORDERS")
 
     @property
     def leader(self) -> str:
-        """Who won the newest term."""
+        """The server that won the latest term."""
         return self.group.leader
 
     @property
     def followers(self) -> list[str]:
-        """The others."""
+        """The group's peers other than the leader."""
         return [p for p in self.group.peers if p != self.leader]
 
     def make(self) -> None:
-        """The stream; a new cluster may not be ready for it."""
+        """Create ORDERS and wait for its leader. Retry, because a new cluster may not be ready yet."""
 
         async def make() -> None:
             for _ in range(30):
@@ -71,7 +71,7 @@ class Trio:
         self.until(lambda: self.leader)
 
     async def at(self, server: str) -> Client:
-        """A client that is connected to that server; one that went to another one is replaced."""
+        """Return a client connected to `server`, replacing one that has failed over to another server."""
         known = self.clients.get(server)
         port = self.lab.fleet.servers[server].port
         if known is not None and known.connected_url and known.connected_url.port == port:
@@ -83,7 +83,7 @@ class Trio:
         return self.clients[server]
 
     def publish(self, server: str = "", timeout: float = 5.0) -> bool:
-        """One message at a server, the leader if none is named; whether it was stored."""
+        """Publish one message through `server` (default: the leader), and return whether it was stored."""
 
         where = server or self.leader
 
@@ -98,19 +98,19 @@ class Trio:
         return bool(run(publish()))
 
     def until(self, true: Callable[[], object], seconds: float = 30.0) -> None:
-        """Wait for it."""
+        """Wait for the condition `true`. On timeout, fail with the view's summary and the group's history."""
         wait_until(true, seconds, 0.05, lambda: f"it stayed: {self.view.describe()}\n{self.told()}")
 
     def told(self) -> str:
-        """The story so far."""
+        """Return the group's history as text, one entry per line."""
         return "\n".join(f"{line.t:.3f} {line.text}" for line in self.group.story)
 
     def elected(self, before: str) -> None:
-        """Wait for another leader."""
+        """Wait for a leader other than `before`."""
         self.until(lambda: self.leader not in ("", before))
 
     def even(self) -> None:
-        """Wait until all three have everything."""
+        """Wait until the group has one leader and all three replicas have caught up."""
 
         def caught_up() -> bool:
             state = self.state
@@ -126,7 +126,7 @@ class Trio:
         self.until(caught_up, 40)
 
     def says(self, server: str) -> dict[str, Any]:
-        """What that server says of the group now."""
+        """Return that server's current RAFTZ report for the group."""
         said = run(self.lab.fleet.ask(server, "raftz", account=LEARNER))
         report: dict[str, Any] = said[LEARNER][self.group.name]
         return report
@@ -134,7 +134,7 @@ class Trio:
 
 @contextlib.contextmanager
 def trio() -> Iterator[Trio]:
-    """A new lab."""
+    """Start a new lab, create the stream, and yield a `Trio`."""
     with Lab.up(servers=3) as lab:
         made = Trio(lab)
         made.make()
@@ -142,7 +142,7 @@ def trio() -> Iterator[Trio]:
 
 
 def play(three: Trio) -> None:
-    """A leader is cut off, comes back, the next one dies, a follower freezes."""
+    """Isolate the leader, kill its successor, then freeze a follower, recovering after each fault."""
     for _ in range(3):
         assert three.publish()
     first = three.leader
@@ -169,7 +169,7 @@ def play(three: Trio) -> None:
 
 
 def record() -> None:
-    """Keep of a real run what the raft view of ORDERS needs."""
+    """Run `play` and save the events that the raft view of ORDERS needs to `TAPE`."""
     with trio() as three:
         play(three)
         tape, group = three.lab.tape, three.group.name

@@ -1,4 +1,4 @@
-"""A single nats-server with a configuration of the test's own."""
+"""A single nats-server with a configuration that the test provides."""
 
 from __future__ import annotations
 

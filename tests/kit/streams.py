@@ -1,4 +1,4 @@
-"""Lines that run on a lab: in the cell's way, on a stream of the test's own, or in the background."""
+"""Run commands on a lab: as a notebook cell does, with a stream per test, or in the background."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ _numbers = itertools.count(1)
 
 
 def go(line: str, body: str | None = None) -> Any:
-    """Run the line as a cell does."""
+    """Run a command as a notebook cell does, and return its result."""
     return parse(line, body).run()
 
 
 def refusal(line: str, body: str | None = None) -> NatslabError:
-    """What the line is refused with: one sentence and one hint."""
+    """Return the error that a command raises. Assert that its message and hint are one line each."""
     with pytest.raises(NatslabError) as caught:
         go(line, body)
     assert "\n" not in caught.value.what
@@ -32,7 +32,7 @@ def refusal(line: str, body: str | None = None) -> NatslabError:
 
 
 class Bench:
-    """Runs lines on a lab; `stream` is a name that no other test has, its subjects are `<subject>.>`."""
+    """Runs commands on a lab. `stream` is a name unique to the test; its subjects are `<subject>.>`."""
 
     def __init__(self, lab: Lab, stream: str = "") -> None:
         self.lab = lab
@@ -40,19 +40,19 @@ class Bench:
         self.subject = self.stream.lower()
 
     def __call__(self, line: str, body: str | None = None) -> Any:
-        """Run the line; {S} is the stream and {s} its first word of subjects."""
+        """Run a command and return its result. {S} is the stream's name and {s} its subject prefix."""
         return go(self.fill(line), body and self.fill(body))
 
     def fill(self, text: str) -> str:
-        """The text with the stream's name in it."""
+        """Return the text with {S} and {s} replaced by the stream's name and subject prefix."""
         return text.replace("{S}", self.stream).replace("{s}", self.subject)
 
     def make(self, **config: Any) -> None:
-        """The stream."""
+        """Create the stream."""
         self.api("STREAM.CREATE.{S}", {"name": self.stream, "subjects": [f"{self.subject}.>"], **config})
 
     def api(self, subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
-        """Ask the JetStream API over the lab's client `test`."""
+        """Send a JetStream API request as the lab's client `test`, and return the response."""
 
         async def ask() -> dict[str, Any]:
             return await Api(await self.lab.client("test")).call(self.fill(subject), body)
@@ -60,20 +60,20 @@ class Bench:
         return self.lab.do(ask())
 
     def info(self, consumer: str) -> dict[str, Any]:
-        """CONSUMER.INFO as the server says it."""
+        """Return the server's CONSUMER.INFO response."""
         return self.api(f"CONSUMER.INFO.{self.stream}.{consumer}")
 
     def fill_with(self, count: int, subject: str = "a") -> None:
-        """Store so many messages m1, m2, ..."""
+        """Store `count` messages with the payloads m1, m2, ..."""
         self(f"pub {{s}}.{subject} 'm{{{{Count}}}}' --count {count} -J")
 
     def later(self, line: str) -> Later:
-        """Run the line on a thread of its own."""
+        """Start the command in a new thread."""
         return Later(lambda: self(line))
 
 
 class Later:
-    """A call under way; `result()` waits for it and gives what it returned or raised."""
+    """A call running in a background thread; `result()` waits for it."""
 
     def __init__(self, work: Callable[[], Any]) -> None:
         self._value: Any = None
@@ -89,7 +89,7 @@ class Later:
         self._thread.start()
 
     def result(self, timeout: float = 10.0) -> Any:
-        """What it returned; raises what it raised."""
+        """Wait for the call and return its value, or raise its exception."""
         self._thread.join(timeout)
         assert not self._thread.is_alive(), "it hangs"
         if self._error is not None:

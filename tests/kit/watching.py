@@ -1,4 +1,4 @@
-"""A real server with clients, tape and sources, as a lab has them, for tests of these parts."""
+"""Real servers with the clients, tape and sources of a lab, for testing those parts without a lab."""
 
 from __future__ import annotations
 
@@ -47,12 +47,12 @@ class Watched:
         return complete
 
     async def jetstream(self, timeout: float = 3.0) -> bool:
-        """Wait until the tape says of streams and consumers what the server reports."""
+        """Wait until the tape matches the server's streams and consumers. Return False on timeout."""
         await self.settle()
         return await settled(self.fleet, self.monitor, self.streams, self.acks, self.advisories, timeout)
 
     def all(self, kind: type[E], **fields: object) -> list[E]:
-        """The events of that kind with these fields, in order."""
+        """Return the events of that type with these field values, in order."""
         return [
             e
             for e in self.tape.between(0, self.tape.head)
@@ -60,7 +60,7 @@ class Watched:
         ]
 
     def passed(self, way: str, client: str) -> int:
-        """How many messages the tape says passed that client."""
+        """Return how many messages the client published (`way="pub"`) or received, according to the tape."""
         kind = event.Pub if way == "pub" else event.Recv
         return len(self.all(kind, client=client)) + sum(
             m.count for m in self.all(event.Many, way=way, client=client)
@@ -71,7 +71,7 @@ class Watched:
 async def watching(
     *, sources: bool = True, topology: Topology | None = None, **options: Any
 ) -> AsyncIterator[Watched]:
-    """On natslab's loop; of one server with `options` as for `single`, or of several."""
+    """Start `topology`, or one server with `options` as for `single`. Call this on natslab's loop."""
     fleet = await Fleet.start(topology or single(**options))
     tape, hub = Tape(), ClientRegistry(trace=sources)
     servers, clients, traces = Servers(fleet, hub, tape), Clients(fleet, hub, tape), Traces(fleet, hub, tape)

@@ -1,4 +1,4 @@
-"""The ninety-minute path, as docs/teaching.md has it, and a class that goes through it."""
+"""The ninety-minute workshop from docs/teaching.md, and a simulated class that takes it."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ _ROWS = re.findall(r"^\| \[.+\]\(\.\./notebooks/(.+?)\) \|(.*)\| (\d+) \|$", TEX
 CUTS: dict[str, list[str]] = {name: re.findall(r"\*(.+?)\*", cuts) for name, cuts, _ in _ROWS}
 MINUTES = {name: int(minutes) for name, _, minutes in _ROWS}
 
-#: What each learner tries at every task: one mends a mistake, one leaves it and goes on.
+#: Each learner's attempts at every task: one fixes a mistake, one leaves it and continues.
 _TRIES = {**{f"seat{n}": ("right",) for n in range(1, 5)}, "seat5": ("wrong", "right"), "seat6": ("wrong",)}
 
 
 def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None:
-    """Hand out, play and report, all with the natslab that is installed for this Python."""
+    """Distribute the lessons, play them and check the progress report, with this Python's natslab."""
     (line,) = re.findall(r"^natslab (.+)$", TEXT, re.MULTILINE)
 
     def natslab(words: list[str], where: Path) -> str:
@@ -59,7 +59,7 @@ def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None
 
 
 def _row(name: str, seat: str) -> str:
-    """The pattern of a learner's row in the report: what was skipped is not done, all else is."""
+    """Return a regex for a learner's row in the report: everything is done except the skipped sections."""
     book = editions.learners(lessons.authors(name) or {})
     code = sum(len(one.code) for one in sections(book))
     ran = {number for one in sections(book) if one.title not in CUTS[name] for number in one.code}
