@@ -1,4 +1,4 @@
-"""A real cluster whose RAFT messages are on a tape, for tests of that."""
+"""A real cluster whose RAFT messages are recorded on a tape."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ class Raftlab:
         return (await self.client(name)).jetstream(timeout=10)
 
     async def make(self, name: str, **more: Any) -> None:
-        """Make a stream of three replicas. A new cluster may not be ready for it."""
+        """Create a stream with three replicas. Retry, because a new cluster may not be ready yet."""
         js = await self.js()
         for _ in range(30):
             with contextlib.suppress(nats.errors.TimeoutError, nats.js.errors.APIError):
@@ -55,13 +55,13 @@ class Raftlab:
         raise AssertionError(f"the cluster did not create {name}")
 
     async def stream(self, name: str = "S", **more: Any) -> str:
-        """Make a stream; returns its group, which has a leader."""
+        """Create a stream, wait for its leader, and return the name of its RAFT group."""
         await self.make(name, **more)
         await self.until(lambda: self.group(name) and self.leader(self.group(name)))
         return self.group(name)
 
     async def publish(self, subject: str, data: bytes) -> None:
-        """Publish into a stream, again until it is stored: its leader may be away."""
+        """Publish to a stream, retrying until the message is stored: the leader may be down."""
         js = await self.js()
         for _ in range(60):
             with contextlib.suppress(nats.errors.Error, nats.js.errors.Error):
@@ -79,7 +79,7 @@ class Raftlab:
         return str(found[-1]["group"]) if found else ""
 
     def all(self, kind: type[E], since: int = 0, **fields: object) -> list[E]:
-        """The events of that kind with these fields, in order, after the event `since`."""
+        """Return the events of that type with these field values, in order, after the event `since`."""
         return [
             e
             for e in self.tape.between(since, self.tape.head)
@@ -94,14 +94,14 @@ class Raftlab:
         await until(true, seconds)
 
     async def rest(self) -> None:
-        """Wait until nothing but heartbeats is under way."""
+        """Wait until only heartbeats are in flight, then poll the servers."""
         await asyncio.sleep(0.3)
         self.raft.flush()
         await self.raft.poll()
 
 
 def folded(events: list[Any], group: str) -> dict[str, dict[str, Any]]:
-    """What each server must say of a group, by nothing but the messages on the tape."""
+    """Return each server's expected term, leader and indexes in a group, derived only from the tape."""
     servers: dict[str, dict[str, Any]] = {}
 
     def of(name: str) -> dict[str, Any]:
@@ -129,7 +129,7 @@ def folded(events: list[Any], group: str) -> dict[str, dict[str, Any]]:
 
 @contextlib.asynccontextmanager
 async def rafting(topology: Topology | None = None, *, watch: bool = True) -> AsyncIterator[Raftlab]:
-    """On natslab's loop."""
+    """Start a cluster and, if `watch`, its RAFT source. Call this on natslab's loop."""
     fleet = await Fleet.start(topology or cluster(3))
     tape, hub = Tape(), ClientRegistry(trace=False)
     monitor = Monitor(fleet, hub, tape)

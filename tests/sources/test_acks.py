@@ -1,4 +1,4 @@
-"""What becomes of deliveries, told as the server itself reports it."""
+"""Delivery and ack events on the tape match what the server reports."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY]
 
 
 async def start(w: Watched, count: int, storage: StorageType = StorageType.FILE, **config: Any) -> Any:
-    """A stream S with so many messages, a consumer C, and a pull subscription of a client of ours."""
+    """Create stream S with `count` messages and consumer C. Return a managed client's pull subscription."""
     js = (await w.connect("a")).jetstream()
     await js.add_stream(name="S", subjects=["s.>"], storage=storage)
     for i in range(count):
@@ -37,7 +37,7 @@ async def fetch_all(sub, count):
 
 
 def story(w: Watched, seq: int, consumer: str = "C") -> list[str]:
-    """What became of one message, in order."""
+    """Return the deliveries and acks of one message, in order. A "?" marks an inferred event."""
     out = []
     for e in w.tape.between(0, w.tape.head):
         if isinstance(e, Deliver) and (e.consumer, e.seq) == (consumer, seq):
@@ -178,7 +178,7 @@ def test_a_redelivery_that_comes_at_once_is_told_after_the_end_of_the_wait(monke
 
 
 def test_what_others_do() -> None:
-    """A client that is not ours: its answers are heard, its deliveries follow from them or the state file."""
+    """Its acks are observed; its deliveries are inferred from them or from the state file."""
 
     async def go() -> None:
         async with watching() as w:
@@ -224,7 +224,7 @@ def test_a_frozen_server_lets_nothing_expire() -> None:
 
 @pytest.mark.parametrize("how", ["kill", "restart"])
 def test_a_server_that_begins_anew(how: str) -> None:
-    """It counts the wait from when the message was stored (measured)."""
+    """A restarted server counts the ack wait from when the message was stored (measured)."""
 
     async def go() -> None:
         async with watching() as w:
@@ -268,7 +268,7 @@ def test_another_consumer_of_the_same_name() -> None:
             assert {"stream": "S", "name": "C", "gone": True} in said
             assert said[-1]["delivered"]["consumer_seq"] == 0
             await asyncio.sleep(2.2)
-            assert w.all(Ack) == []  # nobody waits for those any more
+            assert w.all(Ack) == []  # the old deliveries do not expire
 
     run(go())
 
@@ -335,7 +335,8 @@ def test_a_consumer_that_is_too_fast() -> None:
             (message,) = await slow.fetch(1, timeout=5)
             await message.ack()
             assert await w.jetstream(10)
-            assert story(w, 1, "SLOW") == ["deliver 1", "ack 1"]  # the other one is told all the time
+            # the slow consumer still gets single events
+            assert story(w, 1, "SLOW") == ["deliver 1", "ack 1"]
             assert w.all(Ack, verb="expired") == []
             floor = newest(w, "pending")["floor"]
             assert floor == list(newest(w, "consumer")["ack_floor"].values())

@@ -1,4 +1,4 @@
-"""When the server stops waiting for an ack, and the state file that says what it waits for."""
+"""When a delivery's ack wait expires, and reading the consumer state file that lists pending acks."""
 
 import pytest
 

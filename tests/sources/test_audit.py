@@ -1,4 +1,4 @@
-"""The audit of API requests."""
+"""Audit advisories of JetStream API requests."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What a stream stores is not marked by being watched."""
+"""Tracing leaves no headers in the messages that a stream stores."""
 
 from __future__ import annotations
 

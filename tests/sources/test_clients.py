@@ -95,7 +95,7 @@ def test_a_fast_publisher_on_the_tape() -> None:
             assert {(m.subject, m.sid, m.queue, m.client) for m in got} == {("x.*", 1, "g", "b")}
             assert sum(m.bytes for m in sent) == 10 * sum(m.count for m in sent)
             assert all(m.since <= m.t and m.first for m in sent + got)
-            # The ones that came singly were traced and arrived with their identity.
+            # Messages that were recorded individually were traced, and arrived with their id.
             assert {p.id for p in w.all(Pub) if p.traced} >= {r.id for r in w.all(Recv)} - {""}
             connz = (await w.fleet.ask("n1", "connz", account="A"))["connections"]
             assert [c["in_msgs"] for c in connz if c["name"] == "a"] == [60_000]
@@ -155,7 +155,7 @@ def test_stopped_sources_append_nothing_and_lose_nothing() -> None:
             a = await w.connect("a")
             await a.publish("x")
             await source.stop()
-            assert len(w.all(Pub)) == 1  # what was reported before the end
+            assert len(w.all(Pub)) == 1  # reported before the source stopped
             head = w.tape.head
             await a.publish("x")
             w.hub.flush()
@@ -204,7 +204,7 @@ def test_an_answer_that_says_it_failed() -> None:
 
 
 def test_a_publish_that_no_stream_answers() -> None:
-    """What a stream says is told as Store; that none said anything is told as the end of a request."""
+    """A PubAck is recorded as `Store`; a missing one is recorded as the `End` of a request."""
 
     async def go() -> None:
         async with watching() as w:

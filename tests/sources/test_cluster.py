@@ -1,4 +1,4 @@
-"""Three real servers: what the tape and the views say is what the leaders say, whoever leads."""
+"""On three real servers, the tape and the views match the leaders' reports across leader changes."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ WaitFor = Callable[..., float]
 
 @pytest.fixture
 def go(lab: Lab) -> Group:
-    """Runs lines on a stream of its own with three replicas."""
+    """Run commands with a three-replica stream unique to the test."""
     return Group(lab)
 
 
 def answer_some(go: Group, consumer: str = "c") -> None:
-    """Two acked, one refused, one terminated, one in somebody's hands."""
+    """Ack two messages, nak one, terminate one, and hold one."""
     go(f"con next {{S}} {consumer} --count 2 --ack")
     go(f"con next {{S}} {consumer} --nak")
     got = go(f"con next {{S}} {consumer} --count 2 --hold")
@@ -58,14 +58,14 @@ def test_leaders_come_and_go(go: Group) -> None:
     assert [e.place for e in told if e.what == "stream" and e.data["name"] == go.stream][-1] == moved
     names = [e.place for e in told if e.what == "consumer" and e.data.get("name") == "c"]
     assert names[-1] == led_by
-    # Each server says what it has; a picture of who takes what counts a stream once.
+    # Every server reports its replica, but the routing view counts the stream once.
     assert {e.place for e in told if e.what == "jsz" and e.data["streams"]} == {"n1", "n2", "n3"}
     stream = go.lab.view("routing").state.streams[go.stream]
     assert (stream.messages, sorted(stream.servers)) == (12, ["n1", "n2", "n3"])
 
 
 def test_an_ack_that_is_lost_on_its_way(go: Group) -> None:
-    """It was seen at the client's server, and never came to the leader, which goes on waiting."""
+    """The ack is observed at the client's server but never reaches the leader, which keeps waiting."""
     lab, stream = go.lab, go.stream
     go.make("c", replicas=1)
     go.fill_with(3)
@@ -93,7 +93,7 @@ def acked(lab: Lab, stream: str, seq: int) -> None:
 
 
 def test_another_leader_tells_what_it_waits_for(go: Group) -> None:
-    """Also when that is the same: it may not know of an ack that the old one was sent."""
+    """Even if they are unchanged: it may not know of an ack that was sent to the old leader."""
     go.make("c")
     go.fill_with(3)
     go("con next {S} c --count 3 --hold")
@@ -130,7 +130,7 @@ def test_the_leaders_server_dies(go: Group) -> None:
 
 
 def test_a_server_is_cut_off(go: Group) -> None:
-    """The others go on; what happens on its side is heard there."""
+    """The majority continues, and traffic on the isolated server is still traced there."""
     go.make("c")
     go.fill_with(3)
     leads = led(go.lab, go.stream)
@@ -169,7 +169,7 @@ def test_a_server_is_cut_off(go: Group) -> None:
 
 
 def test_the_newest_of_each_subject(go: Group) -> None:
-    """Where it has replicas, the file of such a consumer lacks what is pending of what it began with."""
+    """With replicas, such a consumer's state file omits the pending acks of its initial messages."""
     go.make()
     go.fill_with(1)
     go.fill_with(1, "b")
@@ -187,7 +187,7 @@ def test_the_newest_of_each_subject(go: Group) -> None:
 
 @pytest.mark.soak
 def test_an_old_leader_that_is_cut_off_speaks_of_itself_only(go: Group) -> None:
-    """It misses its quorum after some 20 s (measured), while the others have long had another leader."""
+    """It reports a lost quorum after about 20 s (measured), long after the others elected a new leader."""
     go.make()
     go.fill_with(3)
     old = led(go.lab, go.stream)
@@ -232,7 +232,7 @@ def test_a_stream_with_one_replica_goes_with_its_server(go: Group, wait_for: Wai
 
 
 def test_nobody_leads(snapshot) -> None:
-    """The views say so, of a stream and of its consumers, until somebody does; as the events would come."""
+    """They do so until a new leader is elected. The events are synthetic."""
     one = {"name": "S", "config": {"name": "S", "num_replicas": 3}, "state": {"messages": 2, "last_seq": 2}}
     said = [
         *(Server(name=name, state="up") for name in ("n1", "n2", "n3")),
@@ -253,7 +253,7 @@ def test_nobody_leads(snapshot) -> None:
     assert words(Leader(group="S-R3F-x", leader="", term=1)) == snapshot(name="without a leader")
     down = words(Leader(group="S-R3F-x", leader="n1", term=1), Server(name="n1", state="down"))
     assert all(mentions(text, "n1", "down") for text in down)
-    # Another leader says what is so; nobody cares what the first one does.
+    # Once a new leader reports, the state of the old one no longer matters.
     now = words(Leader(group="S-R3F-x", leader="n2", term=2), *(e for e in moved(said, "n2")))
     assert not any(mentions(text, "down") for text in now)
     assert now == snapshot(name="new leader")
@@ -264,7 +264,7 @@ def moved(said: list[Any], place: str) -> list[Any]:
 
 
 def test_what_leaves_a_stream_leaves_it_once(go: Group) -> None:
-    """Acked out of a work queue, deleted and purged, before and after another leader."""
+    """Messages are acked out of a work queue, deleted and purged, before and after a leader change."""
     go.make("c", retention="workqueue")
     go.fill_with(8)
     agrees(go.lab, go.stream, "c")
@@ -282,7 +282,7 @@ def test_what_leaves_a_stream_leaves_it_once(go: Group) -> None:
         await client.jetstream(timeout=20).delete_msg(go.stream, 7)
         await client.close()
 
-    run(stranger())  # in a cluster nobody says what it asked for
+    run(stranger())  # in a cluster, the audit omits the request's body
     agrees(go.lab, go.stream, "c")
     told_once(go.lab, go.stream)
     gone = [e for e in events(go.lab) if isinstance(e, Drop) and e.stream == go.stream]
@@ -296,7 +296,7 @@ def test_what_leaves_a_stream_leaves_it_once(go: Group) -> None:
 
 
 def test_a_stream_in_memory(go: Group) -> None:
-    """Nothing of it is in a file: what is known comes from clients, acks and counters."""
+    """It has no files, so its state comes from clients, acks and counters."""
     go.make("c", storage="memory")
     go.fill_with(4)
     go("con next {S} c --count 2 --ack")
@@ -417,7 +417,7 @@ def test_what_they_say_of_their_connections(lab: Lab, wait_for: WaitFor) -> None
         lab.heal()
     wait_for(lambda: newest("n1") == ["n2", "n3"])
     told = [e for e in events(lab) if isinstance(e, Snap) and e.what == "routez" and e.t >= began]
-    assert len(told) <= 3 * 2 * (2 + lab.tape.now() - began)  # not more than one a second, and what changed
+    assert len(told) <= 3 * 2 * (2 + lab.tape.now() - began)  # one a second at most, plus changes
 
 
 def test_a_poll_does_not_wait_for_a_silent_server(lab: Lab, monkeypatch, wait_for: WaitFor) -> None:
@@ -451,7 +451,7 @@ def test_a_delivery_is_told_where_the_client_is(go: Group) -> None:
 
 
 def test_a_server_comes_and_another_goes(go: Group) -> None:
-    """The last one here: the lab has other servers afterwards."""
+    """Keep this test last: it changes the shared lab's servers."""
     go.make("c")
     go.fill_with(3)
     agrees(go.lab, go.stream, "c")

@@ -1,6 +1,6 @@
-"""A burst is counted exactly, whatever speed and whoever leaves in its middle.
+"""A burst is counted exactly, at any speed and even if a client leaves during it.
 
-The truth is what was handed to the client, what nats-py says it delivered, and the server's own counters.
+The reference values are what the client was given, nats-py's delivery count, and the server's counters.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ DEEP: dict[str, Any] = {"pending_msgs_limit": -1, "pending_bytes_limit": -1}
 
 
 class Wall:
-    """Every view live, folding and drawing while the burst goes on."""
+    """Keeps every view open, folding and drawing during the burst."""
 
     def __init__(self, lab: natslab.Lab) -> None:
         self.sent: dict[str, list[dict[str, Any]]] = {name: [] for name in _contract.names()}
@@ -51,7 +51,7 @@ def wall(lab: natslab.Lab) -> Iterator[Wall]:
 
 
 def on_tape(lab: natslab.Lab, client: str, way: str) -> tuple[int, int]:
-    """Messages and bytes of a client: the singles and the counted ones together."""
+    """Return a client's message and byte counts on the tape, from single and aggregated events."""
     count = size = 0
     for event in lab.tape.between(0, lab.tape.head):
         if isinstance(event, Many) and (event.client, event.way) == (client, way):
@@ -100,7 +100,7 @@ class Taker:
 
 
 def server_says(lab: natslab.Lab, name: str) -> tuple[int, int, int, int]:
-    """in and out: messages and bytes of a connection, in the server's own counters."""
+    """Return the server's in_msgs, in_bytes, out_msgs and out_bytes for a connection."""
     connections = lab.server("n1").report("connz", acc="A", limit=1000)["connections"]
     one = next(c for c in connections if c.get("name") == name)
     return one["in_msgs"], one["in_bytes"], one["out_msgs"], one["out_bytes"]
@@ -125,7 +125,7 @@ def test_a_burst_is_counted_exactly(lab: natslab.Lab, wall: Wall, trace: bool) -
     def look(size: int, all_: Taker, shares: list[Taker]) -> None:
         came_in, bytes_in, *_ = server_says(lab, "feeder")
         assert came_in == BURST
-        # Trace headers are the only bytes more.
+        # Trace headers are the only extra bytes.
         assert bytes_in == size if not trace else bytes_in >= size
         lab.settle()
         routing, queue = lab.view("routing").state, lab.view("queue").state

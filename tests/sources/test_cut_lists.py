@@ -1,4 +1,4 @@
-"""A consumer's lists that are too long for one report: how many more there are is said of each."""
+"""When a consumer's lists are too long for one report, the report counts the entries that each omits."""
 
 from __future__ import annotations
 

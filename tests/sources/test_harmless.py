@@ -1,4 +1,4 @@
-"""Looking changes nothing: the same programs with every source on, and with none."""
+"""Observation has no side effects: programs behave the same with every source on and with none."""
 
 import asyncio
 import contextlib
@@ -23,7 +23,7 @@ BOTH = pytest.mark.parametrize("sources", [True, False], ids=["watched", "alone"
 
 
 async def outcomes(w: Watched) -> dict[str, Any]:
-    """What a learner can notice."""
+    """Run core and JetStream workloads, and return everything that a learner could observe."""
     told: dict[str, Any] = {}
     if w.monitor._task is not None:
         w.monitor.watch(1)
@@ -47,12 +47,12 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     await b.subscribe("x.>", cb=put)
     await b.subscribe("q", cb=answer)
     await b.subscribe("mute", cb=mute)
-    # A subscriber to everything must not see how we look. It would be a responder to every request,
-    # so it comes and goes.
+    # A `>` subscriber must not see natslab's traffic. It would count as a responder to every request, so it
+    # is removed before the requests.
     spy = await alone.subscribe(">", cb=see)
     for _ in range(2):
         await alone.flush()
-        await alone.flush()  # one is no barrier
+        await alone.flush()  # one flush is not a barrier
     await w.hub.sync()
     for i in range(20):
         await a.publish(
@@ -62,12 +62,12 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     await asyncio.sleep(0.3)  # a poll or two
     for _ in range(2):
         await alone.flush()
-        await alone.flush()  # one is no barrier
+        await alone.flush()  # one flush is not a barrier
     told["everything"] = sorted(everything)
     await spy.unsubscribe()
     for _ in range(2):
         await alone.flush()
-        await alone.flush()  # one is no barrier
+        await alone.flush()  # one flush is not a barrier
 
     # Requests.
     reply = await a.request("q", b"?", timeout=5)
@@ -91,7 +91,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     told["still connected"] = a.is_connected
     told["deliveries"] = list(got)
 
-    # A stream keeps what it was given, and no more.
+    # A stream stores only what was published.
     js = a.jetstream()
     await js.add_stream(name="S", subjects=["s.>"])
     await js.publish("s.1", b"one")
@@ -104,9 +104,9 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     for m in fetched:
         await m.ack_sync(5)
 
-    # A consumer whose messages are sent back, run out of time, and are given up.
-    # Its filter: the last pull may still wait at the server when s.3 comes.
-    # Its backoff: the first deliveries are answered, and only the second one runs out of time.
+    # A consumer whose messages are nak'd, time out, and reach max_deliver. It has a filter because the last
+    # pull may still be waiting at the server when s.3 arrives. With this backoff, the first deliveries are
+    # answered in time and only the second one times out.
     config = ConsumerConfig(
         durable_name="R",
         ack_policy="explicit",
@@ -131,7 +131,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     ]
     told["waiting"] = consumer.num_ack_pending, consumer.num_redelivered
     told["consumers"] = sorted(c.name for c in await js.consumers_info("S"))
-    # Nothing of natslab's is in the account: no stream, no consumer, no request to the API.
+    # natslab adds no stream, consumer or API request to the account.
     jsz = await w.fleet.ask("n1", "jsz", account="A", accounts=True)
     (account,) = jsz["account_details"]
     told["API"] = account["api"]["total"], account["storage"], account["memory"]
@@ -189,7 +189,7 @@ def test_the_queue_stays_a_fair_draw(sources: bool) -> None:
 
 
 async def outcomes_of_three(w: Watched) -> dict[str, Any]:
-    """What learners on three servers can notice."""
+    """Run workloads on three servers, and return everything that a learner could observe."""
     told: dict[str, Any] = {}
     a, b, c = [await w.connect(f"at {name}", name) for name in w.fleet.servers]
     got: list[tuple[str, str, bytes, Any]] = []
@@ -238,7 +238,7 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
             try:
                 told["stored", n] = (await js.publish(f"s.{n}", b"%d" % n)).seq
                 break
-            except nats.errors.Error:  # its leader is being chosen
+            except nats.errors.Error:  # leader election in progress
                 await asyncio.sleep(0.1)
     info = await js.stream_info("S")
     told["stream"] = (info.state.messages, info.state.bytes)
@@ -248,7 +248,7 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     for _ in range(100):
         with contextlib.suppress(
             nats.js.errors.ServiceUnavailableError
-        ):  # b's server has not heard of it yet
+        ):  # b's server does not know the consumer yet
             one, two, three, four = await sub.fetch(4, timeout=20)
             break
         await asyncio.sleep(0.1)
@@ -264,7 +264,7 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     await js.publish("s.5", b"5")
     end = time.monotonic() + 10
     while not (said := await js.consumer_info("S", "C")).num_pending and time.monotonic() < end:
-        await asyncio.sleep(0.05)  # the consumer's leader hears of it from the stream's
+        await asyncio.sleep(0.05)  # until the message reaches the consumer's leader
     told["consumer"] = (said.num_ack_pending, said.num_redelivered, said.num_pending)
     told["consumers"] = [one.name for one in await js.consumers_info("S")]
     told["errors"] = [str(e) for client in (a, c) for e in client.mishaps]

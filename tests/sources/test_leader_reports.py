@@ -1,4 +1,4 @@
-"""What several servers say, put together; reports as nats-server 2.15.1 makes them."""
+"""Merging the JetStream reports of several servers, in the format of nats-server 2.15.1."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def stream(
     consumers: list[dict[str, Any]] | None = None,
     name: str = "S",
 ) -> dict[str, Any]:
-    """What the server `at` says of a stream; only a leader says since when."""
+    """Return the report of server `at` about a stream. Only the leader includes `leader_since`."""
     cluster: dict[str, Any] = {"name": "C1", "leader": leader}
     if len(peers) > 1:
         cluster |= {"raft_group": "S-R3F-x", "replicas": [{"name": p} for p in peers if p != at]}
@@ -56,15 +56,15 @@ def test_the_leader_is_believed() -> None:
 
 
 def test_of_two_that_lead_the_later_one() -> None:
-    """One that was cut off does not know better."""
+    """An isolated leader does not know that it was replaced."""
     m = Merger()
     m.merge(everywhere("n1"))
     both = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", since=20)], n3=[stream("n3", "n2")])
     assert places(m.merge(both)) == {"S": "n2"}
-    # Also when the later one happens not to answer.
+    # Even when the newer leader does not reply.
     assert places(m.merge(answers(n1=[stream("n1", "n1")]))) == {}
     assert m.mute() == [("S",)]
-    # But when it says that it leads no more, the other one does.
+    # Once the newer leader reports that it stepped down, the other one is used.
     assert places(m.merge(answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n1")]))) == {"S": "n1"}
 
 
@@ -82,7 +82,7 @@ def test_a_server_that_is_down_takes_nothing_with_it() -> None:
     for _ in range(5):
         assert m.merge(answers(n1=[], n3=[])).gone == []
     assert m.mute() == [("S",)]
-    # It has started again, and does not know yet that it is in a cluster.
+    # The server has restarted, and does not know yet that it is in a cluster.
     bare = stream("n2", "n2", peers=("n2",))
     del bare["cluster"]
     assert m.merge(answers(n1=[], n2=[bare], n3=[])) == Report([], [])
@@ -91,14 +91,14 @@ def test_a_server_that_is_down_takes_nothing_with_it() -> None:
 
 
 def test_a_server_that_has_just_started_does_not_lead_alone() -> None:
-    """It says so for a moment, of what has three replicas (measured)."""
+    """A starting server briefly claims to be the sole leader of a three-replica stream (measured)."""
     m = Merger()
     m.merge(everywhere("n1"))
     early = stream("n3", "n3")
     early["cluster"] = {"name": "C1", "leader": "n3"}
     assert places(m.merge(answers(n1=[stream("n1")], n3=[early]))) == {"S": "n1"}
     assert places(Merger().merge(answers(n3=[early]))) == {}
-    # Of a consumer the number is the stream's, unless it is ephemeral.
+    # A consumer inherits the stream's replica count, unless it is ephemeral.
     inherits = {"stream_name": "S", "name": "C", "created": T.format(2), "cluster": early["cluster"]}
     one = {**inherits, "config": {"durable_name": "C"}}
     assert places(Merger().merge(answers(n3=[stream("n3", "n1", consumers=[one])]))) == {}
@@ -111,7 +111,7 @@ def test_what_is_deleted_is_gone_although_one_does_not_know_it() -> None:
     m.merge(everywhere("n1"), NOW)
     assert m.merge(everywhere("n2", since=20), NOW + 1).gone == []
     cut_off = answers(n1=[stream("n1", "n1")], n2=[], n3=[])
-    assert m.merge(cut_off, NOW + 2).gone == []  # perhaps it is only that these asked in between
+    assert m.merge(cut_off, NOW + 2).gone == []  # the replies may be from different moments
     assert m.merge(cut_off, NOW + 2 + DOUBT).gone == [("S",)]
     assert m.merge(cut_off, NOW + 4) == Report([], [])
     again = answers(n1=[stream("n1", "n1")], n2=[stream("n2", "n2", since=30, made=25)], n3=[])
@@ -137,12 +137,12 @@ def test_replicas_come_and_go() -> None:
     m = Merger()
     one = stream("n1", "n1", peers=("n1",))
     assert m.merge(answers(n1=[one], n2=[], n3=[])).gone == []
-    m.merge(everywhere("n1"))  # three of them
+    m.merge(everywhere("n1"))  # three replicas
     m.merge(everywhere("n3", since=20))
     alone = stream("n3", "n3", peers=("n3",))
     report = m.merge(answers(n1=[], n2=[], n3=[alone]))
     assert places(report) == {"S": "n3"} and report.gone == [] and m.peers(("S",)) == {"n3"}
-    old = answers(n1=[stream("n1", "n1")], n3=[alone])  # that had been cut off before
+    old = answers(n1=[stream("n1", "n1")], n3=[alone])  # n1 was isolated before the change
     assert places(m.merge(old)) == {"S": "n3"}
 
 
@@ -152,7 +152,7 @@ def test_one_replica_becomes_three() -> None:
         alone = answers(n1=[stream("n1", peers=("n1",))], n2=[], n3=[])
         assert places(m.merge(alone, NOW - 30)) == {"S": "n1"}
         assert places(m.merge(everywhere(leader, since=40), NOW)) == {"S": leader}, "in its own words"
-        # Also when the first one does not answer any more.
+        # Even when the original server no longer replies.
         m = Merger()
         m.merge(alone, NOW - 30)
         assert places(m.merge(answers(n2=[stream("n2", "n2", since=40)]), NOW)) == {"S": "n2"}
@@ -172,7 +172,7 @@ def test_consumers_have_leaders_of_their_own() -> None:
     report = m.merge(said)
     assert places(report) == {"S": "n1", "S/C": "n3", "S/E": "n2"}
     assert {told.key: told.stream["cluster"]["leader"] for told in report.there}[("S", "E")] == "n1"
-    # With the stream go its consumers, also one whose server does not answer.
+    # A stream's consumers are deleted with it, even one whose server does not reply.
     assert m.merge(answers(n1=[], n3=[]), NOW).gone == []
     assert set(m.merge(answers(n1=[], n3=[]), NOW + DOUBT).gone) == {("S",), ("S", "C"), ("S", "E")}
 
@@ -186,7 +186,7 @@ def test_a_server_alone_needs_no_leader() -> None:
 
 
 class _Client:
-    """Lets a test say what was heard."""
+    """A fake client that lets a test deliver messages to its subscription."""
 
     async def subscribe(self, subject: str, cb: Any) -> Any:
         self.hear = cb
@@ -199,7 +199,7 @@ class _Msg:
 
 
 def test_what_several_hear_is_told_once() -> None:
-    """Whoever is first, and however often the same is said."""
+    """This holds whichever server is first, and however often the same message is published."""
 
     async def go() -> None:
         told: list[bytes] = []
@@ -220,7 +220,7 @@ def test_what_several_hear_is_told_once() -> None:
         await three.hear(_Msg("x", b"only on its side"))
         await two.hear(_Msg("y", b"only on its side"))
         assert len(told) == 5
-        await two.hear(_Msg("x", b"a"))  # said again; the first time this one was among those that heard it
+        await two.hear(_Msg("x", b"a"))  # a new message, because this server already received the first
         await one.hear(_Msg("x", b"a"))
         assert len(told) == 6
 

@@ -1,4 +1,4 @@
-"""A hub and a leafnode, each a JetStream domain: two streams may have one name."""
+"""A hub and a leafnode in separate JetStream domains, where two streams may share a name."""
 
 from __future__ import annotations
 

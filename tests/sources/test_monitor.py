@@ -23,7 +23,7 @@ def test_a_strangers_life() -> None:
             stranger = await nats.connect(**w.fleet.login(), name="app")
             sub = await stranger.subscribe("x.*", queue="q")
             await stranger.flush()
-            await stranger.flush()  # one is no barrier
+            await stranger.flush()  # one flush is not a barrier
             await until(lambda: w.all(Sub, source="monitor"))  # at once, not at the next poll
             (conn,) = w.all(Conn, source="monitor")
             assert (conn.client, conn.no, conn.cid, conn.account, conn.place, conn.state) == (
@@ -58,7 +58,7 @@ def test_a_strangers_life() -> None:
 
 
 def test_own_clients_are_never_taken_for_strangers() -> None:
-    """Clients come and go while the monitor polls as fast as it can."""
+    """Clients connect and close while the monitor polls as fast as it can."""
 
     async def go() -> None:
         async with watching() as w:
@@ -116,7 +116,7 @@ def test_mappings_and_streams() -> None:
             js = (await w.connect("a")).jetstream()
             await js.add_stream(name="S", subjects=["s.>"])
             await js.publish("s.1", b"x")
-            await until(lambda: newest(w, "jsz")["streams"])  # told by the advisory
+            await until(lambda: newest(w, "jsz")["streams"])  # triggered by the advisory
             await w.monitor.poll()
             (stream,) = newest(w, "jsz")["streams"]
             assert stream["name"] == "S" and stream["subjects"] == ["s.>"]
@@ -142,7 +142,7 @@ def test_nothing_new_appends_nothing() -> None:
             await stranger.flush()
             await w.hub.sync()
             await w.monitor.poll()
-            await asyncio.sleep(0.1)  # a wake-up that was on its way
+            await asyncio.sleep(0.1)  # a wake-up may be pending
             await w.monitor.poll()
             head = w.tape.head
             for _ in range(20):
@@ -159,15 +159,15 @@ def test_a_server_that_is_down_or_frozen_is_survived(capfd: pytest.CaptureFixtur
         async with watching() as w:
             stranger = await nats.connect(**w.fleet.login(), name="s", error_cb=_quiet, allow_reconnect=False)
             await stranger.flush()
-            await stranger.flush()  # one is no barrier
+            await stranger.flush()  # one flush is not a barrier
             await w.monitor.poll()
             server = w.fleet.servers["n1"]
             await server.freeze()
-            await w.monitor.poll()  # one that had begun before may still wait for its answers
+            await w.monitor.poll()  # an earlier poll may still be waiting for replies
             with pytest.MonkeyPatch.context() as patch:
                 patch.setattr("natslab.sources.monitor.PATIENCE", 600)
                 assert not await w.monitor.poll()
-            assert w.all(Conn, source="monitor", state="closed") == []  # nobody knows
+            assert w.all(Conn, source="monitor", state="closed") == []  # its state is unknown
             await server.thaw()
             await w.monitor.poll()
             await server.kill()
@@ -176,10 +176,10 @@ def test_a_server_that_is_down_or_frozen_is_survived(capfd: pytest.CaptureFixtur
             assert (closed.client, closed.how, closed.why) == ("s", "inferred", "server n1 is down")
             await server.start()
             assert [s.state for s in w.all(Server)][-1] == "up"
-            # Connection ids begin anew: the first stranger is a new one.
+            # Connection ids start over, so this client must not be mistaken for the first one.
             again = await nats.connect(**w.fleet.login(), name="t")
             await again.flush()
-            await again.flush()  # one is no barrier
+            await again.flush()  # one flush is not a barrier
             began = time.monotonic()
             while not w.all(Conn, source="monitor", client="t"):
                 assert time.monotonic() - began < 10

@@ -40,7 +40,7 @@ def survey(tmp_path_factory):
 
 
 def request(survey, report, body):
-    """Return the data of each reply, and the pager's sentences about what it left out."""
+    """Return the data of each reply, and the pager's notes about what it omitted."""
 
     async def page():
         pager = await survey.system.pager(report, survey.round.varz)

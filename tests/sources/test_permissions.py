@@ -1,4 +1,4 @@
-"""natslab's reading of permissions is the server's, and least privilege is enough and no more."""
+"""natslab evaluates permissions as the server does, and its least-privilege set is sufficient and minimal."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_a_python_client_is_told_the_rule(lab: Lab, caplog: pytest.LogCaptureFix
         with pytest.raises(nats.errors.TimeoutError):
             await client.request("prices", timeout=0.01)
         assert mentions((await heard.get()).__notes__[0], "_INBOX_deaf")
-        with pytest.raises(nats.errors.TimeoutError, match="inbox"):  # the server says it only once
+        with pytest.raises(nats.errors.TimeoutError, match="inbox"):  # reported only once
             await client.request("prices", timeout=0.01)
         await client.close()
 

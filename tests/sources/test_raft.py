@@ -1,4 +1,4 @@
-"""The RAFT messages of three real servers on the tape: what they say is what the servers report."""
+"""The RAFT messages of three real servers on the tape match what the servers report."""
 
 import asyncio
 import json
@@ -23,7 +23,7 @@ BOTH = pytest.mark.parametrize("wires", [True, False], ids=["wires", "system acc
 
 
 async def agree(lab: Raftlab, group: str, servers: set[str] = THREE) -> None:
-    """What follows from the messages is what every server reports of itself, when nothing happens."""
+    """Assert that the state derived from the messages matches each server's report when idle."""
     deadline = time.monotonic() + 20
     while True:  # the next heartbeat carries the commit index
         await lab.rest()
@@ -37,7 +37,7 @@ async def agree(lab: Raftlab, group: str, servers: set[str] = THREE) -> None:
 
 
 def answered(events: list[Raft]) -> None:
-    """Every answer comes after its request, which has the same rpc."""
+    """Assert that every reply follows the request with the same rpc id."""
     asked = set()
     for e in events:
         if e.what in ("vote", "append", "catchup"):
@@ -69,7 +69,7 @@ def test_a_stream_and_five_messages(wires: bool) -> None:
             answered(events)
             assert not any("secret" in repr(e) for e in events)
 
-            # Five messages are five entries, one after the other, each at both followers; and then committed.
+            # Five messages become five consecutive entries, sent to both followers and then committed.
             (leader,) = lab.all(Leader, group=group)
             assert leader.how == events[0].how
             for follower in set(peers) - {leader.leader}:
@@ -81,7 +81,7 @@ def test_a_stream_and_five_messages(wires: bool) -> None:
                 assert ours[-1].commit == 6
                 stored = lab.all(Raft, group=group, what="appended", a=follower, b=leader.leader)
                 assert all(e.ok for e in stored) and stored[-1].index == 6
-            # Who asked for votes got them before it led.
+            # The candidate received its votes before it became leader.
             (first, *_) = lab.all(Raft, group=group)
             assert (first.what, first.a) == ("vote", leader.leader) and first.n < leader.n
             assert any(
@@ -96,20 +96,20 @@ def _group(group: str, kind: str, stream: str, peers: list[str], by: str) -> dic
 
 
 async def killed(lab: Raftlab, group: str) -> None:
-    """Kill who leads: silence, then votes, then another leader; and the first comes back as a follower."""
+    """Kill the leader, check the election that follows, and restart the old leader as a follower."""
     old = lab.leader(group)
     head, term = lab.tape.head, lab.raft.talk.groups[group].term
     await lab.fleet.servers[old].kill()
     when = lab.tape.now()
     await lab.until(lambda: lab.leader(group) not in (old, ""))
     lab.raft.flush()
-    # What it said last may still be on its way to a wire.
+    # Its last messages may still be on their way to the proxy.
     events = [e for e in lab.all(Raft, head, group=group) if e.t > when + 0.3]
     nobody, new = lab.all(Leader, head, group=group)[:2]
     vote = next(e for e in events if e.what == "vote")
     granted = next(e for e in events if e.what == "voted" and e.ok and e.b == new.leader)
     first = next(e for e in events if e.what == "append")
-    # Nobody speaks until a follower has waited for 4 to 9 s since the last heartbeat.
+    # No requests are sent until a follower has waited 4 to 9 s since the last heartbeat.
     assert all(e.what == "appended" for e in events if e.n < vote.n)
     assert ELECTION_TIMEOUT < vote.t - when < 12, vote.t - when
     assert (nobody.leader, nobody.term) == ("", vote.term) and vote.term > term
@@ -149,7 +149,7 @@ def test_a_step_down(wires: bool) -> None:
                 transfer = next(e for e in events if e.ops == ["leader transfer"])
                 vote = next(e for e in events if e.what == "vote")
                 assert transfer.a == old and vote.a != old
-                # Without wires they arrive on two connections, which are read in any order.
+                # Without the proxy they arrive on two connections, which are read in any order.
                 assert transfer.n < vote.n or not wires
                 _, new = lab.all(Leader, head, group=group)
                 assert new.t - when < ELECTION_TIMEOUT and new.leader == vote.a
@@ -287,7 +287,7 @@ def test_a_server_that_joins_catches_up() -> None:
 
 
 def test_at_speed_every_message_is_counted() -> None:
-    """An independent listener on `$NRG.>` counts the same."""
+    """An independent subscriber to `$NRG.>` gets the same count."""
 
     async def go() -> None:
         async with rafting() as lab:
@@ -330,7 +330,7 @@ def test_at_speed_every_message_is_counted() -> None:
 
 
 async def loaded(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
-    """What a learner sees of a cluster under load, and whether anybody lost the lead."""
+    """Load a cluster. Return whether all leaders and terms were unchanged, then what a client observed."""
     async with rafting(cluster(3, wires=wires), watch=watch) as lab:
         js = await lab.js()
         await lab.make("S")
@@ -365,7 +365,7 @@ async def loaded(watch: bool, wires: bool, seconds: float) -> tuple[Any, ...]:
 
 
 async def _terms(lab: Raftlab) -> dict[str, Any]:
-    """Term and leader of each group in every server's own words, when all know them."""
+    """Return each group's term and leader as every server reports them, once all know their leaders."""
     for _ in range(100):
         told: dict[str, Any] = {}
         for name in lab.fleet.servers:
@@ -396,7 +396,7 @@ def test_looking_costs_no_election(wires: bool) -> None:
 
 
 def test_who_looks_may_not_speak() -> None:
-    """The connections that hear RAFT's messages could not send one."""
+    """The connections that receive RAFT messages are not allowed to send them."""
 
     async def go() -> None:
         async with rafting(cluster(3, wires=False)) as lab:
@@ -440,7 +440,7 @@ def test_a_quorum_is_lost_and_comes_back() -> None:
 
 @pytest.mark.soak
 def test_a_leader_that_is_cut_off_is_the_leader_no_more() -> None:
-    """It says so itself for a while; who is in the later term is believed, and its quorum is not lost."""
+    """It still claims to lead for a while, but the later term wins and the group keeps its quorum."""
 
     async def go() -> None:
         async with rafting() as lab:
@@ -471,7 +471,7 @@ def test_a_leader_that_is_cut_off_is_the_leader_no_more() -> None:
 
 @pytest.mark.soak
 def test_two_clusters_have_one_meta_group() -> None:
-    """Its messages cross gateways and routes; each is told once, to whom it is for."""
+    """They cross gateways and routes, and each is attributed to its real recipient."""
 
     async def go() -> None:
         async with rafting(supercluster({"EAST": 3, "WEST": 3})) as lab:

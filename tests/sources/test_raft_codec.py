@@ -1,4 +1,4 @@
-"""The RAFT protocol of nats-server, from bytes by hand and from bytes that 2.15.1 sent."""
+"""Decoding the RAFT protocol of nats-server, from constructed bytes and from bytes captured from 2.15.1."""
 
 import struct
 from typing import Any
@@ -62,7 +62,7 @@ def test_appends() -> None:
     assert (full.entries, full.ops) == (4, ("message", "peers", "snapshot", "leader transfer"))
     assert full.peers == (N1, N3)
     assert decode("$NRG.CR.inbox", append()) == heartbeat
-    assert decode(AE, append(rest=b"")) == heartbeat  # a server that sends no number behind it
+    assert decode(AE, append(rest=b"")) == heartbeat  # without the trailing varint
     assert decode(AE, append(rest=b"\x80\x01")) == heartbeat
     many = decode(AE, append(*[entry(0, b"\x08")] * 300))
     assert isinstance(many, Append) and (many.entries, many.ops) == (300, ("ack",) * MOST)
@@ -80,7 +80,7 @@ def test_proposals() -> None:
     assert decode(f"$NRG.RP.{GROUP}", N2.encode()) == Proposal("remove peer")
 
 
-# What 2.15.1 sent: a stream made, a message, two pulls at once, a step-down.
+# Captured from 2.15.1: a stream's creation, a message, two concurrent pulls, and a step-down.
 HEARD: list[tuple[str, str, Any]] = [
     (
         f"$NRG.V.{GROUP}",

@@ -1,4 +1,4 @@
-"""From RAFT messages to events: who asked, who answered, who leads, in an order that makes sense."""
+"""Turning RAFT messages into events: pairing requests with replies, tracking leaders, and ordering them."""
 
 import random
 import struct
@@ -14,7 +14,7 @@ G = "S-R3F-aaaaaaaa"
 
 
 class Wire:
-    """Bytes as servers would send them, into a Talk."""
+    """Encodes RAFT messages as servers would, and collects the events that they produce."""
 
     def __init__(self, patience: float = 0.0) -> None:
         self.events: list[Any] = []
@@ -63,7 +63,7 @@ class Wire:
         self.send(a, b, f"$NRG.R.a{b}{group}", reply, data)
 
     def said(self) -> list[str]:
-        """The events in short."""
+        """Return a short text for each event."""
         return [short(e) for e in self.events]
 
 
@@ -103,7 +103,7 @@ def test_an_election_and_a_message() -> None:
         "appended n2>n1",
     ]
     raft = [e for e in w.events if isinstance(e, Raft)]
-    assert len({e.rpc for e in raft if e.what in ("vote", "append")}) == 5  # each its own
+    assert len({e.rpc for e in raft if e.what in ("vote", "append")}) == 5  # all distinct
     asked = {(e.rpc, e.a, e.b) for e in raft if e.what in ("vote", "append")}
     assert all((e.rpc, e.b, e.a) in asked for e in raft if e.what in ("voted", "appended"))
     last = raft[-2]
@@ -122,22 +122,22 @@ def test_a_new_leader_once() -> None:
             w.append("n1", b, 4, 7)
     w.t = 6.0
     w.vote("n2", "n3", 5)
-    w.vote("n3", "n2", 5)  # at the same time: nobody is chosen
+    w.vote("n3", "n2", 5)  # a split vote: no leader is elected
     w.t = 12.0
     w.vote("n3", "n2", 6)
     w.voted("n2", "n3", 6)
     w.append("n3", "n2", 6, 7)
-    w.append("n1", "n2", 4, 7)  # comes back and does not know
+    w.append("n1", "n2", 4, 7)  # the old leader returns, unaware of the election
     w.append("n3", "n2", 6, 7)
     assert [s for s in w.said() if s.startswith("leader")] == ["leader n1 4", "leader - 5", "leader n3 6"]
 
 
 def test_a_vote_that_changes_nothing() -> None:
-    """A server that missed the leader asks; those that hear the leader go on with it."""
+    """A server that lost contact with the leader requests votes; the others keep following the leader."""
     w = Wire()
     w.append("n1", "n2", 4, 7)
     w.vote("n3", "n2", 5)
-    w.append("n1", "n2", 4, 7)  # was on its way
+    w.append("n1", "n2", 4, 7)  # already in flight
     assert w.talk.groups[G].leader == ""
     w.t = 3.0
     w.append("n1", "n2", 4, 7)
@@ -156,7 +156,7 @@ def test_what_does_not_arrive_decides_nothing() -> None:
 
 
 def test_a_leader_sends_what_another_made_before_it() -> None:
-    """In a catch-up stands who made the entry, and its term; who sends it is another thing."""
+    """A catch-up contains the entry's original leader and term, which may differ from its sender's."""
     for patience in (0.0, 0.05):
         w = Wire(patience)
         w.append("n1", "n3", 1, 3, n=1)
@@ -169,13 +169,13 @@ def test_a_leader_sends_what_another_made_before_it() -> None:
 
 
 def test_requests_without_an_answer() -> None:
-    """A follower that catches up ignores what comes in between."""
+    """A follower that is catching up ignores other appends."""
     w = Wire()
     w.append("n1", "n2", 1, 9, n=1)  # n2 has only 3
     w.appended("n2", "n1", 1, 3, ok=False, reply="$NRG.CR.box")
     w.append("n1", "n2", 1, 10, n=1)
     w.append("n1", "n2", 1, 3, n=1, subject="$NRG.CR.box")
-    w.append("n1", "n3", 1, 3, n=1, subject="$NRG.CR.box")  # a copy for somebody else who listens
+    w.append("n1", "n3", 1, 3, n=1, subject="$NRG.CR.box")  # a copy for another subscriber
     w.appended("n2", "n1", 1, 4)
     w.append("n1", "n2", 1, 11, n=1)
     w.appended("n2", "n1", 1, 12)
@@ -206,13 +206,13 @@ def test_copies_for_a_listener_are_passed_over() -> None:
     w.voted("n3", "n2", 2, dst="n4")
     w.append("n2", "n2", 2, 0)
     assert w.said() == ["append n1>n2", "leader n1 1", "vote n2>n3", "leader - 2"]
-    w.sure = True  # a route leads only to who wants it
+    w.sure = True  # a route carries only messages with interest
     w.append("n2", "n4", 2, 0)
     assert w.said()[4:] == ["append n2>n4", "leader n2 2"]
 
 
 def test_an_answer_waits_for_its_request() -> None:
-    """Two connections tell of them: the answer may be heard first."""
+    """They are observed on two connections, so the reply may arrive first."""
     w = Wire(patience=0.05)
     w.append("n1", "n3", 1, 0, n=1)  # names the inbox
     w.appended("n2", "n1", 1, 1)
@@ -239,19 +239,19 @@ def test_a_leader_waits_for_its_votes() -> None:
     w.talk.flush(1.0)
     w.vote("n2", "n3", 5)
     w.append("n2", "n3", 5, 9)
-    w.talk.flush(1.1)  # its votes went another way
+    w.talk.flush(1.1)  # its votes took an unobserved path
     assert w.said()[6:] == ["vote n2>n3", "leader - 5", "append n2>n3", "leader n2 5"]
 
 
 def test_any_order_of_arrival_is_told_in_order() -> None:
-    """Three connections that lag each in its own way: requests before their answers."""
+    """Each of the three connections lags by a random amount."""
     for seed in range(20):
         chance = random.Random(seed)
         w = Wire(patience=0.05)
         sent: dict[str, list[tuple[Any, ...]]] = {"n1": [], "n2": [], "n3": []}
 
         def put(kind: str, a: str, b: str, *more: Any, to: Any = sent) -> None:
-            for server in to:  # every connection hears everything
+            for server in to:  # every connection receives every message
                 to[server].append((kind, a, server, b, *more))
 
         put("vote", "n1", "", 1)
@@ -304,7 +304,7 @@ def test_at_speed_it_is_merged_and_exact() -> None:
 
 
 def test_what_carries_entries_is_not_merged_into_what_carries_none() -> None:
-    """The commit that follows the last publish of a rush would hide its entry."""
+    """Otherwise the commit after the last publish of a burst would hide its entry."""
     w = Wire()
     for i in range(100):
         w.t = i / 1_000
@@ -351,7 +351,7 @@ def test_heartbeats_of_many_groups_are_merged() -> None:
     assert len(some) <= 14
     entry = next(i for i, e in enumerate(raft) if e.entries)
     before = [e for e in raft[:entry] if e.group == groups[0]]
-    assert sum(e.count for e in before) == 26  # told before what is new
+    assert sum(e.count for e in before) == 26  # emitted before the new entry
 
 
 def test_reports_say_who_leads() -> None:
@@ -359,7 +359,7 @@ def test_reports_say_who_leads() -> None:
     w.talk.claimed(G, "n1", 3, 1.0)
     w.talk.claimed(G, "n1", 3, 2.0)
     w.talk.claimed(G, "n2", 4, 3.0)
-    w.talk.claimed(G, "n1", 3, 4.0)  # cut off: it still believes so
+    w.talk.claimed(G, "n1", 3, 4.0)  # isolated, and still claims to lead
     w.talk.leaderless(G, 4, 10.0)
     w.talk.leaderless(G, 5, 11.0)
     w.talk.claimed(G, "n2", 6, 12.0)
@@ -383,7 +383,7 @@ def test_a_quorum_that_is_lost() -> None:
     w.append("n1", "n2", 3, 6, commit=6)
     w.appended("n2", "n1", 3, 6)
     assert w.said()[-2:] == ["appended n2>n1", "quorum"] and w.events[-1].how == "inferred"
-    # A leader that was cut off says that it has lost it; the others follow another.
+    # An isolated leader reports a lost quorum, while the others follow a new leader.
     w.append("n2", "n3", 4, 6, commit=6)
     w.appended("n3", "n2", 4, 6)
     w.talk.quorum(G, True, 32.0, "observed", "n1")

@@ -1,4 +1,4 @@
-"""The files of a stream, read on where another server's were read up to."""
+"""Reading a stream's block files, including resuming from the position reached on another server."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_on_where_the_others_were_read_up_to(tmp_path: Path) -> None:
     three = record(2, TOMB) + record(7) + record(8)
     blocks = stream(tmp_path, one, two, three)
     blocks.after(5)
-    # Block 3 begins with a tombstone, which says nothing of where it begins.
+    # Block 3 begins with a tombstone, which does not reveal the block's first sequence.
     assert kinds(blocks) == [(4, 0), (5, 0), (6, 0), (2, TOMB), (7, 0), (8, 0)] and blocks.again
     assert kinds(blocks) == [] and not blocks.again
     with open(tmp_path / "msgs" / "3.blk", "ab") as file:

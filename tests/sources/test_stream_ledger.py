@@ -43,7 +43,7 @@ def why_erased(book, *seqs):
 def test_what_somebody_deleted_is_told_where_no_file_said_that_it_went() -> None:
     book = ledger(retention="workqueue")
     book.deleted(2)
-    assert book.reconcile(report(2, 1, 3)) == []  # the file may still say it
+    assert book.reconcile(report(2, 1, 3)) == []  # the file may still record it
     assert book.reconcile(report(2, 1, 3)) == [Gone(2, 2, 1, "deleted", "observed")]
     assert book.reconcile(report(2, 1, 3)) == []
     assert book.settles(2, 3)

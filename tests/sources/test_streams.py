@@ -1,4 +1,4 @@
-"""What streams keep and lose, told as the server itself reports it."""
+"""Stored and removed messages on the tape match what the server reports."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def raw(js: Any, subject: str, **body: Any) -> dict[str, Any]:
 
 
 def present(w: Watched, stream: str = S) -> set[int]:
-    """The sequences that are there, by what the tape says."""
+    """Return the sequences that the stream contains according to the tape."""
     there: set[int] = set()
     for e in w.tape.between(0, w.tape.head):
         if isinstance(e, Store) and e.stream == stream and not e.code and not e.duplicate:
@@ -51,7 +51,7 @@ def present(w: Watched, stream: str = S) -> set[int]:
 
 
 async def really(w: Watched, js: Any, stream: str = S) -> set[int]:
-    """The same by the server's word."""
+    """Return the sequences that the stream contains according to the server."""
     said = await raw(js, f"STREAM.INFO.{stream}", deleted_details=True)
     state = said["state"]
     span = range(state["first_seq"], state["last_seq"] + 1) if state["messages"] else range(0)
@@ -117,7 +117,7 @@ def test_limits(storage: StorageType) -> None:
             for i in range(6):
                 await js.publish(f"b.{i}", b"x" * 10)
                 if storage is StorageType.MEMORY:
-                    await w.jetstream()  # only the counters tell
+                    await w.jetstream()  # only the counters reveal the eviction
             await agree(w, js, "B")
             assert set(whys(w, "B").values()) == {("max_bytes", "inferred")}
             await make(js, "U", storage=storage)
@@ -152,7 +152,7 @@ def test_age_ttl_marker_and_rollup(storage: StorageType) -> None:
             assert set(whys(w, "A").values()) == {("max_age", "inferred")}
             await until(lambda: 2 in whys(w, "T"))
             assert whys(w, "T")[2] == ("ttl", "inferred")
-            if storage is StorageType.FILE:  # what the server itself stores nobody else tells
+            if storage is StorageType.FILE:  # only the file reveals a marker
                 marker = w.all(Store, stream="T", seq=3)[0]
                 assert ("Nats-Marker-Reason", "MaxAge") in marker.headers
                 await until(lambda: 3 in whys(w, "T"))
@@ -303,7 +303,7 @@ def test_a_stream_that_went_before_it_was_listed() -> None:
 
 
 def test_what_was_there_before_is_told_once(tmp_path: Path) -> None:
-    """A store that outlived its lab: what is in it, and not what had gone."""
+    """For a store from an earlier lab, the tape has the current messages but not those already evicted."""
 
     async def go(first: bool) -> None:
         async with watching(store=tmp_path / "store") as w:
@@ -347,7 +347,7 @@ def test_more_than_can_be_told_singly_is_counted() -> None:
 
 
 def test_what_a_server_packs_is_not_taken_for_deleted() -> None:
-    """A packed block may be there before anybody read it."""
+    """The server may compress a block before the source has read it."""
 
     async def go() -> None:
         async with watching() as w:
@@ -386,7 +386,7 @@ def test_memory_is_known_by_what_clients_tell_and_the_counters() -> None:
             unknown = w.all(Store, source="streams")  # one, unless a report was made between them
             assert (unknown[-1].seq, sum(one.count for one in unknown)) == (5, 3)
             assert {one.subject for one in unknown} == {""}
-            # A delivery tells what its message was.
+            # A delivery reveals the subject and size of its message.
             async with w.monitor._one:  # two reports in between would count it as unknown
                 await alone.jetstream().publish("s.7", b"strange")
                 consumer = await js.pull_subscribe("s.7", "C")

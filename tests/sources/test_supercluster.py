@@ -45,7 +45,7 @@ def test_a_message_crosses(lab: Lab) -> None:
         b = await lab.hub.connect("west", lab.fleet.login(name="WEST-n2"))
         await b.subscribe("over.*")
         await b.sync()
-        for _ in range(20):  # a gateway learns who wants what while messages come
+        for _ in range(20):  # a gateway learns interest as messages flow
             await a.publish("over.1")
             await a.sync()
             await asyncio.sleep(0.1)

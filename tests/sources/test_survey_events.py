@@ -1,4 +1,4 @@
-"""How rounds of monitoring reports from an attached NATS become events, from hand-written reports."""
+"""Turning the monitoring snapshots of an attached NATS into events, tested with synthetic reports."""
 
 import json
 
@@ -20,7 +20,7 @@ def tape():
 
 
 def emitted(tape, source, reports):
-    """The events that one more round causes."""
+    """Pass one more snapshot to the source, and return the events that it emits."""
     head = tape.head
     source.heard(reports)
     return tape.between(head, tape.head)
@@ -38,7 +38,7 @@ def snaps(events, what):
 
 
 def connected(*connections, at=0, closed=(), up=("n1",)):
-    """A round `at` seconds after the first, in which n1 lists these connections."""
+    """Return a snapshot, `at` seconds after the first, in which n1 lists these connections."""
     return shop(
         at=NOW + at,
         servers={name: {} for name in up},

@@ -13,7 +13,7 @@ from tests.kit.watching import Watched, watching
 
 
 def way(w: Watched, message: str) -> list[tuple[str, ...]]:
-    """The steps of a message, in few words."""
+    """Return the hops of a message, each as a tuple of its non-empty fields."""
     return [
         tuple(
             x
@@ -38,7 +38,7 @@ def test_who_got_a_message() -> None:
             for client in (stranger, nameless):
                 for _ in range(2):
                     await client.flush()
-                    await client.flush()  # one is no barrier
+                    await client.flush()  # one flush is not a barrier
             await w.hub.sync()
             await a.publish("old.x", b"")
             await a.publish("elsewhere", b"")
@@ -149,7 +149,7 @@ def test_a_publish_that_is_not_allowed() -> None:
 
 
 def test_a_stream_gets_no_traced_message() -> None:
-    """Stored messages would keep the header for ever; the monitor says what a stream captures."""
+    """Stored messages would keep the header forever. The monitor reports which subjects are captured."""
 
     async def go() -> None:
         async with watching(mappings={"in.*": "s.{{wildcard(1)}}"}) as w:
@@ -170,7 +170,7 @@ def test_a_stream_gets_no_traced_message() -> None:
             ]
             for seq in (1, 2):
                 assert (await a.jetstream().get_msg("S", seq)).headers is None
-            # Before the monitor knew, one could be traced: the store is a step of its way.
+            # A message may be traced before the monitor knows the stream. The store is then one of its hops.
             w.hub.traceable = lambda subject: True
             await a.publish("s.3", b"")
             assert await w.settle()
@@ -198,7 +198,7 @@ def test_no_end_is_invented() -> None:
             assert len(w.all(Pub)) == 1 and w.all(Hop) == w.all(End) == []
             await w.fleet.servers["n1"].thaw()
             deadline = time.monotonic() + 5
-            while not w.all(End):  # it does arrive, late, and then it is a fact
+            while not w.all(End):  # the trace arrives late, and is then recorded
                 assert time.monotonic() < deadline
                 await asyncio.sleep(0.01)
             assert await w.traces.settled() is True
@@ -230,7 +230,7 @@ def test_foreign_text_on_the_trace_subject_is_ignored() -> None:
 
 
 def test_a_way_over_two_servers() -> None:
-    """Each server reports its part, and each report is told once although every server's watcher hears it."""
+    """Each server reports its part. Every watcher receives each report, but it is recorded once."""
 
     async def go() -> None:
         async with watching(topology=cluster(2)) as w:
@@ -257,7 +257,7 @@ def test_a_way_over_two_servers() -> None:
                 hops = w.all(Hop, id=pub.id)
                 first = [h for h in hops if h.place == "n1"]
                 second = [h for h in hops if h.place == "n2"]
-                assert hops == first + second  # the cause before the effect, whichever came first
+                assert hops == first + second  # in causal order, whichever report came first
                 assert [(h.step, h.via, h.client) for h in first if h.step == "in"] == [("in", "client", "a")]
                 (link,) = [h for h in first if h.via == "route"]
                 assert (link.step, link.client, link.hop) == ("egress", "n2", "1")
@@ -273,7 +273,7 @@ def test_a_way_over_two_servers() -> None:
 
 
 def test_a_part_that_comes_late() -> None:
-    """Over a wire that is delayed, and one that is held until after the rest was told."""
+    """The link is first delayed, then held until the rest of the trace has been recorded."""
 
     async def go() -> None:
         async with watching(topology=cluster(2)) as w:

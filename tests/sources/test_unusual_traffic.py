@@ -1,4 +1,4 @@
-"""The JetStream sources under floods, lost data, other programs' clients and malformed messages."""
+"""The JetStream sources under bursts, lost data, external clients and malformed messages."""
 
 import asyncio
 import json
@@ -35,7 +35,7 @@ def test_malformed_acks_and_advisories_are_ignored():
 
 
 def test_an_advisory_tells_of_a_term_that_no_client_sent():
-    """Deleting a pending message makes the server terminate it; its client belongs to another program."""
+    """Deleting a pending message makes the server terminate it. Its client is external."""
 
     async def go():
         async with watching() as w:

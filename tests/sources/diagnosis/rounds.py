@@ -1,4 +1,4 @@
-"""Hand-written monitoring reports for the doctor's rules.
+"""Synthetic monitoring reports for the doctor's rules.
 
 `tests/attached/doctor` causes each incident on real servers. These reports cover the boundaries of the rules.
 """
@@ -65,7 +65,7 @@ def numbered(*connections):
 
 
 def shop(orders=None, billing=None, *clients, **fields):
-    """Return a round with the stream ORDERS, its consumer billing and some clients, where given."""
+    """Return a monitoring snapshot with the stream ORDERS, its consumer billing and clients, where given."""
     defaults = {
         "streams": {ORDERS: orders} if orders else {},
         "consumers": {BILLING: billing} if billing else {},
@@ -79,7 +79,7 @@ def threshold(name, value=10**6):
 
 
 def cases(**rows):
-    """Parametrize a test by name: each row is a round, followed by the findings that are expected."""
+    """Parametrize a test by name: each row is a monitoring snapshot, followed by the expected findings."""
     return pytest.mark.parametrize(
         ("reports", "expected"), [(row[0], list(row[1:])) for row in rows.values()], ids=list(rows)
     )

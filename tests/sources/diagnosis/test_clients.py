@@ -58,7 +58,7 @@ def asker(**fields):
 
 
 def queue_group(owed, readings=6, answers=10):
-    """Two members; the first falls behind by `owed` answers after its first reading."""
+    """Two members; the first falls behind by `owed` replies after its first reading."""
     members = [
         client(name=name, subscriptions_list_detail=[{"subject": "a", "qgroup": "q"}]) for name in "ab"
     ]

@@ -1,4 +1,4 @@
-"""The boundaries of the doctor's rules about limits, copies and replicas."""
+"""The boundaries of the doctor's rules about limits, mirrors, sources and replicas."""
 
 from natslab.sources.diagnosis import leaks, limits, replication, thresholds
 from tests.sources.diagnosis.rounds import (
