@@ -17,7 +17,7 @@ R = TypeVar("R", bound=records.Base)
 
 
 class Lab:
-    """A server and a hub, nobody watching: what was reported is here."""
+    """A server and a client registry without sources; it collects the clients' reports."""
 
     def __init__(self, fleet: Fleet) -> None:
         self.fleet = fleet
@@ -39,7 +39,7 @@ class Lab:
         return [r for r in self.drain() if fits(r)]  # type: ignore[misc]
 
     def passed(self, way: str, client: str, size: bool = False) -> int:
-        """Messages, or bytes, that were reported: singly and in bulk."""
+        """Return the number of messages (or bytes, with `size`) in a client's single and bulk reports."""
         single_ = self.all(records.Published if way == "pub" else records.Delivered, client=client)
         bulk = self.all(records.Bulk, way=way, client=client)
         if size:

@@ -1,4 +1,4 @@
-"""Each rule of NATS's jwt library that natslab checks before it signs: claims that break it, and that do not.
+"""Valid and invalid claims for each rule of NATS's jwt library that natslab checks before signing.
 
 `test_nsc_store.py` compares random accounts with a real server.
 """

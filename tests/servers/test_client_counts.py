@@ -26,7 +26,7 @@ from tests.servers.client_lab import Lab, box, in_lab
 
 
 def test_every_message_is_counted_once_at_every_speed() -> None:
-    """Bursts around the limit of 2000/s, pauses, and a reader that takes reports all the while."""
+    """Bursts around the limit of 2000/s, with pauses, while another thread drains the reports."""
 
     async def go(it: Lab) -> None:
         stop = threading.Event()
@@ -72,7 +72,7 @@ def test_every_message_is_counted_once_at_every_speed() -> None:
         assert bulks and {b.subject for b in bulks} > {"x.a.y", "x.b", "x.c", ">"}
         assert all(0 < len(b.first) <= 3 and b.since <= b.at for b in bulks)
         traced = it.all(records.Published)
-        assert 200 < len(traced) < 5_000  # the slow ones singly
+        assert 200 < len(traced) < 5_000  # slow messages are reported individually
         assert len({r.id for r in traced}) == len(traced)
 
     in_lab(go)
@@ -104,7 +104,7 @@ def test_the_count_survives_the_end_of_the_client(end: str) -> None:
 
 
 def test_it_ends_also_when_it_has_just_lost_its_server() -> None:
-    """Its reconnecting is cancelled while it waits for the end of the old transport."""
+    """The reconnect task is cancelled while it waits for the old transport to close."""
 
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -229,7 +229,7 @@ def test_publishing_many() -> None:
 
 @pytest.mark.soak
 def test_many_is_quicker_than_a_loop_of_nats_py() -> None:
-    """200 000 messages; the aim is 1.5 times a bare loop, 10 times was measured."""
+    """With 200,000 messages it must be 1.5 times as fast as a plain loop; 10 times was measured."""
 
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -240,7 +240,7 @@ def test_many_is_quicker_than_a_loop_of_nats_py() -> None:
                 await bare.publish("x", b"." * 64)
             for _ in range(2):
                 await bare.flush()
-                await bare.flush()  # one is no barrier
+                await bare.flush()  # one flush is not a barrier
 
         async def many() -> None:
             await a.publish_many("x", b"." * 64, 200_000)

@@ -33,11 +33,11 @@ def test_max_payload_to_the_byte(snapshot) -> None:
         header = len("NATS/1.0\r\n\r\n") + len("K: v\r\n")
         await a.publish("x", b"." * 1024)
         await a.publish("x", b"." * (1024 - header), headers={"K": "v"})
-        for size in range(1024 - 60, 1025):  # where the trace header begins not to fit
+        for size in range(1024 - 60, 1025):  # around where the trace header stops fitting
             await a.publish("x", b"." * size)
         with raises(TooLarge, snapshot, 1025, 1024):
             await a.publish("x", b"." * 1025)
-        with pytest.raises(nats.errors.MaxPayloadError):  # and what a nats-py program expects
+        with pytest.raises(nats.errors.MaxPayloadError):  # the type that nats-py programs expect
             await a.publish("x", b"." * 1025)
         with raises(TooLarge, snapshot, header, 1025, 1024):
             await a.publish("x", b"." * (1025 - header), headers={"K": "v"})
@@ -82,7 +82,7 @@ def test_connecting_to_what_is_not_there(capfd: pytest.CaptureFixture[str], snap
         assert login["password"] not in str(no.value) and "wrong" not in str(no.value)
         with raises(ClientError, snapshot, nowhere):
             await it.hub.connect("x", {**login, "servers": [f"nats://{nowhere}"]})
-        # One of two answers: that is enough.
+        # One reachable server out of two is enough.
         two = await it.hub.connect(
             "x", {**login, "servers": [f"nats://{nowhere}", *login["servers"]]}, dont_randomize=True
         )
@@ -158,7 +158,7 @@ def test_a_frozen_server_delays_and_breaks_nothing(capfd: pytest.CaptureFixture[
         await a.publish("x", b"1")
         await it.fleet.servers["n1"].thaw()
         await until(lambda: got)
-        for _ in range(3):  # the answers that nobody waits for any more did no harm
+        for _ in range(3):  # the late PONGs did no harm
             await a.publish("x", b"2")
             await it.hub.sync()
         assert len(got) == 4
@@ -216,7 +216,7 @@ def _with(account: Any, users: Any) -> Any:
 
 
 def test_on_the_learners_loop() -> None:
-    """A cell publishes and goes on without an await: push hands the message over all the same."""
+    """A cell publishes and continues without awaiting; `push` still sends the message."""
     fleet = run(Fleet.start(single()))
     hub = ClientRegistry()
     hub.trust(fleet.login(), "A")
@@ -226,7 +226,7 @@ def test_on_the_learners_loop() -> None:
             mine = await hub.connect("mine", fleet.login())
             await mine.publish("x", b"1")
             hub.push()
-            # The loop of this thread stands still here, as it does while a cell runs.
+            # This thread's loop is blocked here, as it is while a cell runs.
             deadline = time.monotonic() + 5
             while True:
                 conn = run(fleet.ask("n1", "connz", account="A"))["connections"][0]
@@ -299,7 +299,7 @@ def test_a_burst_into_a_frozen_server_ends(monkeypatch: pytest.MonkeyPatch, snap
 
 
 def test_a_cancellation_that_comes_with_an_answer_is_kept() -> None:
-    """nats-py, and asyncio before Python 3.12, lose it: who sends many requests would go on."""
+    """nats-py, and asyncio before Python 3.12, swallow it, so a loop of requests would continue."""
 
     async def test(lab: Lab) -> None:
         a, b = await lab.connect("a"), await lab.connect("b")

@@ -82,7 +82,7 @@ def test_the_switch_and_what_is_never_traced() -> None:
         await wire.subscribe("*.*", cb=put)
         for _ in range(2):
             await wire.flush()
-            await wire.flush()  # one is no barrier
+            await wire.flush()  # one flush is not a barrier
 
         async def headers(**options: Any) -> Any:
             raw.clear()
@@ -99,7 +99,7 @@ def test_the_switch_and_what_is_never_traced() -> None:
         it.hub.trace = False
         assert await headers() is None
         assert await headers(headers={"K": "v"}) == {"K": "v"}
-        # A login that is not the lab's may lack the right to publish on _NATSLAB.>
+        # Credentials that are not the lab's may lack permission to publish on _NATSLAB.>
         other = await it.hub.connect("other", it.fleet.login("watcher"))
         it.hub.trace = True
         await other.publish("x.y")
@@ -234,7 +234,7 @@ def test_how_requests_end(old_style: bool) -> None:
         ]
         answers = it.all(records.Delivered, client="a", subject=asked[0].reply)
         assert [r.id for r in answers] == [given[0].id]
-        # A late reply reaches the shared inbox of new requests only; it is told as a delivery.
+        # Only new-style requests keep their inbox open, so only they report a late reply, as a delivery.
         after = it.all(records.Delivered, client="a", subject=asked[2].reply)
         assert len(after) == (0 if old_style else 1)
         if after:

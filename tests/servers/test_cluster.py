@@ -1,4 +1,4 @@
-"""Three real servers whose routes are ours."""
+"""Three real servers whose routes pass through natslab's proxy."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def started() -> Iterator[Fleet]:
 
 @pytest.fixture
 def three(started: Fleet, wait_for: WaitFor) -> Fleet:
-    """A cluster of three, with nothing broken."""
+    """A three-server cluster with all routes connected."""
     wait_for(
         lambda: all(routes(started, name) == set(started.servers) - {name} for name in started.servers), 10
     )
@@ -44,7 +44,7 @@ def three(started: Fleet, wait_for: WaitFor) -> Fleet:
 
 
 def routes(fleet: Fleet, name: str) -> set[str]:
-    """The servers that this one has a route to, as it says itself."""
+    """Return the names of the servers to which this server reports a route."""
     return {one["remote_name"] for one in run(fleet.ask(name, "routez")).get("routes") or []}
 
 
@@ -68,7 +68,7 @@ def test_it_is_complete_when_it_is_ready(three: Fleet) -> None:
 
 
 def test_ready_lets_everybody_be_known(three: Fleet) -> None:
-    """The meta leader gives nothing to keep to a server of which it has not heard how much room it has."""
+    """The meta leader places nothing on a server until it knows that server's free storage."""
 
     async def hear() -> set[str]:
         heard: set[str] = set()
@@ -87,7 +87,7 @@ def test_ready_lets_everybody_be_known(three: Fleet) -> None:
 
 
 def through_links(fleet: Fleet) -> bool:
-    """Whether each server's routes end at ports of ours, and not at another server's."""
+    """Return whether every route connects to a proxy port instead of directly to another server."""
     dialled = tcp_ports(fleet.wiring.carrier.pid)
     for name in fleet.servers:
         for route in run(fleet.ask(name, "routez")).get("routes") or []:
@@ -138,7 +138,7 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
     link = three.link("n1", "n2")
 
     def counted() -> tuple[int, int, int]:
-        """What the server sent on its route, and how many more the link has counted, each way."""
+        """Return the messages that n1 sent on the route, and the link's surplus in each direction."""
         rows = run(three.ask("n1", "routez"))["routes"]
         row = next(row for row in rows if row["remote_name"] == "n2")
         now = run(link.counts())
@@ -149,7 +149,7 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
         last, before = before, counted()
         return last[1:] == before[1:]
 
-    # Earlier connections of the two are in the link's counts too.
+    # The link's counts include earlier connections between the two servers.
     before = (0, -1, -1)
     wait_for(steady)
 
@@ -175,7 +175,7 @@ def test_counts_are_the_servers_own(three: Fleet, wait_for: WaitFor) -> None:
 
 
 def test_each_side_is_asked_by_itself(three: Fleet, wait_for: WaitFor) -> None:
-    """A server that is cut off still answers, and a frozen one keeps nobody waiting."""
+    """An isolated server still replies, and a frozen one does not delay requests to the others."""
     try:
         for link in three.wiring.of(three.end("n3")):
             run(link.cut())
@@ -206,12 +206,12 @@ def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: Wai
 
 
 def test_a_client_goes_to_another_server(three: Fleet, wait_for: WaitFor) -> None:
-    """And the server that was killed is found again where it listens then."""
+    """The proxy also finds the restarted server on its new port."""
     inner = three.servers["n1"].inner["route"]
 
     async def follow() -> tuple[str, str]:
         client = await nats.connect(
-            servers=three.login()["servers"][:1],  # the others it must hear of
+            servers=three.login()["servers"][:1],  # it must discover the others
             user="app",
             password=three.login()["password"],
             reconnect_time_wait=0.1,  # type: ignore[arg-type]
@@ -268,7 +268,7 @@ def test_the_meta_leader_and_a_streams_group(three: Fleet, wait_for: WaitFor) ->
 
 
 def test_one_that_was_cut_off_is_not_believed(three: Fleet, wait_for: WaitFor) -> None:
-    """It goes on saying that it leads; who was elected later does."""
+    """The old leader still claims to lead, but the one elected later is returned."""
     old = run(leaders.group(three, "LED")).leader
     try:
         for link in three.wiring.of(three.end(old)):
@@ -300,7 +300,7 @@ def test_a_message_crosses(three: Fleet) -> None:
         await until_interest(three, "n1", "far.*")
         await here.publish("far.away", b"one\r\ntwo", reply="back", headers={"K": "v"})
         data = (await sub.next_msg(30)).data
-        await three.link("n1", "n2").counts()  # what has crossed has been heard
+        await three.link("n1", "n2").counts()  # waits for pending frames
         stop()
         await here.close()
         await there.close()
@@ -315,7 +315,7 @@ def test_a_message_crosses(three: Fleet) -> None:
 
 @pytest.mark.parametrize("rounds", [2, pytest.param(30, marks=[pytest.mark.soak, pytest.mark.timeout(300)])])
 def test_what_is_ready_takes_a_stream_at_once(rounds: int) -> None:
-    """Before, a stream of all servers is refused (10005) or its request lost."""
+    """Any earlier, a stream replicated on all servers is rejected (10005) or its request is lost."""
 
     async def once(size: int) -> None:
         fleet = await Fleet.start(cluster(size))

@@ -41,7 +41,7 @@ def a_config(folder: Path, **changes: object) -> Config:
 
 
 def accepted(text: str, folder: Path) -> bool:
-    """Whether nats-server itself takes it as a configuration."""
+    """Return whether nats-server accepts the text as a configuration."""
     file = folder / "c.conf"
     file.write_text(text, encoding="utf-8")
     done = subprocess.run([binary.find(), "-t", "-c", file], capture_output=True, check=False)
@@ -83,7 +83,7 @@ def test_no_key_breaks_out(tmp_path: Path, foreign: str) -> None:
 
 
 def test_keys_and_values_arrive_whole(fleet: Fleet) -> None:
-    """Free text in a block that the server shows again."""
+    """Uses `server_metadata`, which accepts any text and which the server reports back."""
     server = fleet.servers["n1"]
     said = {}
     for number, nasty in enumerate([*NASTY, "include x", "true", "0x1", "-5", "2026-01-01T00:00:00Z"]):
@@ -92,7 +92,7 @@ def test_keys_and_values_arrive_whole(fleet: Fleet) -> None:
             quoting.key(nasty)
             said[nasty] = "v"
     rows = "".join(f"  {quoting.key(key)}: {quoting.quote(value)}\n" for key, value in said.items())
-    # Not reloadable, so by way of the file that a restart reads.
+    # This block cannot be reloaded, so put it in the file that a restart reads.
     server._text = server.config.text() + f"server_metadata {{\n{rows}}}\n"
     run(server.restart())
     assert run(fleet.ask("n1", "varz"))["metadata"] == said

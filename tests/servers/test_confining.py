@@ -1,4 +1,4 @@
-"""Which part of a user's configuration a lab's server takes, and what the user is told about the rest."""
+"""Which of a user's settings a lab server applies, and the notes that explain the rest."""
 
 import pytest
 

@@ -36,7 +36,7 @@ def test_monitoring_over_the_system_account(fleet: Fleet) -> None:
 
 
 def test_starting_makes_no_connections(fleet: Fleet) -> None:
-    """Nobody but those who asked: the system connection is the one that asks here."""
+    """The only connection is the system connection that makes this request."""
     assert run(fleet.ask("n1", "varz"))["total_connections"] == 1
 
 
@@ -55,7 +55,7 @@ def test_the_watcher_sees_what_the_learner_may_not(fleet: Fleet) -> None:
         for subject in ("_NATSLAB.>", "A.$JS.EVENT.>", "A.$JS.ACK.>"):
             await watcher.subscribe(subject, cb=watch)
         await watcher.flush()
-        await watcher.flush()  # one is no barrier
+        await watcher.flush()  # one flush is not a barrier
         learner = await nats.connect(**fleet.login())
         await learner.subscribe(">", cb=see)
         js = learner.jetstream()
@@ -110,7 +110,7 @@ def test_nobody_is_there_is_still_told(fleet: Fleet) -> None:
         await watcher.subscribe("_NATSLAB.>")
         await watcher.subscribe("A.$JS.ACK.>")
         await watcher.flush()
-        await watcher.flush()  # one is no barrier
+        await watcher.flush()  # one flush is not a barrier
         client = await nats.connect(**fleet.login())
         try:
             with pytest.raises(nats.errors.NoRespondersError):
@@ -184,7 +184,7 @@ def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
     run(fleet.stop())
     assert not alive(pid)
     assert not fleet.folder.exists()
-    run(fleet.stop())  # twice is no harm
+    run(fleet.stop())  # stopping twice is harmless
     with pytest.raises(ServerError):
         run(fleet.watcher())
 

@@ -1,4 +1,4 @@
-"""The JetStream API: answers, pages, and refusals with the names of what is there."""
+"""The JetStream API client: responses, paging, and errors that suggest existing names."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.kit.wording import mentions
 
 @pytest.fixture
 def call(lab: Lab) -> Any:
-    """`call(subject, body)`: ask, and give back the answer."""
+    """A function `call(subject, body)` that sends an API request and returns the response."""
 
     def ask(subject: str, body: dict[str, Any] | None = None, **more: Any) -> Any:
         async def go() -> Any:
@@ -144,7 +144,7 @@ def test_pages(lab: Lab, call: Any) -> None:
             await api.call(
                 f"STREAM.CREATE.P{n}", {"name": f"P{n}", "subjects": [f"p.{n}"], "storage": "memory"}
             )
-        # STREAM.LIST gives 256 at once.
+        # STREAM.LIST returns 256 streams per page.
         found = [s["config"]["name"] for s in await api.pages("STREAM.LIST", "streams", {"subject": "p.>"})]
         for n in range(300):
             await api.call(f"STREAM.DELETE.P{n}")

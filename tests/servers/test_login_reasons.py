@@ -1,4 +1,4 @@
-"""Why a login was refused, for configurations and claims that a lab does not have by itself."""
+"""Why a login was refused, for configurations and claims that a default lab does not have."""
 
 import time
 

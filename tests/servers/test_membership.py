@@ -1,4 +1,4 @@
-"""A cluster that grows from one server and shrinks again, with a stream that keeps what it has."""
+"""Adding servers to a cluster and removing them, without losing stream data."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_from_one_to_four_and_back(alive: Callable[[int], bool], wait_for: WaitF
     fleet.listen(lambda change: states.append((change.name, change.state)))
     fleet.listen_links(lambda link: wires.append((link.a, link.b, link.state)))
     try:
-        run(fleet.ready())  # nobody is waited for
+        run(fleet.ready())  # returns immediately
         for name in ("n2", "n3", "n4"):
             assert run(fleet.add()).name == name
         assert fleet.topology == cluster(4) and meta_size(fleet) == 4
@@ -158,7 +158,7 @@ def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_fo
         assert run(fleet.add()).name == "n4"
 
         def known(name: str) -> bool:
-            """A follower knows of it a moment after the leader does."""
+            """A follower learns of the new server shortly after the leader does."""
             replicas = run(fleet.ask(name, "jsz"))["meta_cluster"]
             return replicas["cluster_size"] == 4 and replicas.get("leader") in ("n1", "n2", "n4")
 
@@ -169,7 +169,7 @@ def test_a_server_joins_those_that_are_together_while_another_is_cut_off(wait_fo
 
 @pytest.mark.parametrize("description", [cluster(1, wires=False), cluster(3, wires=False)], ids=["1", "3"])
 def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
-    """Servers find each other directly, and also after each was started again."""
+    """Servers connect directly, and reconnect after each of them restarts."""
     fleet = run(Fleet.start(description))
     try:
         run(fleet.ready())
@@ -196,7 +196,7 @@ def test_without_wires(description: Topology, wait_for: WaitFor) -> None:
                     return (await js.stream_info("KEPT")).state.messages == 1
             return False
 
-        wait_for(lambda: run(kept()), 30)  # all were started at once, and elect
+        wait_for(lambda: run(kept()), 30)  # an election follows the restarts
     finally:
         run(fleet.stop())
 

@@ -1,4 +1,4 @@
-"""A wire of ours between two servers, here between two plain sockets: every byte, in order, or not at all."""
+"""The link proxy, tested between two plain sockets: it forwards every byte in order, or none."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ async def pair(type: WireType = "route", dial: bool = True) -> AsyncIterator[Pai
 
 
 async def written(writer: asyncio.StreamWriter, most: int = 200_000_000) -> int:
-    """How many bytes it takes within a second."""
+    """Return how many bytes the writer accepts within a second."""
     writer.transport.set_write_buffer_limits(high=1)
     sent = 0
     with contextlib.suppress(TimeoutError):
@@ -94,7 +94,7 @@ async def written(writer: asyncio.StreamWriter, most: int = 200_000_000) -> int:
 
 
 def go(test: Callable[[], Coroutine[Any, Any, None]]) -> None:
-    """Run it on a loop of its own, so that nothing of it stays."""
+    """Run the test on a new event loop, so that it leaves no tasks behind."""
     asyncio.run(asyncio.wait_for(test(), 20))
 
 
@@ -212,7 +212,7 @@ def test_delay_is_real_and_keeps_the_order() -> None:
                 sent += step
                 await asyncio.sleep(0.005)
                 if sent > 100_000 and p.link.delay > 0.1:
-                    await p.link.delay_by(0.05)  # what comes later must not overtake
+                    await p.link.delay_by(0.05)  # later bytes must not overtake
             assert await p.b[0].readexactly(len(data)) == data
             assert time.monotonic() - began >= 0.15
             began = time.monotonic()
@@ -244,7 +244,7 @@ def test_a_slow_reader_makes_the_writer_wait() -> None:
             p.b[0]._transport.pause_reading()  # type: ignore[attr-defined]
             await written(p.a[1])
             await written(p.a[1])
-            # What waits, waits with the writer and in the system's buffers, and not with us.
+            # The backlog stays with the writer and in the kernel's buffers, not in the proxy.
             assert (await p.link.counts()).ab_bytes < 30_000_000
 
     go(test)
@@ -299,7 +299,7 @@ ODD = [
     b"INFO {\"a\": 1}\r\n",
     b"RMSG A s 0\r\n\r\n",
     b"PING\r\n",
-    b"RMSG SYS $NRG.V.x _INBOX.1 12\r\nRMSG A s 5\r\n\r\n",  # a payload that looks like a line
+    b"RMSG SYS $NRG.V.x _INBOX.1 12\r\nRMSG A s 5\r\n\r\n",  # a payload like a control line
     b"HMSG A far.away back 18 23\r\nNATS/1.0\r\nK: v\r\n\r\none\r\n\r\n",
     b"RMSG A q + back left right 2\r\nhi\r\n",
     b"RMSG A q | left right 2\r\nho\r\n",
@@ -413,7 +413,7 @@ def test_a_listener_hears_and_one_that_raises_harms_nobody() -> None:
 
             end_bad = p.link.listen(bad)
             end = p.link.listen(heard.append)
-            await p.link.counts()  # what is asked later is done later
+            await p.link.counts()  # requests are handled in order
             data = b"RMSG A s 2\r\nhi\r\n"
             assert await p.cross(data) == data
             await p.link.counts()
@@ -458,7 +458,7 @@ def test_what_is_not_understood_passes_all_the_same(strange: bytes) -> None:
 
 
 def test_nothing_is_lost_when_natslab_reads_late() -> None:
-    """The servers wait for it then, so that what they say can be told."""
+    """The proxy applies backpressure to the servers, so that every message can be recorded."""
 
     async def test() -> None:
         async with pair() as p:

@@ -1,4 +1,4 @@
-"""Servers that are joined by gateways or as leafnodes, over wires of ours."""
+"""Gateway and leafnode connections through natslab's proxy."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ async def _both(fleet: Fleet, a: str, b: str) -> tuple[Any, Any]:
 
 
 def test_the_ports_are_those_that_the_servers_say(hub: Fleet) -> None:
-    """Read from the log, because the file of ports does not have them."""
+    """The port is read from the log, because the ports file does not list it."""
     assert hub.servers["hub"].inner == {"leafnode": run(hub.ask("hub", "varz"))["leaf"]["port"]}
     assert hub.servers["edge1"].inner == {}
 
@@ -59,7 +59,7 @@ def test_a_message_crosses_to_the_hub(hub: Fleet) -> None:
         await hub.caught_up()  # the proxy process knows of the listener
         await edge.publish("up.now", b"x\r\ny", headers={"K": "v"})
         data = (await sub.next_msg(30)).data
-        await hub.link("hub", "edge1").counts()  # what has crossed has been heard
+        await hub.link("hub", "edge1").counts()  # waits for pending frames
         stop()
         await edge.close()
         await main.close()
@@ -87,7 +87,7 @@ def test_each_has_its_own_jetstream(hub: Fleet) -> None:
 
 
 def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
-    """A server drops a message whose trace it may not tell: so traces may cross, and both sides hear them."""
+    """A server drops a message if it may not publish its trace, so traces must be allowed across the link."""
     seen: list[tuple[str, str]] = []
 
     async def go() -> None:
@@ -112,7 +112,7 @@ def test_a_message_that_is_traced_crosses_both_ways(hub: Fleet) -> None:
         await main.close()
 
     run(go())
-    # Two servers tell their part of each, and each part is heard at both.
+    # For each message both servers report their part, and both watchers receive each report.
     assert sorted(seen) == sorted(
         (name, f"_NATSLAB.1.{i}") for name in ("hub", "edge1") for i in (0, 1) for _ in (0, 1)
     )
@@ -217,7 +217,7 @@ def test_a_hub_that_is_a_cluster(wait_for: WaitFor) -> None:
             await fleet.caught_up()  # the proxy process knows of the listener
             await edge.publish("far.away", b"hello", headers={"K": "v"})
             data = (await sub.next_msg(30)).data
-            await fleet.link("n1", "n2").counts()  # what has crossed has been heard
+            await fleet.link("n1", "n2").counts()  # waits for pending frames
             stop()
             await edge.close()
             await main.close()

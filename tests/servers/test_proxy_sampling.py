@@ -1,4 +1,4 @@
-"""RAFT's busy traffic is sampled: counts stay exact, and nothing out of the ordinary is passed over."""
+"""Busy RAFT traffic is sampled: counts stay exact, and unusual messages are never skipped."""
 
 import struct
 

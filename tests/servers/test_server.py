@@ -199,7 +199,7 @@ def test_lame_duck(fleet: Fleet, wait_for: WaitFor) -> None:
             await server.reload()
 
     with_client(fleet, told)
-    # its last client has gone, and so does it
+    # The server exits once its last client has disconnected.
     wait_for(lambda: server.state == "down", 10)
     assert [state for state, _ in heard] == ["lame duck", "frozen", "lame duck", "down"]
     assert heard[-1][1] == "lame duck"
@@ -227,7 +227,7 @@ def test_reload_is_live(fleet: Fleet) -> None:
     weighted = {"old": (Target("a", 100), Target("b", 0))}
     run(server.reload(with_mappings(server.config, weighted)))
     assert routed(fleet, "old") == "a"
-    # it is still so after a restart
+    # The mapping survives a restart.
     run(server.restart())
     assert routed(fleet, "old") == "a"
     run(server.reload(with_mappings(server.config, {})))
@@ -389,7 +389,7 @@ def test_interrupted_start_leaves_it_down(fleet: Fleet, alive: Callable[[int], b
         async def cut(delay: float = delay) -> None:
             start = asyncio.ensure_future(server.start())
             await asyncio.sleep(delay)
-            if not start.cancel():  # it was quicker
+            if not start.cancel():  # the start had already finished
                 await server.kill()
                 return
             with pytest.raises(asyncio.CancelledError):
@@ -427,7 +427,7 @@ def test_two_commands_at_once(fleet: Fleet) -> None:
 
 
 def test_stop_takes_at_most_two_seconds_and_then_no_mercy() -> None:
-    """A frozen server stands in for one that does not end on SIGTERM."""
+    """A frozen server simulates one that ignores SIGTERM."""
     fleet = run(Fleet.start(single()))
     server = fleet.servers["n1"]
     try:

@@ -1,4 +1,4 @@
-"""Nothing is left when the process that owns the servers is gone, in whatever way."""
+"""No process or folder is left behind, however the process that owns the servers ends."""
 
 import contextlib
 import json
@@ -46,7 +46,7 @@ WaitFor = Callable[..., float]
 
 
 class Owner:
-    """A Python process with a fleet of its own, as a kernel is."""
+    """A Python process that owns a fleet, as a kernel does."""
 
     def __init__(self, code: str = SLEEP, store: Path | str = "") -> None:
         self.process = subprocess.Popen(
@@ -109,7 +109,7 @@ def test_killed_while_frozen(owner: Callable[..., Owner], alive: Alive, wait_for
 
 
 def test_killed_while_it_starts(alive: Alive, wait_for: WaitFor, tmp_path: Path) -> None:
-    """At any moment of the start, from the supervisor's first breath on."""
+    """The owner is killed at several points, starting from the launch of the supervisor."""
     code = "print(1, flush=True)\n" + SLEEP
     env = {**os.environ, "TMPDIR": str(tmp_path)}
     for delay in (0.0, 0.05, 0.1, 0.11, 0.12, 0.13, 0.14, 0.16, 0.18, 0.2, 0.25):
@@ -154,7 +154,7 @@ def test_ended_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
 def test_a_fork_does_not_keep_them_alive(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
 ) -> None:
-    """A forked worker of the kernel lives on; servers and wires do not."""
+    """A worker forked from the kernel survives it; the servers and the proxy do not."""
     one = owner(
         OWNER.replace("single", "cluster")
         + "pid = os.fork()\nif pid == 0: time.sleep(30); os._exit(0)\n"
@@ -234,7 +234,7 @@ def test_store_is_locked_by_another_process(
     with pytest.raises(LabError, match="another lab") as e:
         run(Fleet.start(single(), store=store))
     assert str(store) in e.value.what and str(one.process.pid) in e.value.what
-    # killed: free again as soon as the server is dead, and the store stays
+    # After a kill, the lock is released as soon as the server is dead, and the store is kept.
     one.process.kill()
     wait_for(lambda: not alive(one.supervisor))
     assert not alive(one.server)
@@ -258,7 +258,7 @@ def test_lock_outlives_a_killed_supervisor(
     wait_for(lambda: not alive(one.server))
 
     def free() -> bool:
-        """The lock goes with the last file that a dying process closes."""
+        """Return whether the store is unlocked, which happens when the dying process closes its last file."""
         try:
             run(run(Fleet.start(single(), store=tmp_path)).stop())
         except LabError:
@@ -266,7 +266,7 @@ def test_lock_outlives_a_killed_supervisor(
         return True
 
     wait_for(free)
-    shutil.rmtree(one.folder)  # nobody is left to do it
+    shutil.rmtree(one.folder)  # no supervisor is left to remove it
 
 
 def test_store_is_locked_within_one_process(tmp_path: Path) -> None:
@@ -274,7 +274,7 @@ def test_store_is_locked_within_one_process(tmp_path: Path) -> None:
     try:
         with pytest.raises(LabError, match="this notebook"):
             run(Fleet.start(single(), store=tmp_path))
-        # the refused one did not let go of the first one's lock
+        # The rejected lab must not have released the first lab's lock.
         with pytest.raises(LabError, match="this notebook"):
             run(Fleet.start(single(), store=tmp_path))
     finally:

@@ -1,4 +1,4 @@
-"""What a lab of several servers is described as: names, wires, configurations."""
+"""Topologies of multi-server labs: server names, links and generated configurations."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from natslab.servers.config.topology import Topology, Wire, WireType, cluster, l
 
 
 def configs(topology: Topology) -> dict[str, Config]:
-    """With ports that say which server finds which: 1 2 for the second found by the first."""
+    """Return the configs. Ports encode 10000 + 100 * the dialling server's index + the target's index."""
 
     def dial(type: WireType, a: str, b: str) -> int:
         return 10_000 + 100 * topology.names.index(a) + topology.names.index(b)
@@ -39,7 +39,7 @@ def test_a_cluster() -> None:
         assert list(made.cluster.routes) == others, f"{name} must not dial itself"
         text = made.text()
         assert 'advertise: "127.0.0.1:1"' in text
-        assert "no_advertise" not in text  # clients would not hear of the other servers
+        assert "no_advertise" not in text  # it would hide the other servers from clients
         assert "pool_size: -1" in text
 
 
