@@ -1,4 +1,4 @@
-"""Attaching is harmless, lines go where a person means them, and what cannot work says why."""
+"""Attaching is harmless, commands go to the intended target, and failures are explained."""
 
 import json
 import re

@@ -22,7 +22,7 @@ from tests.kit.refusals import refused
 
 SMALL_PAYLOAD = "max_payload: 64KB\n"
 
-#: Each read-only command that asks a server, with arguments that make its reply as large as possible.
+#: Each read-only command that queries a server, with arguments that maximise its reply.
 READ_ONLY = """
 events --js-metric; server list; server ping; server info hub; server graph hub; server account info SHOP
 server check connection; server check server --name hub; server check stream --stream ORDERS
@@ -50,12 +50,12 @@ audit gather --output audit.zip; service list; service info stock; service stats
 subscribe news; subscribe --stream KV_CONFIG; subscribe --stream ORDERS --direct; rtt; trace orders
 stream ls --js-domain edge; stream report --js-domain edge; consumer report MANY --js-domain edge
 """
-#: These ask no server, or need -f.
+#: These commands query no server, or need -f.
 LOCAL = r"auth|context|errors|schema|cheat|audit [ac]|server (mappings|generate|passwd|check (cred|req))"
 
 
 async def crowd(deployment, server, clients=60, subscriptions=60):
-    """Subscriptions that do not compress, and fill a reply of 64 KB several times."""
+    """Connect clients with incompressible subscriptions, enough to fill a 64 KB reply several times."""
     for n in range(clients):
         device = await deployment.connect(f"device{n}", server)
         for _ in range(subscriptions):
@@ -84,7 +84,7 @@ def assert_no_link_closed(deployment):
 
 
 async def snapshot(deployment):
-    """Streams, consumers and connections, from each server over a connection of its own."""
+    """Return the streams, consumers and connections of each server, read over a direct connection."""
     state = {}
     for name in deployment.processes:
         admin = await deployment.connect("natslab snapshot", name, "admin")
@@ -176,7 +176,7 @@ def test_every_read_only_command_and_view_leaves_a_busy_deployment_as_it_was(
     commands.sort(key=lambda command: not command.startswith("audit"))  # the longest begins first
     with ThreadPoolExecutor(3) as pool:  # they mostly wait for further servers to answer
         errors = {c: error for c, error in zip(commands, pool.map(error_of, commands), strict=True) if error}
-    # These servers have no TLS, and that picture needs a lab.
+    # These servers have no TLS, and `consumer graph` needs a lab.
     assert list(errors) == ["account tls", "consumer graph ORDERS billing"], errors
     for command in (
         "sub to.billing",

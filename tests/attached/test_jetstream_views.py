@@ -1,4 +1,4 @@
-"""The JetStream views of an attached NATS, held against what its servers count."""
+"""The JetStream views of an attached NATS, checked against its servers' counters."""
 
 import contextlib
 
@@ -18,7 +18,7 @@ from tests.views.pictures import check
 
 
 def rows(there, name, *of):
-    """The table by names, of a picture that keeps the rules of all views."""
+    """Check the view against the rules for all views, and return its table rows by name."""
     view = there.view(name, *of)
     check(view.player.view, view.state)
     return {row[0]: " | ".join(row[1:]) for row in view.table().rows}

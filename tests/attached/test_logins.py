@@ -1,4 +1,4 @@
-"""Every way to log in, and what each says when it is wrong."""
+"""Attaching with every authentication method, and the errors when it fails."""
 
 import asyncio
 import json
@@ -120,7 +120,7 @@ def test_a_lame_duck_hands_over(tmp_path):
 
 
 def test_the_context_of_a_lab_goes_with_it():
-    go("context add natslab --server nats://127.0.0.1:1")  # the person's own
+    go("context add natslab --server nats://127.0.0.1:1")  # the user's own context
     stored_context.path_of("natslab-2").write_text(json.dumps({stored_context.OF_LAB: "gone"}))
     go("natslab up")
     try:
@@ -144,7 +144,7 @@ def test_credentials_that_expire_while_attaching_are_named(monkeypatch):
     async def start_late(observer):
         while not observer.client.refusal:
             await asyncio.sleep(0.01)
-        raise TimeoutError  # as a PING does that the closed connection never answers
+        raise TimeoutError  # like an unanswered PING on the closed connection
 
     with Lab.up(auth="jwt", watch=False) as lab:
         go("auth user add joe A")

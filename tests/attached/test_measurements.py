@@ -1,4 +1,4 @@
-"""The views servers and latency, of an attached NATS."""
+"""The servers and latency views of an attached NATS."""
 
 from natslab.views import latency, servers
 from tests.kit.foreign import go

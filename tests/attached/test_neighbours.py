@@ -1,4 +1,4 @@
-"""What a NATS at work goes through every day raises no alarm."""
+"""The doctor reports no problem for routine events in a working deployment."""
 
 import signal
 
@@ -36,7 +36,7 @@ def test_a_publisher_that_asked_once_and_has_reconnected(shop):
     run(client.force_reconnect())
     until(lambda: client.stats["reconnects"] and client.is_connected)
     assert publishing(there) == []
-    assert publishing(shop.attach()) == [("never answered", "note")]  # who came later cannot know
+    assert publishing(shop.attach()) == [("never answered", "note")]  # it missed the reconnect
 
 
 def test_but_a_sample_sees_who_asks_in_vain(shop):

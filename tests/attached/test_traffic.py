@@ -158,7 +158,7 @@ def test_traces_in_a_cluster_and_a_server_that_dies(shop, tmp_path, snapshot):
     assert there.view("journey").describe() == snapshot
     all_hold(there)
 
-    shop.kill("e3")  # who has left since the last report is no loss
+    shop.kill("e3")  # a subscriber that left since the last report is not counted as a loss
     until(
         lambda: (
             go("nats trace orders.new --timeout 1s")
@@ -184,7 +184,7 @@ def test_the_server_bounds_a_flood_of_traces(shop, monkeypatch):
     send(web, "ops.trace", 1, b"\xff no report")
     send(web, "orders.new", 2000, headers=SAMPLED)
     until(lambda: len(told(there, Pub)) == traces.MESSAGES)
-    assert stats["in_msgs"] - before <= traces.REPORTS + 1  # and the answer of a round
+    assert stats["in_msgs"] - before <= traces.REPORTS + 1  # plus one monitoring reply
 
 
 @pytest.mark.parametrize(

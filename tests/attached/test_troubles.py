@@ -1,4 +1,4 @@
-"""Each trouble is found on a plain server, by the read-only users, and its healthy neighbour is not."""
+"""With read-only users on a plain server, the doctor finds each problem but not its healthy lookalike."""
 
 import contextlib
 import html
@@ -115,7 +115,7 @@ def test_a_restart_is_silent_and_a_dead_server_is_one_row(tmp_path, monkeypatch,
         sentence = until(lambda: only_finding(there))
         assert sentence == snapshot
         pictures.check(overview, there.view("overview").state)
-        for system in ("watcher", None):  # who has never seen it alive
+        for system in ("watcher", None):  # these never saw e3 running
             there = shop.attach(system=system)
             until(lambda there=there: only_finding(there) == sentence)
         shop.start("e3")
@@ -156,7 +156,8 @@ def test_a_replica_behind_a_slow_line(monkeypatch):
 
     with Lab.up(3, watch=False) as lab:
         go("stream add ORDERS --subjects orders --replicas 3 --max-msgs 1000 --defaults")
-        if lab.leader("ORDERS") == "n1":  # the survey asks through n1, which has to hear all in time
+        # Monitoring goes through n1, which must receive every reply in time.
+        if lab.leader("ORDERS") == "n1":
             go("stream cluster step-down ORDERS -f")
         (late,) = set(lab.followers("ORDERS")) - {"n1"}
         workload = Workload(0.02)

@@ -1,4 +1,4 @@
-"""Older servers, from their wheels."""
+"""Attaching to older nats-server releases, installed from their wheels."""
 
 import os
 import subprocess

@@ -1,4 +1,4 @@
-"""The kernel's half of the workbench with an attached NATS: panel, docked views, completion, the badge."""
+"""The kernel side of the workbench with an attached NATS: panel, docked views, completion and badge."""
 
 import json
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Real troubles for a `Foreign`, each with a healthy neighbour that looks nearly the same."""
+"""Workloads that cause real problems on a `Foreign` server, each with a healthy lookalike."""
 
 import asyncio
 import contextlib

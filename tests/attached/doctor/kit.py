@@ -31,7 +31,7 @@ def expect(attached, *expected):
 
 
 async def add_stream(deployment, name, messages=0, *, flowing=(), payload=b"x", **config):
-    """Add a stream on `name.*`, store so many messages, and keep publishing on the tokens in `flowing`."""
+    """Add a stream on `name.*`, store `messages` messages, and keep publishing on the `flowing` tokens."""
     js = await deployment.jetstream()
     prefix = name.lower()
     await js.add_stream(name=name, **{"subjects": [f"{prefix}.*"], "max_age": 3600, **config})

@@ -1,4 +1,4 @@
-"""The doctor on real servers: every limit has headroom, and nothing piles up."""
+"""The doctor on real servers: every limit has headroom, and nothing leaks."""
 
 import asyncio
 import contextlib

@@ -122,7 +122,7 @@ def test_a_leafnode_that_stops_reading(deployment, deadline, rule):
 
 
 async def answers(client, subject):
-    """Whether a subscriber of the subject is known."""
+    """Return whether the server knows of a subscriber to the subject."""
     try:
         await client.request(subject, timeout=0.1)
     except nats.errors.Error as error:
