@@ -1,8 +1,8 @@
-"""Consumer semantics as a model: whatever is done, the acks view says what the server says.
+"""A stateful model of a consumer: after any sequence of actions, the acks view matches the server.
 
-Random publishes, fetches, acks, naks, terms, progress notes, waits, pauses, restarts and new beginnings
-against a real server, for consumers of all, of what is new, of each subject's last, and of one subject.
-After each step, at quiescence, the totals that the view folded from events equal the server's own.
+It runs random publishes, fetches, acks, naks, terms, in-progress acks, waits, pauses, restarts and consumer
+re-creations against a real server, with the deliver policies all, new and last_per_subject, and with a
+subject filter. Once each step has settled, the totals that the view folded from events equal the server's.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _numbers = itertools.count(1)
 
 
 async def _pull(lab: Lab, stream: str, consumer: str, batch: int) -> list[Msg]:
-    """What the consumer has right now, at most `batch`: a pull that waits for nothing."""
+    """Return up to `batch` messages that are available now, using a no_wait pull."""
     client = await lab.client("worker")
     inbox = client.new_inbox()
     sub = await client.subscribe(inbox)
@@ -71,11 +71,11 @@ class Consumers(RuleBasedStateMachine):
         self.published = 0
         self.config: dict[str, Any] = {}
         self.paused = False
-        self.attempts: dict[int, int] = {}  # sequence -> the newest attempt that came
-        self.held: dict[int, Msg] = {}  # the newest delivery of what is not settled
-        self.over: set[int] = set()  # acked or terminated, and the server said so
+        self.attempts: dict[int, int] = {}  # sequence -> the latest attempt received
+        self.held: dict[int, Msg] = {}  # the latest delivery of each unsettled message
+        self.over: set[int] = set()  # acked or terminated, as confirmed by the server
         self.restarts = 0
-        self.recounts = False  # who leads it began to do so after it was made
+        self.recounts = False  # its leader took over after it was created
         self.log: list[str] = []
 
     @initialize(
@@ -117,7 +117,7 @@ class Consumers(RuleBasedStateMachine):
     def teardown(self) -> None:
         self.ask(f"STREAM.DELETE.{self.stream}")
 
-    # --- what may happen --------------------------------------------------------------------
+    # --- rules ------------------------------------------------------------------------------
 
     @rule(count=st.integers(1, 4), to=st.sampled_from("ab"))
     def publish(self, count: int, to: str) -> None:
@@ -149,7 +149,7 @@ class Consumers(RuleBasedStateMachine):
             self.held[seq] = msg
         return got
 
-    # What may be answered depends on a real server: rules always take the same data, and choose with it.
+    # The held messages depend on a real server, so rules draw a plain index and choose with it.
 
     def _choose(self, which: int) -> int | None:
         return sorted(self.held)[which % len(self.held)] if self.held else None
@@ -162,7 +162,7 @@ class Consumers(RuleBasedStateMachine):
     def _settled(self, seq):
         """Record what an ack or a term of this message has settled."""
         if self.config["ack_policy"] == "all":
-            # The server discards the answer to a delivery that is older than the one acked last.
+            # The server ignores the ack of a delivery that is older than the one acked last.
             floor = self.ask(f"CONSUMER.INFO.{self.stream}.{self.consumer}")["ack_floor"]["stream_seq"]
             self.over |= {s for s in self.attempts if s <= floor}
         else:
@@ -187,7 +187,7 @@ class Consumers(RuleBasedStateMachine):
 
         async def send(reply: str) -> None:
             client = await self.lab.client("worker")
-            # The server queues answers, so a flush would let the next pull overtake this one.
+            # The server queues acks, so after a mere flush the next pull could overtake this one.
             await client.request(reply, body, timeout=10)
 
         if seq is not None:
@@ -197,7 +197,7 @@ class Consumers(RuleBasedStateMachine):
 
     @rule()
     def wait(self) -> None:
-        """Ask until something that was not answered comes again."""
+        """Fetch until an unacknowledged message is redelivered."""
         if self.paused or not any(n < self.max_deliver for s, n in self.attempts.items() if s in self.held):
             return
         for _ in range(200):
@@ -208,7 +208,7 @@ class Consumers(RuleBasedStateMachine):
 
     @rule()
     def pause(self) -> None:
-        """Nothing is handed out while it is paused; or that is over."""
+        """Pause the consumer, or resume it if it is paused."""
         self.paused = not self.paused
         self.log.append("pause" if self.paused else "resume")
         until = (datetime.now(UTC) + timedelta(hours=1)).isoformat()
@@ -217,7 +217,7 @@ class Consumers(RuleBasedStateMachine):
 
     @rule(batch=st.integers(0, 3))
     def begin_anew(self, batch: int) -> None:
-        """Another consumer of the same name knows nothing of the first one's messages."""
+        """Recreate the consumer under the same name, which discards its delivery state."""
         self.log.append("delete")
         self.ask(f"CONSUMER.DELETE.{self.stream}.{self.consumer}")
         self.attempts, self.held, self.over, self.paused = {}, {}, set(), False
@@ -242,7 +242,7 @@ class Consumers(RuleBasedStateMachine):
         else:
             server.restart()
 
-    # --- what must hold ---------------------------------------------------------------------
+    # --- invariants -------------------------------------------------------------------------
 
     @invariant()
     def the_view_says_what_the_server_says(self) -> None:
@@ -273,7 +273,7 @@ async def _breathe() -> None:
 
 
 def play(machine: type[Consumers], examples: int, *, seeded: bool = False, **of: Any) -> None:
-    """Run the machine with these attributes, e.g. its lab, so often; `seeded`: the same steps every time."""
+    """Run `examples` examples of the machine with these attributes. `seeded` makes the steps repeatable."""
     run_state_machine_as_test(  # type: ignore[no-untyped-call]
         type(machine.__name__, (machine,), of),
         settings=settings(
@@ -282,7 +282,7 @@ def play(machine: type[Consumers], examples: int, *, seeded: bool = False, **of:
             derandomize=seeded,
             deadline=None,
             database=None,
-            phases=[Phase.generate],  # a real server does not do the same twice: nothing to shrink
+            phases=[Phase.generate],  # a real server is not deterministic, so do not shrink
             suppress_health_check=list(HealthCheck),
         ),
     )
@@ -327,7 +327,7 @@ def test_ack_all_discards_older_deliveries_after_a_crash(lab):
     assert ignored_answers(lab, model.stream) == [("nak", 2), ("ack", 2)]
 
 
-#: Ack policy, steps, then the expected ack pending, redelivered and discarded answers. `max_deliver` is 2.
+#: Ack policy, steps, then the expected ack pending, redelivered and ignored acks. `max_deliver` is 2.
 SCRIPTS = {
     "old-ack": ("all", "fetch 3, nak 1, fetch 1, ack 1, ack 2", 2, 0, [("ack", 2)]),
     "old-term": ("all", "fetch 3, nak 1, fetch 1, ack 1, progress 3, term 3", 2, 0, [("term", 3)]),

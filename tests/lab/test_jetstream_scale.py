@@ -49,7 +49,7 @@ def test_many_messages_and_consumers(
         client = await lab.client("writer")
         js = client.jetstream()
         for _ in range(0, messages, 5_000):
-            # A stream drops what comes too fast without asking: the last of each lot waits for its PubAck.
+            # A stream drops core publishes that arrive too fast, so each batch ends by awaiting a PubAck.
             await client.publish_many(f"{name}.a", b"x" * 16, 4_999)
             await js.publish(f"{name}.a", b"x" * 16, timeout=30)
 

@@ -1,4 +1,4 @@
-"""A file stream survives the sudden death of its server: nothing acknowledged is lost, and views recover."""
+"""A file stream survives a server crash: no acknowledged message is lost, and the views recover."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lab in plain Python: the names people build on, and what each gives."""
+"""The public Python API of a lab."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_a_name_that_is_not_there() -> None:
 
 def test_a_client_of_the_lab_is_made_once_and_kept(lab: Lab) -> None:
     async def go() -> None:
-        mine = await lab.connect("shop")  # a person's own client has the name already
+        mine = await lab.connect("shop")  # the user's client already has this name
         first, second = await asyncio.gather(lab.client("shop"), lab.client("shop"))
         assert first is second is await lab.client("shop")
         assert first is not mine and first.label == "shop#2"
@@ -90,7 +90,7 @@ def test_any_client_connects_with_the_url_or_the_login(lab: Lab) -> None:
         two = await nats.connect(**lab.login)
         sub = await one.subscribe("greet")
         await one.flush()
-        await one.flush()  # one is no barrier
+        await one.flush()  # one flush is not a barrier
         await two.publish("greet", b"hello")
         got = (await sub.next_msg(timeout=30)).data
         await one.close()
@@ -210,7 +210,7 @@ def test_a_lab_without_a_watcher_sends_nothing_extra() -> None:
             raw = await nats.connect(lab.url)
             sub = await raw.subscribe("a")
             await raw.flush()
-            await raw.flush()  # one is no barrier
+            await raw.flush()  # one flush is not a barrier
             await client.publish("a", b"x")
             headers = (await sub.next_msg(timeout=30)).headers
             await raw.close()

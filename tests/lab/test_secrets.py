@@ -1,4 +1,4 @@
-"""In each way of logging in the verbs and pictures work, and none of them shows a secret."""
+"""In every authentication mode, commands and views work and none of them reveals a secret."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ GUESS, AT_REST = "a-wrong-password", "the-key-of-the-store"
 
 
 def secrets_of(lab):
-    """From the logins and the lab's files, not from what natslab has been told to hide."""
+    """Return the secrets in the lab's credentials and files, independently of natslab's redaction list."""
     found = {lab.login_of(user).get("password") for user in ("app", "sys", "watcher", "ann")} - {None}
     for file in filter(lambda path: path.is_file(), lab.fleet.folder.rglob("*")):
         text = file.read_text(errors="replace")
@@ -45,7 +45,7 @@ def secrets_of(lab):
 
 
 def unpacked(data):
-    """With what gzip and base64 hide in it, as in a JWT or an exported page."""
+    """Return the data as text, plus any gzip or base64 content in it, as in a JWT or an exported page."""
     data = gzip.decompress(data) if data.startswith(b"\x1f\x8b\x08") else data
     inner = (one[: len(one) - (len(one) % 4 == 1)] for one in re.findall(rb"[\w+/-]{100,}", data))
     return data.decode("latin-1") + "".join(unpacked(base64.urlsafe_b64decode(one + b"==")) for one in inner)
@@ -82,7 +82,7 @@ def test_all_works_and_no_secret_is_shown(mode, tmp_path, monkeypatch, capfd, ca
             go(line)
         shown |= {name: str(lab.view(name).picture()._repr_mimebundle_()) for name in views.names()}
         secrets |= secrets_of(lab)
-        # A page is made from the tape alone, and drawing every view along it takes seconds.
+        # A page is built from the tape alone, and rendering every view for it would take seconds.
         page = lab.export("page.html", ["routing", "trust", "wire"])
         files = {path.name: path.read_bytes() for path in (lab.save("tape"), page)}
     with zipfile.ZipFile("audit.zip") as archive:

@@ -1,4 +1,4 @@
-"""A lab goes down at any moment, also when something wakes its sources just then."""
+"""A lab can stop at any moment, even while its sources are being woken."""
 
 from __future__ import annotations
 
