@@ -10,7 +10,7 @@ from tests.kit.wording import mentions
 
 @pytest.fixture
 def lines(tmp_path):
-    """The lines of a saved tape: its head, three events, and the count of events."""
+    """The lines of a saved tape: its header, three events, and the event count."""
     tape = Tape()
     for t in (1.0, 2.0, 3.0):
         tape.append(Mark(what="run", t=t))

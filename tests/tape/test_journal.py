@@ -1,4 +1,4 @@
-"""What still holds when the journal lets go of what is old."""
+"""Events that describe current state are kept when the journal discards old events."""
 
 from pathlib import Path
 
@@ -22,7 +22,7 @@ def wire(a: str, b: str, n: int) -> Snap:
     return Snap(what="wire", place=a, data={"a": a, "b": b, "ab_msgs": n})
 
 
-THEN: list[tuple[Event, bool]] = [  # what happened long ago, and whether it still holds
+THEN: list[tuple[Event, bool]] = [  # each event, and whether it must be kept
     (Server(name="n1", state="down"), False),
     (Server(name="n1", state="up"), True),
     (Conn(client="stays"), True),

@@ -19,8 +19,8 @@ def test_the_rules() -> None:
     assert matches("orders.>", "orders.new.eu")
     assert not matches("orders.>", "orders")
     assert matches(">", "a")
-    assert not matches("a.>.b", "a.x.b")  # only the last > means the rest
-    # A publish to a wildcard is a literal one (measured): received by a.* and a.>
+    assert not matches("a.>.b", "a.x.b")  # > is a wildcard only as the last token
+    # A wildcard in a published subject is literal (measured): a.* and a.> receive it.
     assert matches("a.*", "a.*") and matches("a.>", "a.*")
 
 
@@ -130,4 +130,4 @@ def test_wildcards_that_would_match_nothing(bad: str, hint: str) -> None:
     with pytest.raises(CommandError) as no:
         check_subject(bad, wildcards=True)
     assert hint in no.value.hint
-    check_subject(bad)  # a publish takes them as text, as the server does
+    check_subject(bad)  # a publish treats them as literals, as the server does

@@ -227,7 +227,7 @@ def test_a_moment_without_room_on_the_disk_loses_nothing(
     tape, write = filled(1_000), os.pwrite
 
     def full(fd: int, data: memoryview, at: int) -> int:
-        write(fd, data[:10], at)  # a part of it found room
+        write(fd, data[:10], at)  # a partial write
         raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
 
     monkeypatch.setattr(os, "pwrite", full)
