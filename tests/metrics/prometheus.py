@@ -21,7 +21,7 @@ def get(url, token=""):
 
 @contextlib.contextmanager
 def scraping(metrics, folder):
-    """Gives a function from PromQL to its result. Only durations differ from what people get."""
+    """Run Prometheus and yield a PromQL query function. Only durations differ from users' files."""
     metrics.write(folder)
     config, log = folder / "prometheus.yml", folder / "log"
     config.write_text(config.read_text().replace("15s", "400ms", 1).replace("15s", "100ms"))

@@ -1,4 +1,4 @@
-"""`lab.metrics()`: its listener, its dashboard and its refusals."""
+"""`lab.metrics()`: its HTTP listener, its dashboard and its errors."""
 
 import socket
 import urllib.error

@@ -1,4 +1,4 @@
-"""Each fault raises exactly its alert, which clears: in natslab, and in Prometheus if installed."""
+"""Each fault fires only its own alert, which then clears: in natslab, and in Prometheus if installed."""
 
 import contextlib
 import itertools
@@ -44,7 +44,7 @@ def client(lab, then=""):
     return raw
 
 
-# A fault lasts until its `yield` returns. What it yields is done again and again meanwhile.
+# A fault lasts until its `yield` returns. If it yields a function, that is called repeatedly meanwhile.
 
 
 def server_silent(lab):
@@ -65,7 +65,7 @@ def no_meta_leader(lab):
     for follower in lab.followers():
         lab.hold(leader, follower)
     system = lab.do(lab.fleet.system(leader))
-    lab.do(system.publish("$JS.API.META.LEADER.STEPDOWN", reply="nobody"))  # sooner than by itself
+    lab.do(system.publish("$JS.API.META.LEADER.STEPDOWN", reply="nobody"))  # faster than a timeout
     yield
     lab.heal()
 
@@ -74,7 +74,7 @@ def stream_leaderless(lab):
     go("stream add TWO --subjects two --replicas 2 --defaults")
     leader = lab.leader("TWO")
     lab.hold(leader, *lab.followers("TWO"))
-    go(f"request $JS.API.STREAM.LEADER.STEPDOWN.TWO '' --on {leader}")  # sooner than by itself
+    go(f"request $JS.API.STREAM.LEADER.STEPDOWN.TWO '' --on {leader}")  # faster than a timeout
     yield
     lab.heal()
 
@@ -174,7 +174,7 @@ def test_a_fault_raises_exactly_its_alert(query, lab, rule, tmp_path):
         ms = 1 + int(1000 * (time.monotonic() - began))
         fired = fired_in_prometheus(query, rule, f"[{ms}ms]")
         if not rule.absent and query(f"min_over_time(up[{ms + 1000}ms]) == 0"):
-            fired.discard(("NatsServerSilent", ""))  # rightly: on a busy machine a scrape timed out
+            fired.discard(("NatsServerSilent", ""))  # a scrape timed out on a busy machine
         return fired
 
     def raised():

@@ -1,4 +1,4 @@
-"""Each series appears once, for every account, and asking for them closes no leafnode connection."""
+"""Each series appears once, for every account, and a scrape closes no leafnode connection."""
 
 import random
 
