@@ -1,4 +1,4 @@
-"""Faults at random on a lab of several servers, the same for the same seed."""
+"""Random faults for a multi-server lab, repeatable from a seed."""
 
 from __future__ import annotations
 
@@ -10,15 +10,13 @@ from natslab.errors import NatslabError
 from natslab.lab import Lab
 from tests.kit.clusters import ask
 
-LONG = (0.3, 1.0, 3.0, 7.0)  # seconds that a fault lasts: without, and with time for an election
+LONG = (0.3, 1.0, 3.0, 7.0)  # fault durations in seconds; the longer ones allow an election
 
 
 class Chaos:
-    """Does something to a server or a wire, and undoes it, again and again.
+    """Repeatedly applies a random fault to a server or a link, and undoes it.
 
-    Parameters
-    ----------
-    stream: whose leader is asked to step down now and then.
+    `stream` names the stream whose leader is sometimes asked to step down.
     """
 
     def __init__(self, lab: Lab, stream: str, seed: int) -> None:
@@ -28,7 +26,7 @@ class Chaos:
         self._dice = random.Random(seed)
 
     def run(self, seconds: float) -> None:
-        """Faults for so long; afterwards all is whole."""
+        """Inject faults for `seconds`, and leave the lab healed."""
         began = time.monotonic()
         while (left := began + seconds - time.monotonic()) > 0:
             does, victims = self._choose()
@@ -39,7 +37,7 @@ class Chaos:
             time.sleep(self._dice.choice((0.1, 0.5, 1.5)))
 
     def mend(self) -> None:
-        """Servers run, wires are whole."""
+        """Start or thaw every server, and heal every link."""
         for server in self.lab.servers.values():
             if server.state == "down":
                 server.start()
@@ -56,17 +54,17 @@ class Chaos:
                 *(self.hold, self.cut, self.delay, self.step_down),
             ]
         )
-        # Mostly one of three; with two there is no majority.
+        # Usually one server of three; with two, there is no majority.
         return does, self._dice.sample(names, 2 if self._dice.random() < 0.15 else 1)
 
     def _do(self, does: Callable[[str], None], victim: str) -> None:
         self.said.append(f"{does.__name__} {victim}")
         try:
             does(victim)
-        except NatslabError as e:  # e.g. the wire is cut already
+        except NatslabError as e:  # e.g. the link is already cut
             self.said[-1] += f" ({e.what})"
 
-    # what may happen to a server
+    # The faults.
 
     def kill(self, name: str) -> None:
         self.lab.server(name).kill()

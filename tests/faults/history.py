@@ -1,4 +1,4 @@
-"""Who published what to a stream, what came of it, and whether the stream kept its word."""
+"""Record each publish to a stream and its outcome, and check the stream's delivery guarantees."""
 
 from __future__ import annotations
 
@@ -17,12 +17,12 @@ from natslab.errors import NatslabError, NoResponders, Timeout
 from natslab.lab import Lab
 from natslab.tape.event import End, Event, Pub, Store
 
-PATIENCE = 1.0  # seconds that a publisher waits for an answer
+PATIENCE = 1.0  # seconds that a publisher waits for a PubAck
 
 
 @dataclass
 class Attempt:
-    """One publish of message `n`, and its answer."""
+    """One publish of message `n`, and its outcome."""
 
     n: int
     outcome: str  # stored | refused | timeout | no responders | no connection
@@ -32,12 +32,9 @@ class Attempt:
 
 @dataclass
 class Publisher:
-    """Publishes 1, 2, 3, ... one after the other.
+    """Publishes the messages 1, 2, 3, ... in sequence.
 
-    Parameters
-    ----------
-    ids: each message carries a Nats-Msg-Id.
-    again: what was not acknowledged is published again until it is; else it is left.
+    With `ids`, each message has a Nats-Msg-Id. With `again`, a message is retried until it is acknowledged.
     """
 
     name: str
@@ -48,11 +45,11 @@ class Publisher:
     client: Client = field(init=False)
 
     async def connect(self, lab: Lab) -> None:
-        """To its server; later perhaps to another."""
+        """Connect to `self.server`. The client may later fail over to another server."""
         self.client = await lab.hub.connect(self.name, lab.fleet.login(name=self.server))
 
     async def run(self, subject: str, going: asyncio.Event, pause: float) -> None:
-        """Until `going` is cleared; then what is not acknowledged may still be, for some seconds."""
+        """Publish until `going` is cleared. An unacknowledged message then gets up to 100 more tries."""
         n, grace = 0, 100
         while going.is_set():
             n += 1
@@ -83,12 +80,12 @@ class Publisher:
         return Attempt(n, "stored", ack.seq, ack.duplicate)
 
     def payload(self, n: int) -> bytes:
-        """Of its message `n`."""
+        """Return the payload of message `n`."""
         return f"{self.name} {n}".encode()
 
     @property
     def acknowledged(self) -> dict[int, int]:
-        """Message -> the sequence that the stream gave it."""
+        """The stream sequence of each acknowledged message, by message number."""
         return {a.n: a.seq for a in self.attempts if a.outcome == "stored"}
 
     def outcomes(self) -> Counter[str]:
@@ -96,10 +93,10 @@ class Publisher:
 
 
 async def contents(lab: Lab, stream: str) -> dict[int, bytes]:
-    """Every message of the stream, by sequence."""
+    """Return the payload of every message in the stream, by sequence."""
     client = await nats.connect(**lab.fleet.login(), name="reader")
     try:
-        js = client.jetstream(timeout=20)  # a consumer that is made soon after a fault takes its time
+        js = client.jetstream(timeout=20)  # creating a consumer soon after a fault is slow
         config = ConsumerConfig(ack_policy=AckPolicy.NONE, mem_storage=True, num_replicas=1)
         sub = await js.pull_subscribe("", stream=stream, config=config)
         found: dict[int, bytes] = {}
@@ -114,7 +111,10 @@ async def contents(lab: Lab, stream: str) -> dict[int, bytes]:
 
 
 def judge(who: Publisher, there: dict[int, bytes]) -> None:
-    """Every acknowledged message is there exactly once, at its place, in order."""
+    """Assert that each acknowledged message is stored at its sequence, in order, and only once.
+
+    A publisher that retries without ids may have one copy per attempt.
+    """
     acknowledged = who.acknowledged
     for n, seq in acknowledged.items():
         assert there.get(seq) == who.payload(n), f"{who.name} {n} was acknowledged as {seq}"
@@ -124,7 +124,7 @@ def judge(who: Publisher, there: dict[int, bytes]) -> None:
     tries = Counter(who.payload(a.n) for a in who.attempts)
     known = set(map(who.payload, acknowledged))
     for body, count in copies.items():
-        # Without an id the stream cannot know that it has a message already: each try may be stored.
+        # Without an id the stream cannot detect duplicates, so every attempt may be stored.
         most = tries[body] if who.again and not who.ids else 1
         assert count <= most, f"{body.decode()} is there {count} times, of {tries[body]} tries"
         if body in known and who.ids:
@@ -133,7 +133,7 @@ def judge(who: Publisher, there: dict[int, bytes]) -> None:
 
 
 def explained(who: Publisher, events: list[Event]) -> dict[str, int]:
-    """The tape says of each try what the publisher heard; gives how often each of that was."""
+    """Assert that the tape has the outcome that the publisher saw for each attempt. Return their counts."""
     pubs = [e for e in events if isinstance(e, Pub) and e.client == who.client.label]
     answers: dict[str, list[str]] = {pub.id: [] for pub in pubs}
     for e in events:

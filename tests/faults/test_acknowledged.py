@@ -1,9 +1,9 @@
-"""What a stream of three replicas has acknowledged is there, whatever happens to servers and wires meanwhile.
+"""A three-replica stream keeps every acknowledged message despite server and link faults.
 
-Publishers with and without message ids, who try again or do not, and a consumer, while servers are killed,
-stopped, frozen, cut off and asked to step down at random. In the end every acknowledged message is there
-exactly once and in order, the views say what the leaders say, and the tape explains every publish that was
-not acknowledged: what came back, what was wrong just then, and whether it was stored all the same.
+Publishers with and without message ids and retries, and a consumer, run while servers are killed, stopped,
+frozen, isolated and asked to step down at random. Afterwards every acknowledged message is stored exactly
+once and in order, and the views match the leaders' reports. The tape explains every unacknowledged publish:
+its outcome, the fault at that time, and whether it was stored anyway.
 """
 
 from __future__ import annotations
@@ -26,11 +26,12 @@ from tests.kit.clusters import agrees, ask, events, led, rejoined, told_once
 pytestmark = pytest.mark.lab(servers=3, fresh=True)
 
 SEED = int(os.environ.get("NATSLAB_SEED", "20"))
-AFTER = 20.0  # seconds after its end in which a fault may still be felt: measured up to 18 after a cut
+# Seconds for which a fault may have effects after it ends; up to 18 were measured after a cut.
+AFTER = 20.0
 
 
 async def work(lab: Lab, going: asyncio.Event) -> None:
-    """A worker who acknowledges most of what comes, and is sure of it or not."""
+    """Fetch and ack messages until `going` is cleared, without waiting for the acks to be confirmed."""
     client = await lab.client("worker")
     while going.is_set():
         try:
@@ -43,7 +44,7 @@ async def work(lab: Lab, going: asyncio.Event) -> None:
 
 
 def troubles(told: list[Event]) -> list[tuple[float, float]]:
-    """When something was wrong, by the tape: a server did not run, a wire was not whole, nobody led."""
+    """Return the (start, end) tape times of each server outage, link fault and leader change."""
     out: list[tuple[float, float]] = []
     since: dict[str, float] = {}
     for e in told:
@@ -53,7 +54,7 @@ def troubles(told: list[Event]) -> list[tuple[float, float]]:
         elif isinstance(e, Link):
             what, bad = f"{e.a} {e.b}", e.state != "open" or not e.connected
         elif isinstance(e, Leader):
-            out.append((e.t - 1.0, e.t + 1.0))  # another one from here on
+            out.append((e.t - 1.0, e.t + 1.0))  # a leader change
             what, bad = e.group, not e.leader
         if bad:
             since.setdefault(what, e.t)

@@ -1,4 +1,4 @@
-"""Consumers of a stream with three replicas as a model: the view says what the leader says, whoever leads."""
+"""The consumer model on a three-replica stream: the acks view matches the leader across leader changes."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ EXAMPLES = 15 if os.environ.get("NATSLAB_SOAK") else 2
 
 
 class Replicated(Consumers):
-    """The same with leaders that come and go."""
+    """The consumer model with three replicas, step-downs and network partitions."""
 
     replicas = 3
 
@@ -34,7 +34,7 @@ class Replicated(Consumers):
         remove(self.lab, self.stream)
 
     def _calm(self, consumer: bool = True) -> None:
-        """Wait until stream and consumer are led again, and the lab's clients have a server."""
+        """Wait until the stream and the consumer have leaders and the lab's clients have reconnected."""
         self.lab.do(self.lab.reconnected())
         led(self.lab, self.stream)
         if consumer:
@@ -53,7 +53,7 @@ class Replicated(Consumers):
 
     @rule(which=st.integers(0, 2))
     def cut_off(self, which: int) -> None:
-        """For a moment, so that nobody else is chosen; or that is over before anybody could be."""
+        """Isolate a server briefly, and heal it before another leader can be elected."""
         name = list(self.lab.servers)[which]
         self.log.append(f"{name} is cut off")
         self.recounts = True

@@ -1,4 +1,4 @@
-"""Wires are cut and healed again and again: no connection goes round them, and nothing is left behind."""
+"""Links are cut and healed repeatedly: no connection bypasses the proxy, and nothing leaks."""
 
 from __future__ import annotations
 
@@ -25,9 +25,9 @@ MB = 1024 * 1024
 
 
 def routes(lab: Lab, name: str) -> set[str]:
-    """The servers that this one has a route to; of one that does not go through a wire of ours also where."""
+    """Return the server's route peers by name. A route that bypasses the proxy also shows its port."""
     said = run(lab.fleet.ask(name, "routez")).get("routes") or []
-    # What a server has dialled where it reached us, and where we are when we have dialled it.
+    # The proxy's listening ports, and the local ports of its outgoing connections.
     ours = tcp_ports(lab.fleet.wiring.carrier.pid)
     return {
         str(r["remote_name"]) if r["port"] in ours else f"{r['remote_name']} at {r['port']}" for r in said
@@ -39,7 +39,7 @@ def open_files(pid: int | None) -> int:
 
 
 def kept(lab: Lab) -> dict[str, int]:
-    """What must not grow."""
+    """Return the numbers of tasks and open files, which must not grow."""
 
     async def tasks() -> int:
         return len(asyncio.all_tasks())
@@ -54,7 +54,7 @@ def kept(lab: Lab) -> dict[str, int]:
 
 
 def memory(lab: Lab) -> int:
-    """Bytes in memory of this process and the one that carries wires; 0 where that cannot be told."""
+    """Return the resident bytes of this process and the proxy process, or 0 if unavailable."""
     pids = (os.getpid(), lab.fleet.wiring.carrier.pid)
     try:
         return sum(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) * 4096 for pid in pids)
@@ -73,7 +73,7 @@ def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
     whole = {name: {other for other in names if other != name} for name in names}
 
     def become(wanted: dict[str, set[str]]) -> None:
-        """Wait until the routes are these, and all of them ours."""
+        """Wait until the routes equal `wanted` and all pass through the proxy."""
         end = time.monotonic() + 15
         while (found := {name: routes(lab, name) for name in names}) != wanted:
             assert time.monotonic() < end, found
@@ -93,7 +93,7 @@ def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
         become(left)
         lab.heal()
         become(whole)
-        if n == 2:  # by then every pool and cache has what it will have
+        if n == 2:  # pools and caches are warm by now
             time.sleep(1)
             before, used = kept(lab), memory(lab)
     time.sleep(1)
@@ -106,7 +106,7 @@ def test_again_and_again(lab: Lab, wait_for: WaitFor, rounds: int) -> None:
 
 
 def test_no_trace_of_a_lab_that_is_gone() -> None:
-    """What a lab of three servers opened is closed when it goes down."""
+    """Everything that a three-server lab opened is closed when it stops."""
 
     async def tasks() -> Counter[str]:
         others = asyncio.all_tasks() - {asyncio.current_task()}
