@@ -1,7 +1,7 @@
-"""What every view must hold, whatever it shows: for the tests of views.
+"""Invariants that every view must satisfy, as assertions for the view tests.
 
 from pictures import check
-check(routing, state)          # vocabulary, keys, numbers, rows, equal bytes, legible text
+check(routing, state)          # CSS classes, keys, numbers, rows, determinism, legible text
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import text_width
 from tests.views.outline import Frame, drawn_frames, recorded_texts
 
-APART = 4.0  # pixels between two numbers on one line
+APART = 4.0  # minimum pixels between two numbers on one line
 
 
 class Box(NamedTuple):
-    """Where a line of text stands: left, top, right, bottom."""
+    """The bounding box of a line of text: left, top, right, bottom."""
 
     key: str
     text: str
@@ -37,7 +37,7 @@ class Box(NamedTuple):
 
 
 def text_boxes(scene: Scene) -> list[Box]:
-    """The room of each line of text in the widest common font, header and labels of flights included."""
+    """Return the box of each line of text in the widest common font, including header and flight labels."""
     boxes = list(_boxes(header(scene), 0, scene.top - HEAD))
     boxes += _boxes([*headline(scene), *scene.marks], 0, 0)
     for flight in scene.flights:
@@ -66,7 +66,7 @@ def _boxes(marks: Iterable[Mark], dx: float, dy: float) -> Iterator[Box]:
 
 
 def assert_legible(scene: Scene) -> None:
-    """No line of text touches another, and none leaves the picture."""
+    """Assert that no line of text touches another or extends outside the picture."""
     width, top = scene.width, scene.top - HEAD
     boxes = text_boxes(scene)
     for box in boxes:
@@ -90,18 +90,18 @@ def assert_legible(scene: Scene) -> None:
 
 
 def numbers(text: str) -> set[str]:
-    """Every number in a text; 10 000 is one, and the 2 of n2 is none."""
+    """Return the numbers in a text. "10 000" is one number; the 2 in "n2" does not count."""
     found = re.findall(r"(?<![A-Za-z\d])(?<![A-Za-z]-)(\d{1,3}(?: \d{3})+(?!\d)|\d+)", text)
     return {n.replace(" ", "") for n in found}
 
 
 def keyed(scene: Scene) -> dict[str, Any]:
-    """Every mark of a picture, also those inside others, by its key."""
+    """Return every mark of a scene by its key, including nested marks."""
     return {mark.key: mark for mark in walk(scene.marks)}
 
 
 def keys(scene: Scene) -> Counter[str]:
-    """How often each key of a mark or flight occurs."""
+    """Count the occurrences of each mark and flight key."""
     return Counter([m.key for m in walk(scene.marks)] + [f.key for f in scene.flights])
 
 
@@ -115,11 +115,10 @@ def snapshotted(value: Any) -> Any:
 
 
 def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
-    """Hold `view` against what every view promises, in this state; gives back the scene.
+    """Assert the invariants of all views for `view` in this state, and return the scene.
 
     The picture, sentences and table also become part of the test's snapshot.
-
-    `timed`: the headline of the picture also tells times, which words and table leave out.
+    `timed`: the picture's headline also shows times, which the summary and the table omit.
     """
     scene: Scene = view.draw(state)
     assert unknown_classes(scene) == set()
@@ -135,7 +134,7 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     words = " ".join(view.describe(state))
     assert words.strip() and "\n" not in words
     assert timed or "".join(t for t, _ in scene.sentence) == view.describe(state)[0]
-    whole = re.sub(r"\S+…|…\S+", "", words)  # of a name that was cut, a number may be cut as well
+    whole = re.sub(r"\S+…|…\S+", "", words)  # a truncated name may end in a truncated number
     rows = "\n".join([table.text(), *(" ".join(row) for row in table.rows)])
     lost = numbers(whole) - numbers(rows) - set(re.findall(r"\d+", rows))
     assert not lost, f"numbers of the sentence that the table lacks: {lost} in {words!r}"
@@ -173,7 +172,7 @@ def check_narrow(view: Any, state: Any) -> str:
 
 
 def assert_inside(scene: Scene) -> None:
-    """No mark leaves the picture at its sides."""
+    """Assert that no mark extends past the left or right edge of the picture."""
     for mark, dx in _placed(scene.marks, 0):
         if isinstance(mark, Rect):
             ends = [mark.x, mark.x + mark.w]

@@ -1,4 +1,4 @@
-"""What the tests of the queue view share: stories of groups, told event by event."""
+"""Synthetic event sequences for the tests of the queue view."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from natslab.views.queue import Group
 
 
 class Story:
-    """Events as a lab with one server would put them on its tape, a millisecond apart."""
+    """Feeds the queue view the events of a single-server lab, a millisecond apart."""
 
     def __init__(self, seed: int = 1, of: tuple[str, ...] = ()) -> None:
         self.state = queue.start(of)
@@ -106,7 +106,7 @@ def members(*names: str, seed: int = 1, group: str = "workers", subject: str = "
 
 
 def died() -> Story:
-    """48 messages over four members; w3 dies with number 23 on its way, just after 24 was published."""
+    """Return 48 messages to four members. w3 dies with message 23 in flight, just after 24 is published."""
     lanes = {
         "w1": [3, 5, 10, 12, 18, 20, 21, 24, 27, 28, 29, 30, 32, 34, 37, 41, 47],
         "w2": [4, 6, 7, 13, 16, 17, 33, 35, 36, 38, 43, 46],

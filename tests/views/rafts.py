@@ -1,4 +1,4 @@
-"""A RAFT group as its events tell of it, for tests of the raft view: no server behind it."""
+"""A simulated RAFT group that emits events for the tests of the raft view, without a server."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Word = Literal["vote", "voted", "append", "appended", "catchup", "propose"]
 
 
 class Rig:
-    """Servers n1 n2 ..., a wire between each two, and the stream ORDERS with a replica on each."""
+    """Servers n1, n2, ..., a link between each pair, and the stream ORDERS with a replica on each."""
 
     def __init__(
         self, servers: int = 3, of: tuple[str, ...] = ("ORDERS",), peers: list[str] | None = None
@@ -44,7 +44,7 @@ class Rig:
         self.tell(Conn(client="shop", no=1, place=self.names[0]))
 
     def tell(self, event: Event) -> Event:
-        """One event more, a tenth of a millisecond after the one before."""
+        """Fold in an event 0.1 ms after the previous one, and return it."""
         self.n += 1
         self.t += 0.0001
         event.n, event.t = self.n, event.t or self.t
@@ -54,7 +54,7 @@ class Rig:
         return event
 
     def wait(self, seconds: float) -> None:
-        """Time passes."""
+        """Advance the clock."""
         self.t += seconds
         self.state.now = self.t
 
@@ -63,37 +63,37 @@ class Rig:
         """The group of ORDERS."""
         return self.state.group("ORDERS")
 
-    # --- the wires and the servers ---------------------------------------------------------------
+    # --- links and servers ---------------------------------------------------------------------------
 
     def link(self, a: str, b: str, state: Any, delay: float = 0.0) -> None:
-        """Cut, hold, delay or heal a wire."""
+        """Cut, hold, delay or heal a link."""
         up = state in ("open", "delayed", "held")
         self.tell(Link(a=min(a, b), b=max(a, b), state=state, delay=delay, connected=up))
 
     def isolate(self, *names: str, state: Any = "cut") -> None:
-        """Cut the wires between these servers and all others."""
+        """Cut the links between these servers and all others."""
         for a in names:
             for b in self.names:
                 if b not in names:
                     self.link(a, b, state)
 
     def server(self, name: str, state: Any, why: str = "") -> None:
-        """A server changes its state."""
+        """Emit a change of a server's state."""
         self.tell(Server(name=name, state=state, why=why))
 
     def broken(self, a: str, b: str) -> bool:
-        """Whether nothing comes through the wire between two servers."""
+        """Whether the link between two servers is cut or held."""
         wire = self.state.wires[f"{min(a, b)}|{max(a, b)}"]
         return wire.state in ("cut", "held")
 
     def deaf(self, a: str, b: str) -> bool:
-        """Whether b does not hear a."""
+        """Whether server `b` cannot receive messages from server `a`."""
         return self.broken(a, b) or self.state.servers[b] != "up"
 
     # --- the protocol ----------------------------------------------------------------------------
 
     def say(self, what: Word, a: str, b: str, **more: Any) -> None:
-        """One message; over a wire that is cut it is lost."""
+        """Emit a RAFT message from `a` to `b`, marked as lost if their link is cut or held."""
         lost = self.state.wires[f"{min(a, b)}|{max(a, b)}"].state if self.broken(a, b) else ""
         given = {"term": self.term, **more}
         self.tell(Raft(group=self.name, what=what, a=a, b=b, source="raft wire", lost=lost, **given))
@@ -104,7 +104,7 @@ class Rig:
         return len(log), log[-1] if log else 0
 
     def heartbeat(self, leader: str = "", term: int = 0) -> None:
-        """The leader says that it is there."""
+        """Emit a heartbeat from the leader, and a reply from each reachable follower."""
         leader, term = leader or self.leader, term or self.term
         index, last = self.last(leader)
         for b in self.peers:
@@ -116,7 +116,7 @@ class Rig:
                     self.say("appended", b, leader, term=term, index=len(self.logs[b]), ok=True)
 
     def beat(self, seconds: float = 3.0) -> None:
-        """Heartbeats for so long."""
+        """Emit one heartbeat a second for `seconds`."""
         for _ in range(int(seconds)):
             self.wait(1.0)
             self.heartbeat()
@@ -124,7 +124,7 @@ class Rig:
     def append(
         self, *, leader: str = "", term: int = 0, ops: list[str] | None = None, count: int = 1
     ) -> None:
-        """One entry: sent, stored by who hears it, committed if enough do."""
+        """Append an entry, replicate it to the reachable followers, and commit it if a majority has it."""
         leader, term = leader or self.leader, term or self.term
         index, last = self.last(leader)
         self.logs[leader].append(term)
@@ -144,7 +144,7 @@ class Rig:
             self.heartbeat(leader, term)
 
     def publish(self, *, client: str = "shop", answer: bool = True, **more: Any) -> str:
-        """A message is published with JetStream, and becomes an entry."""
+        """Emit a JetStream publish and its log entry, and return the message ID."""
         self.asked += 1
         id_ = f"c/1/{self.asked}"
         self.tell(Pub(id=id_, client=client, subject="orders.new", reply="_INBOX.1", timeout=5.0, size=9))
@@ -155,29 +155,29 @@ class Rig:
         return id_
 
     def refused(self, client: str = "shop") -> None:
-        """A publish that no leader takes."""
+        """Emit a publish that gets no responders because there is no leader."""
         self.asked += 1
         id_ = f"c/1/{self.asked}"
         self.tell(Pub(id=id_, client=client, subject="orders.new", reply="_INBOX.1", timeout=5.0, size=9))
         self.tell(End(of="request", id=id_, client=client, outcome="no responders"))
 
     def timeout(self, id_: str) -> None:
-        """A publisher gives up."""
+        """Emit the timeout of a publish."""
         self.tell(End(of="request", id=id_, client="shop", outcome="timeout"))
 
     def ask(self, who: str, term: int, *voters: str) -> None:
-        """A candidate asks for votes."""
+        """Emit a candidate's vote requests."""
         self.term = term
         index, last = self.last(who)
         for b in voters or [p for p in self.peers if p != who]:
             self.say("vote", who, b, term=term, index=index, last_term=last)
 
     def grant(self, voter: str, who: str, ok: bool = True) -> None:
-        """A vote, or a refusal."""
+        """Emit a vote for the candidate `who`, or a refusal if `ok` is false."""
         self.say("voted", voter, who, ok=ok)
 
     def win(self, who: str) -> None:
-        """The new leader's first entry."""
+        """Make `who` the leader and emit its first entry."""
         self.leader = who
         for p in self.peers:
             if p != who and not self.deaf(who, p) and len(self.logs[p]) > len(self.logs[who]):
@@ -185,7 +185,7 @@ class Rig:
         self.append(ops=["peers"])
 
     def elect(self, who: str, term: int) -> None:
-        """A whole election."""
+        """Emit a complete election that `who` wins."""
         self.ask(who, term)
         for p in self.peers:
             if p != who and not self.deaf(who, p):
@@ -193,7 +193,7 @@ class Rig:
         self.win(who)
 
     def report(self, name: str, **more: Any) -> None:
-        """The server's own report of its part."""
+        """Emit a server's report of its RAFT state."""
         index, last = self.last(name)
         role = "LEADER" if name == self.leader else "FOLLOWER"
         data = {
@@ -208,7 +208,7 @@ class Rig:
         self.tell(Snap(place=name, what="raft", data=data))
 
     def catch_up(self, name: str) -> None:
-        """The leader sends what a server missed; what differs goes."""
+        """Send a server the entries it missed, replacing those that conflict with the leader's log."""
         index, last = self.last(self.leader)
         self.say("append", self.leader, name, index=index, last_term=last, commit=self.commits[self.leader])
         self.say("appended", name, self.leader, index=len(self.logs[name]), ok=False)
@@ -224,7 +224,7 @@ class Rig:
         self.heartbeat()
 
     def healthy(self, entries: int = 6) -> Rig:
-        """A leader, n1, with so many entries that all have."""
+        """Elect the first peer, replicate `entries` entries to all peers, and return the rig."""
         self.elect(self.peers[0], 1)
         for _ in range(entries - 1):
             self.wait(0.4)
@@ -234,17 +234,17 @@ class Rig:
 
 
 def leader(group: str, name: str, term: int) -> Leader:
-    """An announcement."""
+    """Return a leader announcement."""
     return Leader(group=group, leader=name, term=term)
 
 
 def quorum(group: str, lost: bool) -> Quorum:
-    """An announcement."""
+    """Return an announcement that quorum was lost or regained."""
     return Quorum(group=group, lost=lost)
 
 
 def look(rig: Rig) -> Scene:
-    """The picture, held to its promises, live and at rest."""
+    """Check the picture in live and paused mode, and return the paused scene."""
     rig.state.mode = "live"
     check(raft, rig.state)
     rig.state.mode = "paused"
@@ -269,7 +269,7 @@ def mark(scene: Scene, key: str) -> Mark:
 
 
 def meta(rig: Rig, groups: int = 0) -> None:
-    """The meta group, led by n2, and so many streams besides."""
+    """Emit the meta group and `groups` more stream groups, all led by n2."""
     rig.tell(Snap(place="n2", what="group", data={"group": "_meta_", "type": "meta", "peers": rig.names}))
     for i in range(groups):
         rig.tell(Snap(place="n1", what="group", data={

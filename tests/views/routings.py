@@ -1,4 +1,4 @@
-"""What the tests of the routing view share: stories of messages, told event by event."""
+"""Synthetic event sequences for the tests of the routing view."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.views.pictures import check
 
 
 class Story:
-    """Events as a lab would put them on its tape; routes by the rules of NATS."""
+    """Feeds the routing view the events of a lab, routing each message as NATS would."""
 
     def __init__(self, *of: str, up: bool = True) -> None:
         self.state = routing.start(of)
@@ -123,7 +123,7 @@ class Story:
 
 
 def shop() -> Story:
-    """The example of the lessons: seven subscriptions, a queue group of three."""
+    """Return the example from the lessons: seven subscriptions, three of them in a queue group."""
     story = Story().sub("eu-desk", "orders.eu.paid")
     for worker in ("w1", "w2", "w3"):
         story.sub(worker, "orders.eu.*", "workers")

@@ -1,4 +1,4 @@
-"""The accounts view held against what subscribers got, and the other views beside tenants."""
+"""The accounts view checked against what subscribers received, and other views with several accounts."""
 
 from __future__ import annotations
 

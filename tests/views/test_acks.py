@@ -1,4 +1,4 @@
-"""The acks view: every path of a message, against the real server's counters, and a picture that holds."""
+"""The acks view against a real server: every message outcome is checked against the server's counters."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ class Shop:
         return state
 
     def until(self, true: Callable[[State], object], *of: str) -> State:
-        """The state as soon as something holds of it."""
+        """Wait until the predicate is true of the view state, and return that state."""
         state = None
 
         def holds():
@@ -101,7 +101,7 @@ class Shop:
         return state
 
     def quiet(self, *names: str, stream: str = "ORDERS", selections=()) -> State:
-        """The state once its totals are the server's; the picture is held to its promises, too."""
+        """Wait until the view's totals match the server's, check the picture and return the state."""
         wanted: dict[str, tuple[int, int, int]] = {}
 
         def agrees(state: State) -> bool:
@@ -136,7 +136,7 @@ def said(state: State) -> str:
 
 
 def look(state: State, *selections: str) -> Scene:
-    """Hold the picture to its promises, with each message selected in turn."""
+    """Check the picture, then again with each message selected in turn. Return the first scene."""
     scene = check(acks, state)
     kept = state.selection
     for selection in selections or [
@@ -194,7 +194,7 @@ def test_every_path_of_a_message(shop: Shop) -> None:
 
 
 def test_silence_then_exhausted(shop: Shop) -> None:
-    """ack_wait ends in silence, the message waits for a pull, comes again, and is given up at its last."""
+    """After ack_wait, a message waits for a pull and is redelivered, until it reaches max_deliver."""
     shop.consumer(backoff=[0.3, 2.0], max_deliver=2)
     shop.publish(2)
     shop.fetch(2)
@@ -220,24 +220,24 @@ def test_silence_then_exhausted(shop: Shop) -> None:
 
 
 def test_a_shared_consumer_says_who_got_what(shop: Shop) -> None:
-    """Under settled cells stands which client got them, and only where there are two."""
+    """Settled cells are labelled with their client, but only if the consumer has several clients."""
     shop.consumer()
     shop.publish(7)
     shop.say("ack", *shop.fetch(3, "ann"))
     assert "ann" not in names(look(shop.quiet()))
     shop.say("ack", *shop.fetch(2, "bob"))
-    shop.fetch(1, "bob")  # it waits for an ack, and the seconds stand there
+    shop.fetch(1, "bob")  # unacked, so its label is a countdown
     assert names(look(shop.quiet())) == ["ann", "bob"]
 
 
 def names(scene: Scene) -> list[str]:
-    """Who got what, as the words under the cells say."""
+    """Return the client names drawn under the cells."""
     under = (m for m in walk(scene.marks) if m.key.startswith("try/") and m.key.endswith("/to"))
     return [t for m in under for t, _ in getattr(m, "runs", [])]
 
 
 def test_a_late_ack_counts(shop: Shop) -> None:
-    """What the first worker answers after the message went to the second ends it all the same."""
+    """The first worker's ack counts even after the message was redelivered to the second."""
     shop.consumer(ack_wait=0.3)
     shop.publish(1)
     (late,) = shop.fetch(1, "w1")
@@ -269,7 +269,7 @@ def test_progress_refills(shop: Shop) -> None:
 
 
 def test_backoff_is_the_wait(shop: Shop) -> None:
-    """With a backoff each attempt has its own time; the last of it holds for all later ones."""
+    """Each attempt has its own backoff value; the last value applies to all later attempts."""
     shop.consumer(ack_wait=0.3, backoff=[0.3, 50], max_deliver=3)
     shop.publish(1)
     shop.fetch(1)
@@ -282,7 +282,7 @@ def test_backoff_is_the_wait(shop: Shop) -> None:
 
 
 def test_ack_policies(shop: Shop) -> None:
-    """One ack is for all up to it, or none is asked for."""
+    """With policy `all`, an ack covers all earlier messages; with `none`, no ack is needed."""
     shop.consumer("every", ack_policy="all")
     shop.consumer("deaf", ack_policy="none")
     shop.publish(6)
@@ -295,7 +295,7 @@ def test_ack_policies(shop: Shop) -> None:
 
 
 def test_full(shop: Shop, snapshot) -> None:
-    """At max_ack_pending nothing new is handed out, and the picture says why."""
+    """At max_ack_pending nothing new is delivered, and the summary explains why."""
     shop.consumer(max_ack_pending=3)
     shop.publish(5)
     messages = shop.fetch(3)
@@ -307,7 +307,7 @@ def test_full(shop: Shop, snapshot) -> None:
 
 
 def test_filters(shop: Shop) -> None:
-    """Sequences that are not a consumer's are not drawn in its lane."""
+    """Messages that do not match a consumer's filter are not drawn in its lane."""
     shop.consumer("eu", filter_subject="orders.eu.*")
     for i in range(8):
         shop.publish(1, f"orders.{'us' if i % 2 else 'eu'}.new")
@@ -322,7 +322,7 @@ def test_filters(shop: Shop) -> None:
 
 
 def test_push(shop: Shop) -> None:
-    """A push consumer hands out by itself."""
+    """A push consumer delivers without a pull request."""
     shop.publish(3)
 
     async def subscribe(js: Any) -> Any:
@@ -338,7 +338,7 @@ def test_push(shop: Shop) -> None:
 
 
 def test_memory(shop: Shop) -> None:
-    """A memory consumer has no state file: reconstructed from events, and the picture says so."""
+    """A memory consumer has no state file, so its state comes from events, and the picture notes that."""
     shop.stream("QUICK", storage="memory")
     shop.consumer("billing", "QUICK", ack_wait=0.4)
     shop.publish(3, "quick.new")
@@ -355,7 +355,7 @@ def test_memory(shop: Shop) -> None:
 
 
 def test_gone_and_made_again(shop: Shop) -> None:
-    """A deleted consumer leaves; one of the same name begins anew; a purge empties what waits."""
+    """A deleted consumer disappears, a recreated one starts empty, and a purge clears the backlog."""
     shop.consumer()
     shop.publish(3)
     shop.fetch(2)
@@ -379,7 +379,7 @@ def test_gone_and_made_again(shop: Shop) -> None:
 
 
 def test_after_a_crash(shop: Shop) -> None:
-    """SIGKILL and restart: what the server remembers is what the picture shows."""
+    """After SIGKILL and a restart, the view shows the state that the server recovered."""
     shop.consumer(ack_wait=20)
     shop.publish(6)
     messages = shop.fetch(4)
@@ -395,7 +395,7 @@ def test_after_a_crash(shop: Shop) -> None:
 
 
 def test_many(shop: Shop) -> None:
-    """20 000 messages and several consumers: each column stands for many, and the totals are exact."""
+    """With 20 000 messages and several consumers, columns aggregate messages but the totals are exact."""
     shop.consumer("billing", max_ack_pending=8000)
     shop.consumer("every", ack_policy="all", max_ack_pending=50_000)
     shop.consumer("idle")
@@ -424,7 +424,7 @@ def test_many(shop: Shop) -> None:
 
 
 def test_held_messages_have_buttons(shop: Shop) -> None:
-    """What the lab holds can be answered from the picture; what a client holds cannot, and it says how."""
+    """Messages held by the lab have ack buttons; those held by a client show a hint instead."""
     shop.consumer()
     shop.publish(2)
     shop.fetch(1)
@@ -447,7 +447,7 @@ def test_held_messages_have_buttons(shop: Shop) -> None:
 
 
 def test_only_what_is_new(shop: Shop) -> None:
-    """What was there before a consumer's first delivery was never for it."""
+    """Messages stored before the consumer's first delivery have no status in its lane."""
     shop.publish(3)
     shop.consumer(deliver_policy="new")
     shop.publish(1)
@@ -458,7 +458,7 @@ def test_only_what_is_new(shop: Shop) -> None:
 
 
 def test_the_floor_passes_what_was_given_up(shop: Shop) -> None:
-    """With the last ack nothing is pending, and the floor goes beyond; the file's numbers wrap then."""
+    """After the last ack nothing is pending and the floor advances; the state file's numbers then wrap."""
     shop.consumer(backoff=[0.1, 0.1, 0.3], max_deliver=3)
     shop.publish(1)
     for _ in range(3):
@@ -472,7 +472,7 @@ def test_the_floor_passes_what_was_given_up(shop: Shop) -> None:
 
 
 def test_the_last_of_each_subject(shop: Shop) -> None:
-    """What such a consumer skips is neither stored nor settled for it; its counters are the server's."""
+    """Skipped messages count as neither stored nor settled, and the counters match the server's."""
     for subject, count in (("orders.a", 3), ("orders.b", 3), ("orders.a", 2)):
         shop.publish(count, subject)
     shop.until(lambda s: "ORDERS" in s.streams and s.streams["ORDERS"].last == 8)
@@ -492,7 +492,7 @@ def test_the_last_of_each_subject(shop: Shop) -> None:
 
 
 def test_the_last_of_each_subject_by_filter(shop: Shop) -> None:
-    """A filter narrows the subjects whose last message counts; what came twice counts once."""
+    """Only the last messages of matching subjects count, and a redelivered message counts once."""
     for subject in ("orders.a", "orders.b", "orders.a", "orders.b", "orders.c"):
         shop.publish(1, subject)
     shop.consumer(deliver_policy="last_per_subject", filter_subjects=["orders.a", "orders.c"])
@@ -506,7 +506,7 @@ def test_the_last_of_each_subject_by_filter(shop: Shop) -> None:
 
 @pytest.mark.parametrize("policy", ["new", "last", "by_start_sequence", "by_start_time"])
 def test_where_a_consumer_begins(shop: Shop, policy: str) -> None:
-    """Whatever is heard of it, and in whatever order: what was there before is nothing to it."""
+    """The start sequence is found from any subset and order of events, and earlier messages are ignored."""
     shop.publish(5)
     how: dict[str, Any] = {"deliver_policy": policy}
     if policy == "by_start_sequence":
@@ -545,7 +545,7 @@ def test_where_a_consumer_begins(shop: Shop, policy: str) -> None:
 
 
 def test_what_came_twice_stays_known(shop: Shop) -> None:
-    """Under the floor a message keeps how often it came; the server's count is of what is not settled."""
+    """An acked message keeps its attempt count; the server's counter covers only unsettled messages."""
     shop.consumer()
     shop.publish(3)
     shop.say("nak", *shop.fetch(2))
@@ -564,7 +564,7 @@ def test_what_came_twice_stays_known(shop: Shop) -> None:
 
 
 def test_a_late_announcement_takes_nothing_away(shop: Shop) -> None:
-    """The server tells of a deletion, or of a beginning, after its successor was reported: that one stays."""
+    """A delete or create advisory that is older than the successor's report leaves the successor alone."""
     shop.publish(3)
     shop.consumer(deliver_policy="new")
     shop.publish(2)
@@ -577,7 +577,7 @@ def test_a_late_announcement_takes_nothing_away(shop: Shop) -> None:
     ):
         said = {"type": f"io.nats.jetstream.advisory.v1.{kind}", "stream": "ORDERS", "consumer": "billing"}
         mine = state.consumers["ORDERS/billing"]
-        mine.changed = state.streams["ORDERS"].active = -9.0  # nothing but reports told of it
+        mine.changed = state.streams["ORDERS"].active = -9.0  # known only from reports
         told = min(mine.says_t, state.streams["ORDERS"].says_t)
         before = msgspec.json.encode(mine)
         acks.fold(
@@ -626,7 +626,7 @@ def test_a_report_that_is_read_late_does_not_undo_a_newer_delivery(shop: Shop, m
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
 def test_what_a_purge_leaves_in_flight(shop: Shop, storage: str) -> None:
-    """Above an ack floor the server goes on waiting for what it took out of the middle."""
+    """Above the ack floor, the server keeps waiting for acks of messages purged from the middle."""
     shop.stream("SOME", storage=storage)
     for name, acked, pending in (("billing", 0, 3), ("audit", 2, 1)):
         shop.consumer(name, stream="SOME", ack_wait=2)
@@ -636,7 +636,7 @@ def test_what_a_purge_leaves_in_flight(shop: Shop, storage: str) -> None:
         shop.say("ack", shop.fetch(4, stream="SOME", name=name)[acked])
         run(shop.js().purge_stream("SOME", subject="some.b"))
         state = shop.quiet(name, stream="SOME")
-        # After the deadline the server no longer waits for what is gone.
+        # After the deadline the server no longer waits for purged messages.
         assert state.totals("SOME", name).ack_pending in (pending, 1)
     shop.until(lambda s: all(c.state != "flight" for c in s.consumer("SOME", "audit").cells.values()))
     assert [m.subject for m in shop.fetch(4, stream="SOME", name="audit")] == ["some.a"]
@@ -645,7 +645,7 @@ def test_what_a_purge_leaves_in_flight(shop: Shop, storage: str) -> None:
 
 @pytest.mark.parametrize("storage", ["file", "memory"])
 def test_made_again_at_once(shop: Shop, storage: str) -> None:
-    """What a successor of the same name hands out before anybody was told of it is its own."""
+    """Deliveries by a recreated consumer belong to it, even if they precede the advisory."""
     shop.stream("AGAIN", storage=storage)
     shop.publish(5, "again.a")
     shop.consumer(stream="AGAIN")
@@ -659,12 +659,12 @@ def test_made_again_at_once(shop: Shop, storage: str) -> None:
 
 
 def _handed(event: Snap) -> int:
-    """How many deliveries a report of a consumer tells of."""
+    """Return the number of deliveries in a consumer report."""
     return int((event.data.get("delivered") or {}).get("consumer_seq", 0))
 
 
 def test_no_one_saw_where_it_began(shop: Shop) -> None:
-    """With neither its start nor a delivery told, what was done is a number, no message is settled."""
+    """If neither the start nor a delivery was observed, acks are counted but no message is marked settled."""
     shop.publish(5)
     shop.consumer(deliver_policy="new")
     shop.publish(2)

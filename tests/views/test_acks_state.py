@@ -1,4 +1,4 @@
-"""How the acks view reconciles deliveries, answers, counters and state files that arrive in any order."""
+"""How the acks view reconciles deliveries, acks, counters and state files that arrive in any order."""
 
 import pytest
 
@@ -115,7 +115,7 @@ def test_a_late_removal_corrects_a_guessed_ack():
     assert (story.cells[1], ends(story, 1)) == ("removed", ["removed"])
 
 
-# --- deliveries and answers ---------------------------------------------------------------------
+# --- deliveries and acks ------------------------------------------------------------------------
 
 
 def test_a_redelivery_ends_the_unanswered_attempt():

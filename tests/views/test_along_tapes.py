@@ -1,4 +1,4 @@
-"""Every view, along whole tapes: the pictures of what happens one after another."""
+"""Every view, checked at regular positions along whole tapes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def recorded(path: Path) -> Iterable[Event]:
     return tape.between(0, tape.head)
 
 
-#: Those of a seed, an election that was recorded, and a tape as the first release saved it.
+#: Tapes generated from a seed, a recorded election, and a tape saved by the first release.
 LIVES: dict[str, Callable[[], Iterable[Event]]] = {
     "core": lambda: lives.core(3, 60),
     "jetstream": lambda: lives.jetstream(3, 60),

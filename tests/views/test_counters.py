@@ -1,4 +1,4 @@
-"""The JetStream views of an attached NATS, drawn from rounds of counters."""
+"""The JetStream views of an attached NATS, drawn from polled counters."""
 
 import pytest
 
@@ -22,7 +22,7 @@ def consumer(name, **fields):
 
 
 def report(replay, *groups, **scrape):
-    """Fold in one round of reports."""
+    """Fold in the reports of one poll."""
     for group in groups:
         replay.snap(STREAM if isinstance(group, Stream) else CONSUMER, group)
     return replay.snap(SCRAPE, Scrape(**{"at": NOW, "home": "A", "complete": True, **scrape}))

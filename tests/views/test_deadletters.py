@@ -1,4 +1,4 @@
-"""The dead letters view follows a message on a real server, and says where it cannot."""
+"""The dead letters view follows a message on a real server, and reports when it cannot."""
 
 from __future__ import annotations
 

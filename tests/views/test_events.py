@@ -1,4 +1,4 @@
-"""The events view: everything that happened, in plain words, one line each."""
+"""The events view, which lists what happened as one line of text per entry."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.views.pictures import check, keyed, snapshotted
 
 
 class Story:
-    """Events as a lab would put them on its tape."""
+    """Feeds the events view the events of a lab."""
 
     def __init__(self, *of: str) -> None:
         self.state = events.start(of)
@@ -185,7 +185,7 @@ def test_the_picture_holds(name: str) -> None:
         assert len(to_svg(scene)) < 120_000
 
 
-# --- what it says -----------------------------------------------------------------------------
+# --- entry text -------------------------------------------------------------------------------
 
 
 def test_what_happens_together_is_one_line() -> None:
@@ -272,7 +272,7 @@ def test_the_same_news_from_two_sources_is_told_once() -> None:
 
 
 def test_a_group_is_told_by_what_it_is_for_as_soon_as_that_is_known() -> None:
-    for announced in (True, False):  # the server's announcement may come before anything tells of the group
+    for announced in (True, False):  # the advisory may arrive before the group's report
         story = begun()
         before = len(story.state.entries), story.state.total
         story.tell(Leader(group="S-R3F-x", leader="n1", term=1, place="n1"))
@@ -332,7 +332,7 @@ def test_it_can_be_narrowed_to_a_kind_or_a_name(of: str, first: list[tuple[str, 
 
 
 def narrow(*of: str) -> Story:
-    """What happened when a server was killed, as far as it concerns these."""
+    """Return the story of a killed server, filtered by these kinds or names."""
     narrowed = Story(*of)
     for event in killed().told:
         events.fold(narrowed.state, event)

@@ -58,7 +58,7 @@ def listeners(state: Any) -> dict[str, tuple[str, str]]:
 
 
 def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub: str = "") -> Any:
-    """A program that logs in as another user."""
+    """Connect a client as another user, subscribe or publish with it, and return it."""
 
     async def quiet(_: Exception) -> None:
         pass

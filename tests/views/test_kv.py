@@ -1,4 +1,4 @@
-"""The KV view: what a bucket keeps, what went and why, who was refused and who was told."""
+"""The KV view: kept and removed revisions, rejected writes, and watchers."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from tests.views.summaries import summary
 
 
 class Story:
-    """Events about one bucket as a lab would put them on its tape, a millisecond apart."""
+    """Feeds the KV view the events of one bucket, a millisecond apart."""
 
     def __init__(self, name: str = "CFG", of: tuple[str, ...] = (), **config: Any) -> None:
         self.state = kv.start(of)
@@ -550,7 +550,7 @@ def lab() -> Iterator[Lab]:
 
 
 def until(lab: Lab, of: str, holds: Callable[[State], object], timeout: float = TIMEOUT) -> State:
-    """The state of the view once `holds`, checked as a picture."""
+    """Wait until `holds` is true of the view state, check the picture and return the state."""
     ends = time.monotonic() + timeout
     while True:
         lab.settle()
@@ -589,7 +589,7 @@ def test_real_history_delete_and_purge(lab: Lab) -> None:
     assert [e.op for e in keys["svc.shop/eu=1"].entries] == ["put", "del"]
     assert (keys["b"].kept, keys["b"].value, keys["b"].entries[0].why) == (1, None, "purged")
     assert {e.client for e in keys["a"].entries} == {"shop"}
-    # What the view keeps is what the server keeps.
+    # The view and the server agree on the number of stored revisions.
     assert sum(k.kept for k in keys.values()) == state.buckets["REAL"].messages
 
 
@@ -629,7 +629,7 @@ def test_real_expiry_leaves_a_marker(lab: Lab) -> None:
     keys = state.buckets["TTL"].keys
     assert keys["lease"].entries[0].why == "expired"
     assert keys["lease"].entries[1].value == "MaxAge"
-    # Written while markers stayed longer than its own TTL: the server raised that.
+    # The marker TTL was longer than this key's TTL when it was written, so the server raised the key's TTL.
     assert keys["lock"].value == "w1"
     assert age_of(state.buckets["TTL"], keys["lock"].entries[0]) == 60
 

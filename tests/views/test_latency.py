@@ -1,4 +1,4 @@
-"""The latency view, of real runs."""
+"""The latency view, with real benchmark runs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The mirrors view: who copies whom, how far each copy is, what it keeps that is gone upstream."""
+"""The mirrors view: mirrors and sources, their lag, and messages they keep that the origin has removed."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from tests.views.summaries import summary
 
 
 class Story:
-    """Events about streams as a lab would put them on its tape, a millisecond apart."""
+    """Feeds the mirrors view the stream events of a lab, a millisecond apart."""
 
     def __init__(self, of: tuple[str, ...] = ()) -> None:
         self.state = mirrors.start(of)
@@ -47,7 +47,9 @@ class Story:
     def snap(
         self, name: str, first: int = 1, last: int = 0, messages: int | None = None, **more: Any
     ) -> None:
-        """`mirror` and `sources` as the configuration has them, `lag` and `error` as the server reports."""
+        """Emit a stream report. `mirror` and `sources` are configuration; `lag` and `error` are reported
+        status.
+        """
         config: dict[str, Any] = {"subjects": [f"{name.lower()}.>"]}
         data: dict[str, Any] = {"name": name, "config": config}
         said = {"lag": more.get("lag", 0)}
@@ -270,7 +272,10 @@ EDGE1 = {"name": "EDGE", "external": {"api": "$JS.edge1.API"}}
 
 
 def far(published: int = 5) -> Story:
-    """A hub's source of a leafnode's stream: one message came, the wire is cut, and more are published."""
+    """Return a hub stream that sources from a leafnode: one message is copied before the link is cut.
+
+    `published` more messages are then stored on the leafnode.
+    """
     story = Story()
     for name in ("hub", "edge1", "edge2"):
         story.tell(Server(name=name, state="up", domain=name))
@@ -534,7 +539,7 @@ def lab() -> Iterator[Lab]:
 
 
 def until(lab: Lab, of: str, holds: Callable[[State], object], timeout: float = TIMEOUT) -> State:
-    """The state of the view once `holds`, checked as a picture."""
+    """Wait until `holds` is true of the view state, check the picture and return the state."""
     ends = time.monotonic() + timeout
     while True:
         lab.settle()
@@ -553,7 +558,7 @@ async def jetstream(lab: Lab) -> Any:
 
 @pytest.mark.live_pictures
 def test_a_real_source_that_is_cut_off_is_behind_by_what_its_origin_holds(snapshot) -> None:
-    # Before the first test with the lab of this module: there is one lab at a time.
+    # Must run before any test that uses this module's lab, because only one lab can be up at a time.
     with Lab.leafnodes(edges=("edge1",)) as lab:
 
         async def sensor() -> Any:
@@ -674,7 +679,7 @@ def test_real_lag_while_the_origin_is_written_at_speed_ends_at_nothing(lab: Lab)
     for n in range(start, lab.tape.head, max(1, (lab.tape.head - start) // 60)):
         seen = player.at(n)
         for link in seen.links:
-            # Reports come late, but never tell of what cannot be.
+            # Reports may be stale, but never yield impossible values.
             assert 0 <= behind(seen, link) <= 5000 and spared(seen, link) == 0
             check(mirrors, seen)
 

@@ -1,4 +1,4 @@
-"""The objects view says of each object what a real server has of it."""
+"""The objects view, checked against the objects that a real server stores."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ __all__ = ["desk", "shared"]
 
 @pytest.fixture
 def put(tmp_path: Path) -> str:
-    """The line that puts three chunks."""
+    """The command that puts an object of three chunks."""
     (tmp_path / "map").write_bytes(bytes(300_000))
     return f"js object put FILES {tmp_path / 'map'} --name map -f"
 

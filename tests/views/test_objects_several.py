@@ -21,7 +21,7 @@ def test_a_purge_of_whole_blocks_whose_request_is_not_seen(wait_for: Callable[..
                 await files.put(name, bytes(size))
                 desk.until(lambda s, name=name: name in s.buckets["FILES"].objects, "objects")
 
-    with Lab.up(servers=3) as lab:  # a cluster does not tell what another program has asked for
+    with Lab.up(servers=3) as lab:  # a cluster does not report the requests of external clients
         desk = Desk(lab, wait_for)
         desk.do("js object add FILES")
         asyncio.run(replace(desk))

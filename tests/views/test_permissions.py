@@ -1,4 +1,4 @@
-"""The permission matrix shows what a server answered, and trying it disturbs nobody."""
+"""The permission matrix shows the server's responses, and probing it has no side effects."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import assert_legible, check, keyed, snapshotted
 from tests.views.queues import Story, bulk, died, members, texts
 
-# --- what happened ---------------------------------------------------------------------------
+# --- deliveries and losses -------------------------------------------------------------------
 
 
 def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
@@ -85,7 +85,7 @@ def test_late_news_takes_a_loss_back_and_a_late_trace_finds_one() -> None:
     assert story.group().lost == [1] and story.group().losses == 1
     story.tell(Recv(id=a, client="w1", sid=1, subject="orders.new", pattern="orders.new", queue="workers"))
     assert story.group().lost == [] and story.group().members == {"w1": 1, "w2": 0}
-    # The report of a trace may come after the report that the connection is gone.
+    # The trace may arrive after the report that the connection closed.
     story.messages += 1
     story.tell(Pub(id="c/1/2", client="web", subject="orders.new"))
     story.tell(Hop(id="c/1/2", step="egress", client="w1", sub="orders.new", queue="workers"))
@@ -144,7 +144,7 @@ def test_groups_of_different_subjects_share_different_messages() -> None:
 
 
 def test_members_of_one_group_with_different_patterns() -> None:
-    """A message goes to one of those that match: w2 cannot get orders.us.* and need not."""
+    """Only matching members are expected to get a share: w2 cannot receive orders.us.*."""
     story = members("w1", subject="orders.>")
     story.sub("w2", "workers", "orders.eu.*")
     story.pub(10, subject="orders.us.new")
@@ -216,7 +216,7 @@ def test_dry_runs_machinery_and_strange_messages_are_not_counted() -> None:
     story.tell(Pub(id="c/1/3", client="web", subject="other"))
     story.tell(Hop(id="c/9/9", step="egress", client="w1", sub="orders.new", queue="workers"))
     assert story.group().total == 0 and story.group().issued == 0 and not story.state.publishers
-    # Without an identity the order is unknown, the count is not.
+    # A message without an ID is counted, but has no position.
     story.tell(Recv(id="", client="w1", sid=1, subject="orders.new", pattern="orders.new", queue="workers"))
     assert story.group().total == 1 and story.group().lanes["w1"].bricks[0].n == 0
     check(queue, story.state)
@@ -289,7 +289,7 @@ def test_bulk_while_a_member_dies_is_shared_by_time() -> None:
     expected = {name: mean for name, (mean, _) in story.group().expected.items()}
     assert sum(expected.values()) == pytest.approx(2_400)
     assert expected["w1"] == pytest.approx(expected["w2"])
-    # Half of what w1 and w2 got was shared by three, and all that w3 got.
+    # Three members shared half of the messages of w1 and w2, and all those of w3.
     assert expected["w3"] == pytest.approx((450 + 450 + 600) / 3)
 
 
@@ -303,11 +303,11 @@ def test_bulk_that_never_arrived_is_told_when_it_must_have() -> None:
     check(queue, story.state)
 
 
-# --- chance ----------------------------------------------------------------------------------
+# --- fairness --------------------------------------------------------------------------------
 
 
 def test_p_is_the_chance_of_a_draw_as_uneven() -> None:
-    """Against tabulated 5 % and 0.1 % points of chi-square."""
+    """Check against the tabulated 5 % and 0.1 % critical values."""
     points = {2: (3.841, 10.828), 3: (5.991, 13.816), 4: (7.815, 16.266), 8: (14.067, 24.322)}
     for k, (five, thousandth) in points.items():
         for chi2, p in ((five, 0.05), (thousandth, 0.001)):
@@ -323,7 +323,7 @@ def test_p_is_the_chance_of_a_draw_as_uneven() -> None:
 
 
 def test_the_band_holds_what_it_promises() -> None:
-    """19 of 20 fair draws end inside two sigma, also for members that come and go; few look unfair."""
+    """About 95 % of fair shares are within two sigma, even as members join and leave; few count as unfair."""
     inside = total = uneven = unfair = 0
     runs = 250
     for seed in range(runs):

@@ -1,4 +1,4 @@
-"""The queue view in rarer situations: repeated reports, outside members, and several losses."""
+"""The queue view in rarer situations: repeated reports, external members, and several losses."""
 
 import pytest
 

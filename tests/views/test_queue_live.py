@@ -19,7 +19,7 @@ from tests.views.pictures import check
 
 pytestmark = pytest.mark.live_pictures
 
-#: The view calls one fair draw in a thousand unfair, so the tests' limit for p is far lower.
+#: The view reports one fair distribution in a thousand as unfair, so the tests' limit for p is far lower.
 NEVER_BY_CHANCE = 1e-7
 
 # --- a real server ---------------------------------------------------------------------------
@@ -110,7 +110,7 @@ def test_a_member_that_is_not_the_labs_is_counted_by_the_server_and_chance_is_no
 
         await client.subscribe("orders.new", "workers", cb=count)
         await client.flush()
-        await client.flush()  # one is no barrier
+        await client.flush()  # one flush is not enough
 
     with Lab.up() as lab:
 
@@ -122,7 +122,7 @@ def test_a_member_that_is_not_the_labs_is_counted_by_the_server_and_chance_is_no
             for _ in range(5_000):
                 await web.publish("orders.new", b"x")
             await web.flush()
-            await web.flush()  # one is no barrier
+            await web.flush()  # one flush is not enough
             async with asyncio.timeout(TIMEOUT):
                 while sum(heard.values()) < 5_000:
                     await asyncio.sleep(0.001)

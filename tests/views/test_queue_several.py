@@ -19,7 +19,7 @@ from tests.views.queues import Story, bulk, texts
 
 
 def spread_out(**places: str) -> Story:
-    """Members of workers at servers: `w1="EAST-n1"`; a server's cluster is what stands before its dash."""
+    """Put members of `workers` on servers, as in `w1="EAST-n1"`, where EAST is the cluster."""
     story = Story()
     for place in dict.fromkeys(places.values()):
         story.tell(Server(name=place, state="up", cluster=place.partition("-")[0] if "-" in place else ""))
@@ -50,7 +50,7 @@ def test_a_fair_draw_is_one_among_the_members_of_one_cluster() -> None:
     assert story.group().fair is True
     snapshotted(queue.describe(story.state)[1])
     check(queue, story.state)
-    # In bulk the same.
+    # The same applies to bulk counts.
     story = spread_out(w1="EAST-n1", w2="EAST-n2", w3="WEST-n1")
     bulk(story, {"w1": 500, "w2": 500}, 1.0, 1.1)
     assert [round(lane.mean) for lane in story.group().lanes.values()] == [500, 500, 0]
@@ -99,7 +99,7 @@ def test_a_real_group_across_servers_is_a_fair_draw_and_across_leafnodes_a_near_
         state = lab.view("queue").state
         check(queue, state)
         group = state.groups["workers"]
-        # One fair draw in a thousand is called unfair, so the limit here is far lower.
+        # One fair distribution in a thousand is reported as unfair, so this limit is far lower.
         assert group.total == 90 and group.p > 1e-7
         assert queue.table(state).rows[1][-1] == "at n1"
     with Lab.leafnodes() as lab:

@@ -24,7 +24,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 from tests.views.rafts import Rig, look, mark, texts
 
-# --- what can be done ---------------------------------------------------------------------------
+# --- actions and stepping -----------------------------------------------------------------------
 
 
 def lines(m: Mark) -> list[str]:
@@ -88,8 +88,8 @@ def test_an_election_is_walked_through_in_a_few_steps() -> None:
         tape.append(event)
     player = Player(tape, "raft", ("ORDERS",))
 
-    def way(n: int, by: int, far: bool = False) -> list[str]:
-        """The newest sentence at each step, until nothing new comes."""
+    def step_through(n: int, by: int, far: bool = False) -> list[str]:
+        """Step until the position stops changing, and return the newest story line at each stop."""
         out = []
         while len(out) < 99:
             n, before = player.stop(n, by, far) or 0, n
@@ -104,14 +104,14 @@ def test_an_election_is_walked_through_in_a_few_steps() -> None:
     dead = kinds.index("server")
     assert kinds[dead + 2 : dead + 5] == ["ask", "grant", "lead"]
     assert mentions(snapshotted(every)[dead + 1], 81)
-    forward = way(0, 1)
+    forward = step_through(0, 1)
     assert forward[: len(every)] == every
     assert len(forward) == len(every) + 1, "and then the end of the tape"
-    back = way(tape.head, -1)
+    back = step_through(tape.head, -1)
     assert back == [*reversed(every), ""]
     turns = [every[dead], every[dead + 2], every[dead + 4]]
-    assert way(0, 1, far=True)[-4:-1] == turns, "no election is leapt over"
-    assert way(tape.head, -1, far=True)[:3] == turns[::-1]
+    assert step_through(0, 1, far=True)[-4:-1] == turns, "no election is leapt over"
+    assert step_through(tape.head, -1, far=True)[:3] == turns[::-1]
 
 
 # --- columns ------------------------------------------------------------------------------------
@@ -218,7 +218,7 @@ def test_going_back_shows_the_same(real: Tape) -> None:
     assert forth == back[::-1]
 
 
-# --- anything -----------------------------------------------------------------------------------
+# --- arbitrary events ---------------------------------------------------------------------------
 
 names = st.sampled_from(["n1", "n2", "n3", "n4"])
 small = st.integers(0, 9)
@@ -290,7 +290,7 @@ def test_names_of_any_length_and_script_stay_in_their_room() -> None:
 
 
 def rename(rig: Rig, called: Callable[[str], str]) -> raft.State:
-    """The same with other names."""
+    """Return a copy of the rig's state in which each server is renamed by `called`."""
     raw = msgspec.json.encode(rig.state).decode()
     for name in rig.names:
         raw = raw.replace(f'"{name}', f'"{called(name)}').replace(f"|{name}", f"|{called(name)}")

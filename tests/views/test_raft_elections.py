@@ -26,7 +26,7 @@ def cells(rig: Rig, name: str) -> dict[int, str]:
 
 
 def test_entries_that_are_told_as_one_are_all_there() -> None:
-    """And a publisher may hear that its message is stored before anything tells of its entry."""
+    """A publisher may also receive its PubAck before any event reports the entry."""
     rig = Rig()
     rig.elect("n1", 1)
     before = len(rig.logs[rig.leader])
@@ -228,5 +228,5 @@ def test_silence_runs_into_a_band_in_which_nobody_knows_the_deadline() -> None:
     assert "level" in mark(scene, "srv/n2/silence/arc").classes
     assert mentions(texts(scene), "5.2 s")
     assert not [m for m in walk(scene.marks) if m.key.startswith("srv/n1/silence")]
-    rig.wait(60)  # far more than a turn
+    rig.wait(60)  # far more than one turn of the timer's arc
     look(rig)

@@ -1,4 +1,4 @@
-"""Which group the raft view shows, and what it says of the others."""
+"""Which group the raft view shows, and how it summarises the others."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_without_a_name_it_is_the_one_stream_that_there_is() -> None:
     assert "ORDERS" in texts(look(rig)), "and from there back to the stream"
     rig.state.selection = ""
     meta(rig, 1)
-    snapshotted(raft.describe(rig.state)[0])  # of two streams, none is the one
+    snapshotted(raft.describe(rig.state)[0])  # with two streams, neither is the default
 
 
 def test_a_stream_with_one_replica_elects_nobody_and_is_not_shown_first() -> None:
@@ -53,7 +53,7 @@ def test_trouble_in_another_group_is_said_beside_the_one_that_is_shown() -> None
     rig = Rig(of=()).healthy()
     meta(rig, 0)
     assert "meta" not in words(rig)
-    rig.server("n2", "down", "kill")  # it led the meta group alone
+    rig.server("n2", "down", "kill")  # it led only the meta group
     assert mentions(snapshotted(raft.describe(rig.state)), "n1", 1, "n2", 2, 3)
     scene = look(rig)
     snapshotted([row[:2] for row in raft.table(rig.state).rows])
@@ -142,7 +142,7 @@ def test_what_is_not_there_is_said() -> None:
     gone.healthy()
     gone.tell(Snap(place="n1", what="stream", data={"name": "ORDERS", "gone": True}))
     assert mentions(snapshotted(raft.describe(gone.state)[0]), "ORDERS")
-    # A line that works as it stands: with a subject, and with as many replicas as there can be.
+    # The suggested command must run unchanged: it has a subject and as many replicas as possible.
     line = "%js stream add ORDERS --subjects 'orders.>'"
     assert raft.describe(gone.state)[1].endswith(f"{line} --defaults")
     meta(gone, 0)

@@ -1,4 +1,4 @@
-"""The raft view on three real servers: what it tells is what they did, what it knows is what they say."""
+"""The raft view on three real servers, checked against what they did and what they report."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def three() -> Iterator[Trio]:
 
 
 def agrees(three: Trio) -> bool:
-    """Whether each server says of itself what the view knows of it."""
+    """Whether each running server's RAFT report matches the view's state."""
     state, group = three.state, three.group
     for name in group.peers:
         if not up(state, name):
@@ -78,7 +78,7 @@ def test_every_line_of_the_picture_can_be_typed(three: Trio) -> None:
         lines = {action.line for mark in walk(seen.marks) for action in mark.actions}
         assert {"natslab kill n1", "natslab cut n1 n2", "js stream cluster step-down ORDERS"} <= lines
         for line in lines:
-            parse(line)  # raises where there is no such line
+            parse(line)  # raises if the command is invalid
     first, second = three.group.peers[:2]
     parse(f"natslab cut {first} {second}").run()
     state = three.state

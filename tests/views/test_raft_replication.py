@@ -112,7 +112,7 @@ def test_a_silent_server_was_heard_so_long_ago() -> None:
 
 
 def test_what_a_leader_without_wires_stored_is_in_its_report() -> None:
-    """Its appends go to nobody, so they are seen nowhere."""
+    """An isolated leader sends its appends to no peer, so they cannot be observed."""
     rig = Rig().healthy()
     rig.isolate("n1")
     rig.tell(Pub(id="c/1/77", client="shop", subject="orders.new", reply="_INBOX.1"))
@@ -140,7 +140,7 @@ def test_entries_of_other_kinds_are_no_publishes() -> None:
     assert rig.group.entries["8/1"].messages == 30
 
 
-# --- wires --------------------------------------------------------------------------------------
+# --- links --------------------------------------------------------------------------------------
 
 
 def test_what_a_wall_holds_up_is_counted() -> None:

@@ -1,4 +1,4 @@
-"""The requests view: outcomes, who answered, what came too late, and a picture that holds."""
+"""The requests view: outcomes, responders, late replies and layout."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from tests.views.pictures import check, keyed, snapshotted, text_boxes
 
 
 class Story:
-    """Requests as a lab with one server would put them on its tape."""
+    """Feeds the requests view the events of a single-server lab."""
 
     def __init__(self, seed: int = 1, of: tuple[str, ...] = (), traced: bool = True) -> None:
         self.state = requests.start(of)
@@ -73,7 +73,11 @@ class Story:
         known: bool = True,
         ends: bool = True,
     ) -> str:
-        """One request; `work` is what each responder needs, None for no reply; `known`: lab's own clients."""
+        """Emit the events of one request and return its ID.
+
+        `work` is each responder's processing time, or None for no reply. `known`: the responders are lab
+        clients.
+        """
         self.asked += 1
         name, inbox, t, later = f"c/1/{self.asked}", f"_INBOX.Xy.{self.asked}", self.t, self.later
         later.append(
@@ -154,7 +158,7 @@ def texts(scene: Scene) -> list[str]:
 
 
 def hold(story: Story) -> Scene:
-    """What every view promises; and no time and no inbox in the words that are compared."""
+    """Check the picture and return its scene. Summary and table must contain no times or inbox names."""
     scene = check(requests, story.state, timed=True)
     compared = story.words() + requests.table(story.state).text()
     assert not re.search(r"\d ?m?s\b|_INBOX", compared), compared
@@ -162,7 +166,7 @@ def hold(story: Story) -> Scene:
     return scene
 
 
-# --- what happened ---------------------------------------------------------------------------
+# --- outcomes --------------------------------------------------------------------------------
 
 
 def test_answered_refused_and_timed_out() -> None:
@@ -274,7 +278,7 @@ def test_a_responder_that_is_not_the_labs() -> None:
 
 
 def test_the_server_itself_answers() -> None:
-    """A JetStream publish is a request to the server: nobody else gets it."""
+    """A JetStream publish is a request to the server; no client receives it."""
     story = Story(of=("orders.new",))
     story.tell(Pub(id="c/1/1", client="web", subject="orders.new", reply="_INBOX.a", timeout=5))
     story.tell(Recv(id="", client="web", sid=2, subject="_INBOX.a"), 1.001)
@@ -589,7 +593,7 @@ def test_any_order_of_events_leaves_a_picture(events: list[tuple[Event, float]])
     for i, (event, pause) in enumerate(events):
         t += pause
         event.n, event.t = i + 1, t
-        if isinstance(event, Pub):  # an id is given once
+        if isinstance(event, Pub):  # IDs must be unique
             published += 1
             event.id = f"c/1/{published}"
         requests.fold(state, event)
@@ -634,7 +638,7 @@ def test_real_requests() -> None:
             await w.settle()
             assert len(await web.gather("help.all", b"", replies=3, timeout=10)) == 3
             state = requests.start()
-            for _ in range(100):  # the late reply, and those that nobody waits for any more
+            for _ in range(100):  # wait for the late reply and the discarded ones
                 await w.settle()
                 state = requests.start()
                 for event in w.tape.between(0, w.tape.head):

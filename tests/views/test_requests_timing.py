@@ -1,4 +1,4 @@
-"""The labels of the requests view stay legible however the delays between a request's events fall."""
+"""The labels of the requests view stay legible for any delays between a request's events."""
 
 import copy
 import random

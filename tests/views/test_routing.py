@@ -28,7 +28,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import keyed, keys, snapshotted
 from tests.views.routings import Story, shop, texts, way
 
-# --- what it says -----------------------------------------------------------------------------
+# --- summary and table ------------------------------------------------------------------------
 
 
 def test_nothing_yet_is_a_sentence() -> None:
@@ -326,7 +326,7 @@ def test_a_trace_of_which_a_part_is_missing() -> None:
     story.t += 5
     story.add(Conn(client="p"))
     assert story.state.last is not None and story.state.last.receivers == ["a"]
-    assert "Δ" not in story.words  # what is missing proves nothing
+    assert "Δ" not in story.words  # a missing hop is not evidence of a mismatch
     story.check()
 
 
@@ -344,7 +344,7 @@ def test_across_accounts() -> None:
     story.check()
 
 
-# --- what is counted --------------------------------------------------------------------------
+# --- counted messages -------------------------------------------------------------------------
 
 
 def test_bulk_is_counted_not_drawn() -> None:
@@ -396,7 +396,7 @@ def test_what_a_stream_stores_is_counted() -> None:
 
 
 def test_a_mirror_takes_nothing_from_a_publisher() -> None:
-    """What comes into it is read from it like from any stream, with the subject that was published."""
+    """A mirror's messages are reported like those of any stream, with their original subject."""
     story = Story().sub("audit", "x")
     streams = [{"name": "ORDERS", "subjects": ["orders.>"], "messages": 0, "last_seq": 0},
                {"name": "COPY", "messages": 0, "last_seq": 0}]  # fmt: skip
@@ -482,7 +482,7 @@ def test_a_hundred_thousand_messages_do_not_grow_the_state() -> None:
     story.check()
 
 
-# --- how it looks -----------------------------------------------------------------------------
+# --- layout -----------------------------------------------------------------------------------
 
 
 def test_a_row_never_moves_with_the_message() -> None:
@@ -540,7 +540,7 @@ def test_messages_that_come_together_fly_together() -> None:
     groups = {f.group for f in story.check().flights}
     assert groups == {f"msg/{id}" for id in ids[-8:]}
     at = {(f.x, f.y) for f in routing.draw(story.state).flights}
-    assert len(at) == 1  # a still shows one dot at the receiver
+    assert len(at) == 1  # a static image shows one dot at the receiver
 
 
 def test_hover_lights_the_way_to_the_root() -> None:
@@ -609,7 +609,7 @@ NAMES = st.sampled_from([*(f"client-{i}" for i in range(9)), "a", "a very long n
 
 
 @seeded(25)
-# Two stores and three deliveries after a mapping: little room for each step's words.
+# Two stores and three deliveries after a mapping leave little space for each step's label.
 @example(
     [("client-0", "*.>", ""), ("client-0", "*.>", ""), ("client-0", "*.a", "")],
     [("client-0", "a", 0), ("client-0", "a", 1)],

@@ -1,4 +1,4 @@
-"""The routing view in rarer situations: outside clients, accounts, changing mappings and streams."""
+"""The routing view in rarer situations: external clients, accounts, changing mappings and streams."""
 
 from natslab.tape.event import Conn, End, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.views import journey, routing
@@ -22,7 +22,7 @@ def mappings(story, **rules):
 
 
 def outsider(story, client, subject, **connection):
-    """Report a client that is not the lab's, as the server lists it."""
+    """Report an external client as the server lists it."""
     subscriptions = [{"sid": "1", "subject": subject, "msgs": 0}]
     story.add(Conn(client=client, place="n1")).add(
         Sub(client=client, sid=1, subject=subject, source="monitor")

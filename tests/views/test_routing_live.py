@@ -1,4 +1,4 @@
-"""The routing view, from a real server; clients that are the lab's own, and others."""
+"""The routing view on a real server, with lab clients and external clients."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ from tests.views.routings import Story, texts, way
 
 
 async def played(watched: Watched, *of: str) -> Story:
-    """The state of the view after everything that the tape has."""
+    """Return a story with every event of the tape folded in."""
     await watched.settle()
     await watched.monitor.poll()
     story = Story(*of, up=False)
@@ -220,7 +220,7 @@ def test_weights_as_configured_and_as_seen(lab: Lab, go: Bench, mapped: Callable
     view = lab.view("routing", "m.>")
     assert mentions(texts(check(routing, view.state)), 70, 30)
     new, post = go("sub m.v2.> --as new"), go("sub m.mail --as post")
-    go("trace m.mail")  # a dry run is no message
+    go("trace m.mail")  # a dry run is not counted
     for subject, count in ("m.pay.eu.card", 100), ("m.mail", 100), ("m.oslo.attic.t", 1), ("m.mail", 1):
         go(f"pub {subject} hello --count {count}")
         lab.settle()
@@ -279,11 +279,11 @@ def test_a_real_bulk() -> None:
     story.check()
 
 
-# --- clients that are not the lab's own ---------------------------------------------------------
+# --- external clients ---------------------------------------------------------------------------
 
 
 def seen(lab: Lab) -> State:
-    """What the view of a lab knows, and that it holds together."""
+    """Check the lab's routing view and return its state."""
     state = lab.view("routing").state
     assert isinstance(state, State)
     check(routing, state)
@@ -299,12 +299,12 @@ def test_an_outside_responder_that_sends_the_trace_header_back_is_one_receiver()
 
             async def answer(message: Any) -> None:
                 await theirs.publish("log", b"asked", headers=message.headers)
-                await message.respond(b"yes")  # nats-py gives its headers back with it
+                await message.respond(b"yes")  # nats-py copies the request's headers to the reply
 
             await theirs.subscribe("svc", cb=answer)
             await theirs.subscribe("log")
             await theirs.flush()
-            await theirs.flush()  # one is no barrier
+            await theirs.flush()  # one flush is not enough
             await web.request("svc", b"?", timeout=TIMEOUT)
             state = seen(lab)
             (asked,) = lab.view("requests").state.requests
@@ -350,11 +350,11 @@ def test_messages_from_outside_are_not_nothing() -> None:
 
             await billing.subscribe("orders.*", cb=hear)
             await billing.flush()
-            await billing.flush()  # one is no barrier
+            await billing.flush()  # one flush is not enough
             for _ in range(5):
                 await theirs.publish("orders.new", b"x")
             await theirs.flush()
-            await theirs.flush()  # one is no barrier
+            await theirs.flush()  # one flush is not enough
             await asyncio.wait_for(got.wait(), TIMEOUT)
             state = seen(lab)
             for client in (billing, theirs):
@@ -388,10 +388,10 @@ def test_whether_an_outside_client_got_what_was_not_traced_is_not_known() -> Non
             web, theirs = await lab.connect("web"), await nats.connect(**lab.login, name="theirs")
             await theirs.subscribe("big")
             await theirs.flush()
-            await theirs.flush()  # one is no barrier
+            await theirs.flush()  # one flush is not enough
             await web.publish("big", b"x" * web.max_payload)  # no room for the trace header
             await web.flush()
-            await web.flush()  # one is no barrier
+            await web.flush()  # one flush is not enough
             state = seen(lab)
             for client in (web, theirs):
                 await client.close()

@@ -29,7 +29,7 @@ from tests.views.routings import Story, texts
 
 
 class Several(Story):
-    """The same with servers that pass messages on by routes, gateways and leafnodes."""
+    """A story whose servers forward messages over routes, gateways and leafnodes."""
 
     def __init__(self, **servers: str) -> None:
         super().__init__(up=False)
@@ -43,7 +43,7 @@ class Several(Story):
         return self
 
     def passes(self, publisher: str, subject: str, *ways: tuple[str, str, str], complete: bool = True) -> str:
-        """A message: (where, by what, to whom), each in the order in which the servers tell of it."""
+        """Emit a traced message and return its ID. Hops are (server, via, recipient), in order."""
         self.ids += 1
         id, t = f"c/1/{self.ids}", self.t + 0.5
         self.t = t
@@ -82,7 +82,7 @@ class Several(Story):
 
 
 def routed() -> Several:
-    """One message that came in at n1 and went on by two routes."""
+    """Return a story with one message that enters at n1 and is forwarded over two routes."""
     story = Several(n1="C1", n2="C1", n3="C1").at("shop", "n1").at("audit", "n1", "orders.>")
     story.at("billing", "n2", "orders.*").at("w1", "n1", "orders.new", "workers").at(
         "w3", "n3", "orders.new", "workers"
@@ -93,7 +93,7 @@ def routed() -> Several:
 
 
 def bridged() -> Several:
-    """Through a gateway and from there by a route; and through two leafnode connections."""
+    """Return a story with one message that is forwarded over routes, a gateway and a leafnode connection."""
     story = Several(EAST_n1="EAST", EAST_n2="EAST", WEST_n1="WEST", WEST_n2="WEST", edge1="")
     story.at("shop", "EAST-n1").at("a", "EAST-n1", "x.>").at("b", "EAST-n2", "x.*").at("c", "WEST-n1", "x.y")
     story.at("d", "WEST-n2", "x.y").at("e", "edge1", "x.y")
@@ -129,7 +129,7 @@ def test_a_message_that_stayed_and_one_that_did_not_come_everywhere() -> None:
     story = routed()
     story.passes("shop", "orders.new", ("n1", "client", "audit"), ("n1", "client", "w1"))
     check(routing, story.state)
-    # Billing asks for it at n2, and the wire there is cut: that is no quarrel of trace and matcher.
+    # Billing subscribes at n2, whose link is cut, so this is not a mismatch between trace and matcher.
     assert mentions(snapshotted(routing.describe(story.state)[1]), "n1", "n2")
     assert any(mentions(text, "billing", "n2") for text in texts(check(routing, story.state)))
     story.passes("shop", "lost.x")
@@ -192,7 +192,7 @@ def test_any_way_through_servers_leaves_a_picture(
 
 
 async def _placed(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, Any]:
-    """Clients by name, each connected to a server and subscribed."""
+    """Connect and subscribe a client for each (name, server, subject), and return the clients by name."""
     clients = {}
     for name, server, subject in rows:
         client = clients[name] = await lab.hub.connect(name, lab.fleet.login(name=server))
@@ -238,7 +238,7 @@ def test_a_real_message_through_routes() -> None:
             state = view.state  # an overdue trace may become the last message at any time
             return state.last.receivers == ["a", "b"] and all(h.client != "n3" for h in state.last.hops)
 
-        # Until n1 has noticed it sends to n3 too, and that does not arrive.
+        # Until n1 notices the partition it still forwards to n3, and those messages are lost.
         _eventually(avoids_n3)
         assert mentions(snapshotted(routing.describe(state)[1]), "n1", "n2", "n3")
 
@@ -258,7 +258,7 @@ def test_a_real_message_through_leafnodes() -> None:
             check(routing, view.state)
             return view.state.last.receivers if view.state.last is not None else []
 
-        # Watched or not, a message crosses: a server drops one whose trace may not be told.
+        # Tracing must not block delivery: a server drops a message whose trace it is not allowed to publish.
         _eventually(lambda: sent() == ["a", "b", "c"])
         received = view.state.received
         assert received["a"] > 0 and received["b"] > 0

@@ -1,4 +1,4 @@
-"""The servers view, of a lab and of a crowd."""
+"""The servers view, with a real lab and with many synthetic servers."""
 
 from __future__ import annotations
 

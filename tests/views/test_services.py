@@ -1,4 +1,4 @@
-"""The services view, held against what real services answer."""
+"""The services view, checked against real services."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def test_another_program_is_counted_when_somebody_asks_it(go: Bench, wait_for: C
     lab.do(client.close())
     wait_for(lambda: seen(lab, "mail").services["mail"][0].gone == "stopped")
 
-    alone = services.start(())  # from nothing but the answers
+    alone = services.start(())  # built from the stats replies alone
     for instances in (answers, [], answers):
         services.fold(alone, Snap(what="services", data={"instances": instances}))
         check(services, alone)

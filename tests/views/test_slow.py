@@ -1,4 +1,4 @@
-"""The slow view, held against what handlers and the server have counted."""
+"""The slow view, checked against the counts of message handlers and the server."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_who_does_not_read_is_cut_off_once(go: Bench, name: str, wait_for: Calla
         lane = seen(lab, name).lane(name)
         assert 10**6 < lane.waiting < lane.limit == n1.report("varz")["max_pending"] and not lane.cut
 
-        alone = slow.start(())  # from nothing but the server's own report
+        alone = slow.start(())  # built from the server's report alone
         slow.fold(alone, Snap(place="n1", what="connz", data=n1.report("connz")))
         check(slow, alone)
         assert alone.lane(name).sent == 30 and not alone.lane(name).limit

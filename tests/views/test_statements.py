@@ -1,4 +1,4 @@
-"""What the JetStream views say that happened is what happened: against a real server, through the verbs."""
+"""The summaries of the JetStream views, checked against a real server that is driven by commands."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.views.pictures import check
 
 
 class Desk:
-    """A lab, what a person types in it, and what the views then say."""
+    """Runs commands in a lab and reads the resulting view states and summaries."""
 
     def __init__(self, lab: Lab, wait_for: Callable[..., float]) -> None:
         self.lab = lab
@@ -66,7 +66,7 @@ def shared() -> Iterator[Lab]:
 
 @pytest.fixture
 def desk(shared: Lab, wait_for: Callable[..., float]) -> Iterator[Desk]:
-    """One lab for many tests, without a stream at the beginning."""
+    """A desk on the shared lab. Streams are deleted after each test."""
     desk = Desk(shared, wait_for)
     yield desk
     for name, one in desk.lab.view("stream").state.streams.items():

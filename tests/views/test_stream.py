@@ -25,7 +25,7 @@ NS = 1_000_000_000
 
 
 class Story:
-    """Events as a lab with one server would put them on its tape."""
+    """Feeds the stream view the events of a single-server lab."""
 
     def __init__(self, *of: str) -> None:
         self.state: State = stream.start(of)
@@ -299,7 +299,7 @@ def test_the_gate(config: dict[str, Any], shelf: int, total: int, lets: bool) ->
         assert openings == sum(orders.lets_in(s) for s in ("orders.new", "orders.paid"))
 
 
-# --- the words -------------------------------------------------------------------------------
+# --- summary and picture ---------------------------------------------------------------------
 
 
 def test_empty() -> None:
@@ -352,7 +352,7 @@ def test_duplicate() -> None:
 def test_duplicate_of_a_message_that_was_not_seen_yet() -> None:
     story = Story()
     orders = story.made()
-    story.store(1, duplicate=True, client="shop")  # its first publish waited for no answer
+    story.store(1, duplicate=True, client="shop")  # the first publish did not wait for a PubAck
     story.store(1, headers=[("Nats-Msg-Id", "a")])
     assert orders.duplicates == 1 and orders.slots[1].twice == 1 and orders.messages == 1
     assert "msg/ORDERS/1/twice" in keyed(story.draw())
@@ -393,7 +393,8 @@ def test_a_job_that_was_given_up_and_one_that_nobody_takes() -> None:
     story.tell(Ack(stream="ORDERS", consumer="w", seq=1, verb="exhausted"))
     story.hand(2, "w", ack=True)
     story.drop("acked", 2)
-    story.consumer("w", delivered=2, floor=2, filter_subject="orders.eu")  # the floor passed what it gave up
+    # the floor passed the exhausted job
+    story.consumer("w", delivered=2, floor=2, filter_subject="orders.eu")
     assert mentions(story.words(), 1)
     assert story.state.streams["ORDERS"].readers["w"].hands[1].state == "exhausted"
 
@@ -510,7 +511,7 @@ def test_a_long_gap_is_one_column() -> None:
 
 
 def surface(story: Story) -> float:
-    """How high message 1 is filled, from its middle downwards."""
+    """Return the y of message 1's fill level, measured downwards from its centre."""
     path = keyed(story.draw())["msg/ORDERS/1/level"]
     assert isinstance(path, Path)
     return float(path.d[1:].split()[1].rstrip("HA").split("H")[0].split("A")[0])
@@ -562,7 +563,7 @@ SUBJECTS = ["a", "b.c", "x" * 90, "עברית.א", "漢字.テスト", "tab\t.x"
 
 
 def any_story(seed: int) -> Iterator[Event]:
-    """Events of one to three streams, whether they make sense or not."""
+    """Yield random events for up to four streams, including implausible ones."""
     dice = random.Random(seed)
     pick = dice.choice
     names = ["S", "T" * 40, "漢字", "U"][: dice.randint(1, 4)]
@@ -636,7 +637,7 @@ def test_what_follows_from_a_file_is_not_counted_twice() -> None:
     story.consumer("billing", delivered=4, floor=2)
     billing = story.state.streams["ORDERS"].readers["billing"]
     billing.due = 4
-    for seq in (3, 4):  # the report was sooner, and the file says nothing of what is to come
+    for seq in (3, 4):  # the report came first, and the state file has no num_pending
         story.tell(Deliver(stream="ORDERS", consumer="billing", seq=seq, how="inferred"))
     assert (billing.out, billing.due) == (2, 4)
     story.tell(Deliver(stream="ORDERS", consumer="billing", seq=5, how="inferred"))
@@ -656,7 +657,7 @@ def test_the_time_left_stands_beside_the_sign_of_a_duplicate() -> None:
 
 @pytest.mark.parametrize("left", [1, 2, 3])
 def test_words_keep_apart_when_few_are_left_at_the_gate(left: int) -> None:
-    """The blade comes to the right edge, where other words stand."""
+    """With few messages left, the max_age marker reaches the right edge, where the discard label is."""
     story = Story("ORDERS")
     more = {"max_age": 60 * NS, "max_msgs": 30, "max_msgs_per_subject": 9, "duplicate_window": 5 * NS}
     story.made(discard="new", **more)

@@ -26,7 +26,7 @@ NS = 1_000_000_000
 
 
 class Desk:
-    """A lab, and what a person does in it."""
+    """Runs commands and JetStream API calls in a lab, and reads the stream view."""
 
     def __init__(self, lab: Lab, wait_for: Callable[..., float]) -> None:
         self.lab = lab
@@ -53,7 +53,7 @@ class Desk:
 
     def pub(self, subject: str, times: int = 1, headers: str = "", core: bool = False) -> None:
         for _ in range(times):
-            with contextlib.suppress(NatslabError):  # a refusal is what some tests are about
+            with contextlib.suppress(NatslabError):  # some tests expect the publish to be rejected
                 self.do(f"nats pub {subject} hello {'' if core else '-J'} --as shop {headers} -q")
 
     def state(self, *of: str) -> State:
@@ -67,14 +67,14 @@ class Desk:
         return self.state(name).streams[name]
 
     def until(self, condition: Callable[[Stream], object], name: str = "ORDERS") -> Stream:
-        """Wait until it holds and the picture agrees with the server; gives back the stream."""
+        """Wait until `condition` is true of the stream, check the pictures and return the stream."""
         self.wait(lambda: name in self.state(name).streams and condition(self.stream(name)))
         check(stream, self.state(name), timed=True)
         check(stream, self.state(), timed=True)
         return self.stream(name)
 
     def told(self, name: str = "ORDERS") -> dict[str, Any]:
-        """What the server itself says."""
+        """Return the stream's state as the server reports it."""
 
         async def call() -> dict[str, Any]:
             api = Api(await self.lab.client("maker"))
@@ -84,7 +84,7 @@ class Desk:
         return self.lab.do(call())
 
     def agrees(self, name: str = "ORDERS") -> None:
-        """The view counts what the server counts."""
+        """Assert that the view's counters equal the server's."""
         told = self.told(name)
         mine = self.stream(name)
         assert (mine.messages, mine.counted) == (told["messages"], told["messages"])
@@ -101,7 +101,7 @@ def shared() -> Iterator[Lab]:
 
 @pytest.fixture
 def desk(shared: Lab, wait_for: Callable[..., float]) -> Iterator[Desk]:
-    """One lab for many tests, without a stream at the beginning."""
+    """A desk on the shared lab. Streams are deleted after each test."""
     desk = Desk(shared, wait_for)
     yield desk
     for name in list(desk.state().streams):
@@ -268,7 +268,8 @@ def test_interest(desk: Desk, consumers: int) -> None:
 
 def test_ttl_of_one_message(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>", allow_msg_ttl=True)
-    desk.pub("orders.eu", 1)  # it keeps the file, so the next one can be read even after it has expired
+    # this keeps the block file, so the next message is readable even after it expires
+    desk.pub("orders.eu", 1)
     desk.until(lambda s: s.kept == [1])
     start = desk.lab.tape.head
     desk.pub("orders.eu", 1, "-H Nats-TTL:1s500ms")  # the server counts whole seconds

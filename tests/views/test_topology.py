@@ -1,4 +1,4 @@
-"""The topology view: servers, what connects them, who is connected to them, what lets nothing through."""
+"""The topology view: servers, their links and clients, and partitions."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ def test_the_picture_holds(name: str) -> None:
     topology.dot(story.state)
 
 
-# --- what it says -----------------------------------------------------------------------------
+# --- summary and picture ----------------------------------------------------------------------
 
 
 def test_one_server_has_its_clients_above_it_each_with_a_line() -> None:
@@ -116,13 +116,13 @@ def test_rates_come_from_successive_counts_and_end_when_nobody_counts() -> None:
     wire = story.state.wires["n1>n2"]
     story.wire("n1", "n2", 500, 20)
     assert wire.rates(story.t) == (500, 20)
-    for _ in range(4):  # faster reports are taken over a window of their own, not from one to the next
+    for _ in range(4):  # frequent reports are averaged over a window, not compared pairwise
         story.t += 0.25
         story.tell(Snap(what="wire", data={"a": "n1", "b": "n2", "ab_msgs": 500, "ba_msgs": 20}), 0)
     assert wire.rates(story.t) == (0, 0)
     assert wire.rates(story.t + 10) is None
     story.tell(Snap(what="wire", data={"a": "n1", "b": "n2", "ab_msgs": 3, "ba_msgs": 0}), 0)
-    assert wire.rates(story.t) is None  # a connection made anew counts from nothing
+    assert wire.rates(story.t) is None  # a new connection restarts its counters
 
 
 def test_an_isolated_server_stands_behind_a_wall() -> None:

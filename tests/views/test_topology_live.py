@@ -18,26 +18,26 @@ pytestmark = pytest.mark.live_pictures
 
 
 def told(lab: Lab) -> State:
-    """The state once its picture was held to its promises."""
+    """Check the lab's topology view and return its state."""
     state: State = lab.view("topology").state
     check(topology, state)
     return state
 
 
 def peers(lab: Lab, server: str) -> list[str]:
-    """The servers that one reports a route to, asked here and now."""
+    """Query a server and return the names of the servers it has routes to."""
     routes = lab.server(server).report("routez").get("routes") or []
     return sorted({str(r["remote_name"]) for r in routes})
 
 
 def drawn(state: State, server: str, kind: str = "route") -> list[str]:
-    """The servers that the view has a connection to from that one."""
+    """Return the servers that the view shows as connected to `server` by links of this kind."""
     there = [w for w in state.wires.values() if w.there and w.type == kind and server in (w.a, w.b)]
     return sorted(w.b if w.a == server else w.a for w in there)
 
 
 def listed(lab: Lab, server: str) -> list[str]:
-    """The learner's clients of a server, asked here and now."""
+    """Query a server and return the names of its clients in the learner's account."""
     report = lab.server(server).report("connz", acc="A", auth=True)
     return sorted(str(c.get("name", "")) for c in report.get("connections") or [])
 

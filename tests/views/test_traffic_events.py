@@ -17,7 +17,7 @@ def connect(replay, cid, client, subject="", group="", account="A"):
 
 
 def report(replay, seconds, *counts, left_out=0):
-    """Report (cid, sid, new messages) for a window of so many seconds."""
+    """Report (cid, sid, new messages) for a window of `seconds`."""
     grown = [number for count in counts for number in count]
     return replay.snap("traffic", {"seconds": seconds, "grown": grown, "left_out": left_out}, after=seconds)
 

@@ -1,4 +1,4 @@
-"""The trust view says of real logins what the server made of them."""
+"""The trust view, checked against the outcome of real logins."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.views.pictures import check, snapshotted
 
 
 def after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
-    """Each user's last login and fault, once the lines have run or were refused."""
+    """Run the commands, ignoring client errors, and return each user's last login outcome and fault."""
     for line in lines:
         with contextlib.suppress(ClientError):
             go(line)

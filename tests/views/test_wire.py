@@ -1,4 +1,4 @@
-"""The wire view, of real connections through a tap."""
+"""The wire view, with real connections through a tap."""
 
 from __future__ import annotations
 

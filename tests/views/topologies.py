@@ -12,7 +12,7 @@ from natslab.views import topology
 
 
 class Story:
-    """Events of servers as a lab would put them on its tape."""
+    """Feeds the topology view the server, link and client events of a lab."""
 
     def __init__(self, *of: str) -> None:
         self.state = topology.start(of)
@@ -47,7 +47,7 @@ class Story:
         return self.tell(Conn(client=client, place=place, state=state, account=account, no=self.no))
 
     def wire(self, a: str, b: str, ab: int, ba: int) -> Story:
-        """A second in which so many messages crossed."""
+        """Report one second in which `ab` messages went from `a` to `b`, and `ba` the other way."""
         for _ in range(2):
             counts = self.crossed.setdefault((a, b), [0, 0])
             self.tell(Snap(what="wire", data={"a": a, "b": b, "ab_msgs": counts[0], "ba_msgs": counts[1]}), 0)
@@ -74,7 +74,7 @@ class Story:
         return self
 
     def rates(self, **each: tuple[int, int]) -> Story:
-        """`n1_n2=(10, 20)`: messages of the last second there and back."""
+        """Report one second of traffic per link: `n1_n2=(10, 20)` is 10 messages to n2 and 20 back."""
         began = self.t
         for pair, (ab, ba) in each.items():
             a, b = (part.replace("0", "-") for part in pair.split("_"))
@@ -241,7 +241,7 @@ def accounts() -> Story:
 
 
 def strangers() -> Story:
-    """Two clusters by mistake: n3 was given another name."""
+    """Return two clusters formed by mistake: n3 has a different cluster name."""
     story = Story().server("n1", "n2", cluster="C1").server("n3", cluster="C2").link("n1", "n2")
     why = "the cluster names differ"
     return story.link("n1", "n3", connected=False, why=why).link("n2", "n3", connected=False, why=why)
