@@ -1,4 +1,4 @@
-"""The five state colours stay apart for every eye, and readable on their grounds."""
+"""The five state colours stay distinct with colour blindness, and readable on their backgrounds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Scenes: geometry, stills, and foreign text that stays text."""
+"""Scenes: geometry, static SVG, and escaping of untrusted text."""
 
 from __future__ import annotations
 
