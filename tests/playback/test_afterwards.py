@@ -1,4 +1,4 @@
-"""What people keep of a class: a page that is right at each of its places, and the recording of a demo."""
+"""Material kept after a class: exported pages, correct at every picture, and demo recordings."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def documented(start: str) -> str:
 
 @pytest.fixture
 def sheet(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> pages.Sheet:
-    """As in a kernel that runs for an export."""
+    """The page state of a kernel that is running a notebook for export."""
     made = pages.Sheet()
     monkeypatch.setenv(pages.NOTE, str(tmp_path / "scenes.json"))
     monkeypatch.setattr(pages, "_noted", made)

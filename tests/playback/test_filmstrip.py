@@ -1,4 +1,4 @@
-"""Filmstrips: a few moments side by side, each as it really was."""
+"""Filmstrips: key moments side by side, each drawn from the state at that moment."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.views.outline import Frame, drawn_frames
 from tests.views.pictures import assert_legible, keys, numbers, snapshotted
 from tests.views.rafts import Rig, meta
 
-CUT_OFF = 100  # event of the real run: the leader was cut off, and another one leads
+CUT_OFF = 100  # recorded event at which the isolated leader has been replaced
 
 
 @pytest.fixture(scope="module")
@@ -31,7 +31,7 @@ def real() -> Player:
 
 
 def told(rig: Rig) -> Player:
-    """The events of a rig on a tape."""
+    """Put a rig's events on a tape and return a raft player for it."""
     tape = Tape()
     for event in rig.events:
         tape.append(event)
@@ -39,7 +39,7 @@ def told(rig: Rig) -> Player:
 
 
 def held(made: Strip, snapshot: bool = True) -> Strip:
-    """Check what every filmstrip promises, and add it to the snapshot of the test."""
+    """Assert the invariants of a filmstrip, add it to the test's snapshot and return it."""
     scene = made.scene
     assert unknown_classes(scene) == set()
     assert [key for key, count in keys(scene).items() if count > 1] == []

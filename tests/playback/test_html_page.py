@@ -1,4 +1,4 @@
-"""Pages that carry drawn scenes: what is in them, in how much room, and that foreign text stays text."""
+"""Exported HTML pages with embedded scenes: their content, size, and escaping of untrusted text."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def tape() -> Tape:
 
 
 def replayed(reel: dict[str, Any], upto: int) -> dict[str, Any]:
-    """Marks as a page shows them at an event."""
+    """Return the marks that a page shows at event `upto`, by key."""
     marks: dict[str, Any] = {}
     for frame in json.loads(msgspec.json.encode(reel["frames"])):
         if frame["n"] > upto:
@@ -70,7 +70,7 @@ def test_the_pictures_lie_where_something_changes(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(pages, "LOOKED_AT", 100)
     tape = Tape()
     for i in range(1_000):
-        # A long time in which nothing is to be seen, between two short ones.
+        # A long stretch with no visible change, between two short active ones.
         event = (
             Sub(client=f"w{i}", sid=1, subject="x")
             if i < 20 or i > 980
@@ -102,7 +102,7 @@ def test_a_page_has_a_picture_wherever_a_step_through_the_story_ends() -> None:
 
 
 class Scripts(HTMLParser):
-    """The scripts and foreign elements of a page."""
+    """Collects the scripts and tag names of a page."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""A view plays a tape: at any moment, forwards and backwards, the same."""
+"""A player gives the same state for a tape position, whether it seeks forwards or backwards."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def test_a_replayed_journal_gives_the_live_state(
     name: str, tape: Tape, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     live = Player(tape, name)
-    for n in range(0, tape.head + 1, 7):  # as it grew
+    for n in range(0, tape.head + 1, 7):  # as if the tape were growing
         live.at(n)
     path = tape.save(tmp_path_factory.mktemp("tape") / "run.tape")
     replayed = Player(Tape.open(path), name)

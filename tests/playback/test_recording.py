@@ -1,4 +1,4 @@
-"""A block of a lab that goes on, saved tapes, and what a journal keeps."""
+"""Recording a block while the lab keeps running, saved tapes, and journal truncation."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_a_recording_has_exactly_its_block(lab: natslab.Lab, tmp_path: Path) -> 
     lab.settle()
     assert subjects(rec) == ["rec.in", "rec.in"]
     assert "Recv" in {type(e).__name__ for e in rec.events}, "what came of the last publish is in it too"
-    # Its views know who was there before, and go back to its beginning and no further.
+    # Its views include earlier subscribers, but cannot seek to before the block.
     view = rec.view("queue", "q")
     assert view.state.shares == {"q": {"w1": 3}}
     cursor = rec.tape.cursor
@@ -112,7 +112,7 @@ def test_a_recording_outlives_its_lab() -> None:
 
 @pytest.fixture
 def short(monkeypatch: pytest.MonkeyPatch) -> Tape:
-    """A tape whose journal was too long, and whose memory is shorter still."""
+    """A tape whose journal was truncated at its size limit, with even fewer events in memory."""
     monkeypatch.setattr(journal, "LIMIT", 60_000)
     monkeypatch.setattr("natslab.tape.tape.RING", 100)
     tape = Tape()

@@ -1,4 +1,4 @@
-"""The stage needs nothing but a widget's model: no JupyterLab, no host's styles, nothing from elsewhere."""
+"""The renderer needs only a widget model: no JupyterLab, host styles or external resources."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ ROOT = Path(__file__).parents[2]
 STATIC = ROOT / "natslab" / "drawing" / "static"
 SCRIPT = (STATIC / "stage.js").read_text(encoding="utf-8")
 STYLES = "".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
-# What anywidget promises everywhere: https://anywidget.dev/en/afm
+# The model API that anywidget guarantees on every host: https://anywidget.dev/en/afm
 PROMISED = {"get", "set", "on", "off", "send", "save_changes"}
 
 
@@ -33,10 +33,10 @@ def test_its_styles_are_its_own() -> None:
     assert not re.search(r"--(jp|vscode|mo|colab)-", STYLES + SCRIPT)
     made = set(re.findall(r"(--[\w-]+)\s*:", STYLES)) | set(re.findall(r"[\"'`](--[\w-]+)[\"'`:]", SCRIPT))
     assert len(made) > 20
-    told = {f"--texture-{state}" for state in ("flight", "retry", "dead")}  # by the drawing itself
+    told = {f"--texture-{state}" for state in ("flight", "retry", "dead")}  # set by the drawing code
     bare = set(re.findall(r"var\((--[\w-]+)\)", STYLES + SCRIPT))
     assert bare <= made | told
-    # Whatever a host does to its own elements, ours are reached through our classes.
+    # Every selector is scoped to natslab's classes, so the styles are independent of the host's.
     plain = re.sub(r"/\*.*?\*/", "", STYLES, flags=re.DOTALL)
     heads = [head for head in re.findall(r"([^{};]+)\{", plain) if head.strip()[:1] != "@"]
     selectors = [one.strip() for head in heads for one in re.split(r",(?![^()]*\))", head)]

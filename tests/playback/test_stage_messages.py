@@ -1,4 +1,4 @@
-"""A stage's requests to the kernel: moving in time, selecting, and running the commands of buttons."""
+"""The renderer's requests to the kernel: seeking, selecting, and running the commands of buttons."""
 
 import pytest
 
@@ -15,7 +15,7 @@ from tests.views.rafts import Rig
 
 
 class Browser:
-    """An open stage: sends messages to a view and collects its frames."""
+    """A fake renderer that sends messages to a view and collects its frames."""
 
     def __init__(self, view, wait_for):
         self.view, self.received, self.wait_for = view, [], wait_for

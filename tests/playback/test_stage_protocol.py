@@ -1,4 +1,4 @@
-"""Frames follow what the stage can bear."""
+"""The frames sent to the renderer: pacing, width, stepping and the timeline."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ from tests.views.rafts import Rig
 
 
 class Wire:
-    """An open stage that records when frames arrive."""
+    """A fake renderer that records when frames arrive."""
 
     def __init__(self) -> None:
         self.tape = Tape()
-        self.at: list[float] = []  # when frames came
-        self.over = False  # what the newest frame says of the tape
+        self.at: list[float] = []  # arrival times of the frames
+        self.over = False  # whether the newest frame marks the tape as ended
         self.frames = Frames(Player(self.tape, "routing"), self._send)
         self.frames.heard({"op": "hello"})
 
@@ -168,7 +168,7 @@ def test_a_picture_has_room_in_the_widest_of_its_stages(wait_for: Callable[..., 
     tape.append(Sub(client="w1", sid=1, subject="orders.*"))
     wait_for(lambda: any(f["op"] == "track" for f in got))
     assert not any(f["op"] == "table" for f in got)
-    # Nothing is drawn for nobody, and who comes again gets it again.
+    # Drawing stops when the last renderer leaves, and resumes when one returns.
     frames.heard({"op": "bye", "stage": "phone"})
     wait_for(lambda: not frames.open)
     del got[:]
@@ -191,7 +191,7 @@ def test_a_step_ends_where_the_view_has_something_to_show(
     for sid in range(1, 10):
         tape.append(Sub(client="w1", sid=sid, subject="orders.*"))
     last = tape.head
-    for _ in range(300):  # what a lab says of itself while nobody does anything
+    for _ in range(300):  # monitoring reports of an idle lab
         tape.append(Snap(place="n1", what="varz", data={}, t=tape.now()))
     for view, ends in (("raft", died), ("routing", last - 1)):
         frames = Frames(Player(tape, view), lambda frame: None)

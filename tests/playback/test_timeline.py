@@ -1,4 +1,4 @@
-"""What the scrubber shows of wires and leaders; the older parts are tested where frames are."""
+"""Links, leaders and other events on the timeline. test_stage_protocol.py tests its binning."""
 
 from __future__ import annotations
 
