@@ -1,39 +1,42 @@
-// Says the sentence of the picture to screen readers: politely, and not more than every two seconds.
+// Announces a view's summary to screen readers through a polite live region, at most once every two seconds.
 
-import { h, plain } from './dom';
+import { h, printable } from './dom';
 
-const PAUSE = 2000;
+const MIN_INTERVAL_MS = 2000;
 
+/** A throttled ARIA live region. */
 export class Announcer {
   readonly el = h('div', { class: 'nl-sr', role: 'log', 'aria-live': 'polite', 'aria-atomic': 'true' });
-  private said = '';
-  private next = '';
-  private at = -PAUSE;
+  private announced = '';
+  private pending = '';
+  private announcedAt = -MIN_INTERVAL_MS;
   private timer = 0;
 
   constructor(signal: AbortSignal) {
     signal.addEventListener('abort', () => clearTimeout(this.timer), { once: true });
   }
 
-  say(text: string): void {
-    this.next = plain(text);
-    if (this.next === this.said || this.timer) {
+  /** Announce `text` now, or when the minimum interval is over. Repeats are ignored, and the latest text wins. */
+  announce(text: string): void {
+    this.pending = printable(text);
+    if (this.pending === this.announced || this.timer) {
       return;
     }
-    const wait = this.at + PAUSE - performance.now();
+    const wait = this.announcedAt + MIN_INTERVAL_MS - performance.now();
     if (wait > 0) {
-      this.timer = window.setTimeout(() => this.speak(), wait);
+      this.timer = window.setTimeout(() => this.flush(), wait);
     } else {
-      this.speak();
+      this.flush();
     }
   }
 
-  private speak(): void {
+  /** Write the pending text to the live region, unless it is already there. */
+  private flush(): void {
     this.timer = 0;
-    if (this.next !== this.said) {
-      this.said = this.next;
-      this.at = performance.now();
-      this.el.textContent = this.said;
+    if (this.pending !== this.announced) {
+      this.announced = this.pending;
+      this.announcedAt = performance.now();
+      this.el.textContent = this.announced;
     }
   }
 }

@@ -1,176 +1,195 @@
-// The bars above and under the picture: the name, the banner of the past, buttons that act and their answer.
+// The bars above and below the picture: the header, the rewind banner, the command status and the action buttons.
 
-import { attr, h, icon, onAct, plain, s, say, short } from './dom';
-import { Layer, type Ground } from './marks';
-import { duration } from './track';
-import type { Act, Cursor, Head, Mark } from './wire';
+import { createIcon, formatNumber, h, onActionClick, printable, s, setAttr, setText } from './dom';
+import { Layer, type RenderContext } from './marks';
+import { formatDuration } from './track';
+import type { Action, Cursor, Mark, SceneInfo } from './wire';
 
-function key(text: string): HTMLElement {
+/** Return a `<kbd>` element that shows a keyboard shortcut. */
+function createKeyHint(text: string): HTMLElement {
   return h('kbd', { class: 'nl-key' }, text);
 }
 
-function toggle(word: string, shortcut: string): HTMLButtonElement {
-  const inside = [h('span', {}, word), ' ', key(shortcut)];
-  return h('button', { type: 'button', class: 'nl-toggle', 'aria-pressed': 'false' }, ...inside);
+/** Return an unpressed toggle button with a label and its shortcut. */
+function createToggle(label: string, shortcut: string): HTMLButtonElement {
+  const children = [h('span', {}, label), ' ', createKeyHint(shortcut)];
+  return h('button', { type: 'button', class: 'nl-toggle', 'aria-pressed': 'false' }, ...children);
 }
 
-/** Name, servers and sources as the kernel draws them, and what can be opened. */
+/** The view's header: name, servers and sources as drawn by the kernel, and the toolbar buttons. */
 export class Header {
   readonly el: HTMLElement;
   readonly picture: SVGSVGElement;
-  readonly legend = toggle('Legend', '?');
-  readonly table = toggle('Table', 'T');
-  /** Shown only where somebody can put the view beside its notebook. */
+  readonly legend = createToggle('Legend', '?');
+  readonly table = createToggle('Table', 'T');
+  /** The dock button; visible only where the workbench can put the view beside its notebook. */
   readonly dock = h(
     'button',
     { type: 'button', class: 'nl-dock', 'aria-label': 'Show beside the notebook', title: 'Show beside the notebook' },
-    icon('M2.5 3.5h11v9h-11zM9.5 3.5v9', 16)
+    createIcon('M2.5 3.5h11v9h-11zM9.5 3.5v9', 16)
   );
-  readonly screen = h(
+  readonly fullscreen = h(
     'button',
     { type: 'button', class: 'nl-dock nl-screen', 'aria-label': 'Fill the screen', 'aria-pressed': 'false', title: 'Fill the screen (P)' },
-    icon('M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10', 16)
+    createIcon('M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10', 16)
   );
   private marks: Layer;
 
-  /** `zoom`: the buttons that make the picture larger. */
-  constructor(ground: Ground, zoom: HTMLElement) {
+  constructor(context: RenderContext, zoomButtons: HTMLElement) {
     const layer = s('g');
-    this.marks = new Layer(layer, ground, null, false);
+    this.marks = new Layer(layer, context, null, false);
     this.picture = s('svg', { class: 'nl-head-picture', role: 'presentation' }, layer);
-    this.el = h('div', { class: 'nl-header' }, this.picture, h('div', { class: 'nl-header-buttons' }, zoom, this.legend, this.table, this.dock, this.screen));
+    this.el = h(
+      'div',
+      { class: 'nl-header' },
+      this.picture,
+      h('div', { class: 'nl-header-buttons' }, zoomButtons, this.legend, this.table, this.dock, this.fullscreen)
+    );
   }
 
+  /** Replace the header's marks. */
   show(marks: Mark[]): void {
     this.marks.replace(marks);
   }
 
-  resize({ width }: Head): void {
-    attr(this.picture, 'viewBox', `0 0 ${short(width)} 44`);
+  /** Set the header's viewBox to the scene's width. */
+  resize({ width }: SceneInfo): void {
+    setAttr(this.picture, 'viewBox', `0 0 ${formatNumber(width)} 44`);
   }
 }
 
-/** Says that the picture shows the past. */
-export class Banner {
+/** A banner that warns that the picture shows a past moment, with a button that returns to the present. */
+export class RewindBanner {
   readonly el: HTMLElement;
   onBack: () => void = () => undefined;
-  private text = h('strong');
-  private rest = h('span');
-  private where = h('span');
+  private headline = h('strong');
+  private detail = h('span');
+  private buttonLabel = h('span');
 
   constructor(signal: AbortSignal) {
-    const back = h('button', { type: 'button', class: 'nl-button nl-strong' }, this.where, ' ', key('L'));
-    this.el = h('div', { class: 'nl-banner', hidden: true }, h('span', {}, this.text, this.rest), back);
+    const back = h('button', { type: 'button', class: 'nl-button nl-strong' }, this.buttonLabel, ' ', createKeyHint('L'));
+    this.el = h('div', { class: 'nl-banner', hidden: true }, h('span', {}, this.headline, this.detail), back);
     back.addEventListener('click', () => this.onBack(), { signal });
   }
 
-  /** `behind` in seconds; 0 when the picture does not show the past. */
-  show(behind: number, { over = false, recorded = false, foreign = false, shows = '', mode, speed = 1 }: Partial<Cursor> = {}): void {
-    this.el.hidden = behind < 0.05;
+  /** Update the banner for a picture that is `lag` seconds in the past; hide it if `lag` is below 0.05. */
+  show(lag: number, { over = false, recorded = false, foreign = false, shows = '', mode, speed = 1 }: Partial<Cursor> = {}): void {
+    this.el.hidden = lag < 0.05;
     if (this.el.hidden) {
       return;
     }
     if (shows && mode === 'replay') {
-      say(this.text, `${sentence(plain(shows))}, ${speed < 1 ? `${Math.round(1 / speed)} times slower` : 'once more'}.`);
-      say(this.rest, ' Then all views are back at now.');
-      say(this.where, 'Back to now');
+      setText(this.headline, `${capitalize(printable(shows))}, ${speed < 1 ? `${Math.round(1 / speed)} times slower` : 'once more'}.`);
+      setText(this.detail, ' Then all views are back at now.');
+      setText(this.buttonLabel, 'Back to now');
       return;
     }
-    const past = behind < 120 ? `${behind.toFixed(1)} s` : duration(behind);
-    say(this.text, `Showing ${past} ${over ? 'before the end' : 'ago'}.`);
-    const ended = foreign ? ' This NATS is detached.' : ' The lab has ended.';
-    say(this.rest, recorded ? ' This is a recording.' : over ? ended : ' The servers are live.');
-    say(this.where, over ? 'To the end' : 'Back to live');
+    const lagText = lag < 120 ? `${lag.toFixed(1)} s` : formatDuration(lag);
+    setText(this.headline, `Showing ${lagText} ${over ? 'before the end' : 'ago'}.`);
+    const endedText = foreign ? ' This NATS is detached.' : ' The lab has ended.';
+    setText(this.detail, recorded ? ' This is a recording.' : over ? endedText : ' The servers are live.');
+    setText(this.buttonLabel, over ? 'To the end' : 'Back to live');
   }
 }
 
-function sentence(words: string): string {
-  return words.charAt(0).toUpperCase() + words.slice(1);
+/** Return `text` with its first letter in upper case. */
+function capitalize(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-const PATIENCE = 250; // ms until it is said that a line still runs
+const BUSY_DELAY_MS = 250; // before a command is shown as still running
 
-function run(lines: string[]): string {
-  return lines.length > 1 ? 'run …' : 'runs …';
+/** Return the "running" label, singular or plural according to the number of commands. */
+function runningLabel(commands: string[]): string {
+  return commands.length > 1 ? 'run …' : 'runs …';
 }
 
-/** Lines that were sent: that they run, when it takes a while, and what one answered when it failed. */
-export class Notice {
+/** The status bar for commands sent to the kernel: shows that slow ones are running, and the error of a failed one. */
+export class CommandNotice {
   readonly el: HTMLElement;
-  private line = h('code');
+  private code = h('code');
   private text = h('span');
-  private close = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'close' }, '×');
+  private closeButton = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'close' }, '×');
   private timer = 0;
-  private lines: string[] = [];
-  private left: string[] = []; // those that still run
-  private failed: [line: string, error: string] | null = null;
+  private confirmed: string[] = []; // the commands to list as done when all have succeeded
+  private running: string[] = []; // commands that have not finished
+  private failure: [line: string, error: string] | null = null;
 
   constructor(signal: AbortSignal) {
-    this.el = h('div', { class: 'nl-notice', role: 'alert', hidden: true }, this.line, this.text, this.close);
-    this.close.addEventListener('click', () => this.hide(), { signal });
+    this.el = h('div', { class: 'nl-notice', role: 'alert', hidden: true }, this.code, this.text, this.closeButton);
+    this.closeButton.addEventListener('click', () => this.hide(), { signal });
     signal.addEventListener('abort', () => clearTimeout(this.timer), { once: true });
   }
 
-  /** Lines were sent to the kernel; `tell` that they were done where nobody saw them before. */
-  wait(lines: string[], tell = false): void {
+  /**
+   * Start tracking commands sent to the kernel, and show them as running after BUSY_DELAY_MS. With `confirm`, their
+   * success is shown too, for commands that the user has not seen beforehand.
+   */
+  start(commands: string[], confirm = false): void {
     this.hide();
-    [this.lines, this.left, this.failed] = [tell ? lines : [], lines, null];
-    this.timer = window.setTimeout(() => this.draw(lines, run(lines), 'busy'), PATIENCE);
+    [this.confirmed, this.running, this.failure] = [confirm ? commands : [], commands, null];
+    this.timer = window.setTimeout(() => this.draw(commands, runningLabel(commands), 'busy'), BUSY_DELAY_MS);
   }
 
-  /** One was done; `error` is empty when nothing went wrong. */
-  done(line: string, error: string): void {
-    this.failed = error ? [line, error] : this.failed;
-    this.left = this.left.filter(other => other !== line);
-    if (this.left.length) {
+  /**
+   * Record that a command has finished (`error` is '' on success). After the last one, show the latest error or the
+   * confirmation, or else hide the bar.
+   */
+  finish(command: string, error: string): void {
+    this.failure = error ? [command, error] : this.failure;
+    this.running = this.running.filter(pending => pending !== command);
+    if (this.running.length) {
       return;
     }
     this.hide();
-    if (this.failed) {
-      this.draw([this.failed[0]], this.failed[1], 'failed');
-    } else if (this.lines.length) {
-      this.draw(this.lines, 'done', 'done');
+    if (this.failure) {
+      this.draw([this.failure[0]], this.failure[1], 'failed');
+    } else if (this.confirmed.length) {
+      this.draw(this.confirmed, 'done', 'done');
     }
-    [this.lines, this.failed] = [[], null];
+    [this.confirmed, this.failure] = [[], null];
   }
 
+  /** Hide the bar and cancel its pending "running" display. */
   hide(): void {
     clearTimeout(this.timer);
     this.el.hidden = true;
   }
 
-  private draw(lines: string[], text: string, how: 'busy' | 'done' | 'failed'): void {
-    say(this.line, plain(lines.join('\n')));
-    say(this.text, plain(text));
-    this.el.classList.toggle('nl-busy', how === 'busy');
-    this.el.classList.toggle('nl-done', how === 'done');
-    this.close.hidden = how === 'busy';
+  /** Show the bar with the commands and a status text; it has no close button while busy. */
+  private draw(commands: string[], text: string, status: 'busy' | 'done' | 'failed'): void {
+    setText(this.code, printable(commands.join('\n')));
+    setText(this.text, printable(text));
+    this.el.classList.toggle('nl-busy', status === 'busy');
+    this.el.classList.toggle('nl-done', status === 'done');
+    this.closeButton.hidden = status === 'busy';
     this.el.hidden = false;
   }
 }
 
-/** The view's own buttons, each a line that a learner could type. */
+/** The row of a view's own action buttons. Each runs a command that a learner could type. */
 export class Controls {
   readonly el = h('div', { class: 'nl-controls', hidden: true });
-  onAct: (i: number) => void = () => undefined;
-  private lines = '';
+  onAction: (i: number) => void = () => undefined;
+  private signature = ''; // JSON of the actions shown, to avoid rebuilding the buttons
 
   constructor(signal: AbortSignal) {
-    onAct(this.el, signal, i => this.onAct(i));
+    onActionClick(this.el, signal, i => this.onAction(i));
   }
 
-  show(controls: Act[], live: boolean): void {
-    const lines = JSON.stringify(controls);
-    if (this.lines !== lines) {
-      this.lines = lines;
+  /** Show one button per action, disabled unless `live`; hide the row if there are none. */
+  show(controls: Action[], live: boolean): void {
+    const signature = JSON.stringify(controls);
+    if (this.signature !== signature) {
+      this.signature = signature;
       const button = { type: 'button', class: 'nl-button' };
-      this.el.replaceChildren(...controls.map(({ label }, i) => h('button', { ...button, 'data-act': i }, plain(label))));
+      this.el.replaceChildren(...controls.map(({ label }, i) => h('button', { ...button, 'data-act': i }, printable(label))));
       this.el.hidden = !controls.length;
     }
     controls.forEach(({ line }, i) => {
       const button = this.el.children[i] as HTMLButtonElement;
       button.disabled = !live;
-      button.title = live ? plain(line) : 'only while live';
+      button.title = live ? printable(line) : 'only while live';
     });
   }
 }

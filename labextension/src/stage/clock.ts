@@ -1,27 +1,30 @@
-// One frame loop for everything that moves in one stage. It runs only while something does.
+// One animation loop for everything that moves in a stage. It runs only while there is something to animate.
 
-/** Draws one moment; `now` is in milliseconds, Infinity means the end. Returns whether it goes on. */
-export type Job = (now: number) => boolean;
+/** Draws one frame of an animation, and returns whether it continues. `now` is in ms; Infinity means jump to the end. */
+export type FrameJob = (now: number) => boolean;
 
-export class Clock {
-  /** Called after every frame in which something moved. */
-  moved: () => void = () => undefined;
-  private jobs = new Set<Job>();
+/** Calls the running animations once per browser frame. */
+export class AnimationClock {
+  /** Called after every animation frame. */
+  onFrame: () => void = () => undefined;
+  private jobs = new Set<FrameJob>();
   private frame = 0;
   private stopped = false;
 
-  /** `seen` says whether anybody can see the stage; what nobody sees ends at once. */
-  constructor(private seen: () => boolean) {}
+  /** While `isVisible` returns false, new animations jump to their end at once. */
+  constructor(private isVisible: () => boolean) {}
 
-  get busy(): number {
+  /** The number of running animations. */
+  get jobCount(): number {
     return this.jobs.size;
   }
 
-  add(job: Job): void {
+  /** Start an animation; finish it at once if the stage is not visible. Does nothing after `stop`. */
+  add(job: FrameJob): void {
     if (this.stopped) {
       return;
     }
-    if (!this.seen()) {
+    if (!this.isVisible()) {
       job(Infinity);
       return;
     }
@@ -31,12 +34,13 @@ export class Clock {
     }
   }
 
-  drop(job: Job): void {
+  /** Remove an animation without drawing its last frame. */
+  cancel(job: FrameJob): void {
     this.jobs.delete(job);
   }
 
-  /** Everything that moves arrives now. */
-  settle(): void {
+  /** Make all running animations jump to their end. */
+  finishAll(): void {
     const jobs = [...this.jobs];
     this.jobs.clear();
     for (const job of jobs) {
@@ -44,6 +48,7 @@ export class Clock {
     }
   }
 
+  /** Cancel all animations and refuse new ones. */
   stop(): void {
     this.stopped = true;
     cancelAnimationFrame(this.frame);
@@ -51,6 +56,7 @@ export class Clock {
     this.jobs.clear();
   }
 
+  /** Draw one frame of every animation, drop the finished ones, and request another frame if any remain. */
   private tick = (): void => {
     this.frame = 0;
     const now = performance.now();
@@ -59,7 +65,7 @@ export class Clock {
         this.jobs.delete(job);
       }
     }
-    this.moved();
+    this.onFrame();
     if (this.jobs.size && !this.stopped) {
       this.frame = requestAnimationFrame(this.tick);
     }

@@ -1,15 +1,19 @@
-// Small helpers over the DOM. Foreign text only ever becomes a text node or an attribute's value.
+// Small DOM helpers. Untrusted text only ever becomes a text node or an attribute value.
 
-const SVG = 'http://www.w3.org/2000/svg';
+const SVG_NAMESPACE = 'http://www.w3.org/2000/svg';
 
-/** A name that nothing else has: not in this page, where each widget brings its own copy of this module, nor in another. */
-export function unique(): string {
+/**
+ * Return a random id. A counter would not be unique: each widget loads its own copy of this module, and other pages may
+ * share the kernel.
+ */
+export function uniqueId(): string {
   return `natslab-${Math.random().toString(36).slice(2)}${Math.random().toString(36).slice(2)}`;
 }
 
 type Attrs = Record<string, string | number | boolean | undefined>;
 
-function fill<E extends Element>(el: E, attrs: Attrs, children: (Node | string)[]): E {
+/** Set attributes on `el` (skipping undefined and false), append the children, and return `el`. */
+function populate<E extends Element>(el: E, attrs: Attrs, children: (Node | string)[]): E {
   for (const [name, value] of Object.entries(attrs)) {
     if (value !== undefined && value !== false) {
       el.setAttribute(name, value === true ? '' : String(value));
@@ -19,26 +23,26 @@ function fill<E extends Element>(el: E, attrs: Attrs, children: (Node | string)[
   return el;
 }
 
-/** An HTML element; strings among the children become text nodes. */
+/** Create an HTML element; string children become text nodes. */
 export function h<K extends keyof HTMLElementTagNameMap>(
   name: K,
   attrs: Attrs = {},
   ...children: (Node | string)[]
 ): HTMLElementTagNameMap[K] {
-  return fill(document.createElement(name), attrs, children);
+  return populate(document.createElement(name), attrs, children);
 }
 
-/** An SVG element. */
+/** Create an SVG element; string children become text nodes. */
 export function s<K extends keyof SVGElementTagNameMap>(
   name: K,
   attrs: Attrs = {},
   ...children: (Node | string)[]
 ): SVGElementTagNameMap[K] {
-  return fill(document.createElementNS(SVG, name), attrs, children);
+  return populate(document.createElementNS(SVG_NAMESPACE, name), attrs, children);
 }
 
-/** A small line drawing, in the colours of its surroundings. */
-export function icon(d: string, size: number, attrs: Attrs = {}): SVGSVGElement {
+/** Return a decorative SVG icon of `size` square units with the path `d`, in the surrounding text colour. */
+export function createIcon(d: string, size: number, attrs: Attrs = {}): SVGSVGElement {
   return s(
     'svg',
     { viewBox: `0 0 ${size} ${size}`, class: 'nl-icon', 'aria-hidden': 'true', focusable: 'false' },
@@ -46,33 +50,34 @@ export function icon(d: string, size: number, attrs: Attrs = {}): SVGSVGElement 
   );
 }
 
-/** Where an element ends to be seen, from above: at the edge of the window, or of what scrolls around it. */
-export function floorOf(el: Element): number {
-  let floor = document.documentElement.clientHeight;
-  for (let around = el.parentElement; around; around = around.parentElement) {
-    if (getComputedStyle(around).overflowY !== 'visible') {
-      floor = Math.min(floor, around.getBoundingClientRect().bottom);
+/** Return the viewport y below which `el` is clipped, by the window or by an ancestor that hides its overflow. */
+export function visibleBottom(el: Element): number {
+  let bottom = document.documentElement.clientHeight;
+  for (let ancestor = el.parentElement; ancestor; ancestor = ancestor.parentElement) {
+    if (getComputedStyle(ancestor).overflowY !== 'visible') {
+      bottom = Math.min(bottom, ancestor.getBoundingClientRect().bottom);
     }
   }
-  return floor;
+  return bottom;
 }
 
-/** Call `chosen` with the number of each button with `data-act` that is clicked inside `el`, now or later. */
-export function onAct(el: HTMLElement, signal: AbortSignal, chosen: (i: number) => void): void {
+/** Call `callback` with the `data-act` index of each button clicked inside `el`, including buttons added later. */
+export function onActionClick(el: HTMLElement, signal: AbortSignal, callback: (i: number) => void): void {
   el.addEventListener(
     'click',
     event => {
       const button = (event.target as Element).closest<HTMLElement>('[data-act]');
       if (button) {
-        chosen(Number(button.dataset.act));
+        callback(Number(button.dataset.act));
       }
     },
     { signal }
   );
 }
 
-/** The click that ends a drag opens nothing. */
+/** Suppress the click that the browser fires on `el` right after a drag ends. */
 export function swallowClick(el: Element, signal: AbortSignal): void {
+  /** Cancel an event and its propagation. */
   const stop = (event: Event): void => {
     event.stopPropagation();
     event.preventDefault();
@@ -81,7 +86,7 @@ export function swallowClick(el: Element, signal: AbortSignal): void {
   setTimeout(() => el.removeEventListener('click', stop, { capture: true }), 0);
 }
 
-/** Class names a scene may use: plain words, none of the stage's own. */
+/** Return `classes` without the names that a scene may not use: the stage's own, and any that are not plain words. */
 export function safeClasses(classes: string | undefined): string {
   if (!classes) {
     return '';
@@ -92,23 +97,23 @@ export function safeClasses(classes: string | undefined): string {
     .join(' ');
 }
 
-/** A number for an attribute; anything else counts as 0. */
-export function num(value: unknown): number {
+/** Return `value` if it is a finite number, and 0 otherwise. */
+export function toNumber(value: unknown): number {
   return typeof value === 'number' && Number.isFinite(value) ? value : 0;
 }
 
-/** Two decimals at most, as in the still. */
-export function short(value: number): string {
+/** Format a number with at most two decimals, as in the static SVG. */
+export function formatNumber(value: number): string {
   return String(Math.round(value * 100) / 100);
 }
 
-/** Control characters made visible, so that foreign text stays on its line. */
-export function plain(text: string): string {
+/** Replace control characters (except tab and newline) with U+FFFD, so that untrusted text cannot disturb the layout. */
+export function printable(text: string): string {
   return text.replace(/[\u0000-\u0008\u000b-\u001f\u007f]/g, '\ufffd');
 }
 
-/** Set an attribute only when it changes: an unchanged one costs a style pass. */
-export function attr(el: Element, name: string, value: string): void {
+/** Set an attribute, or remove it if `value` is ''. Skips an unchanged value, which would still cost a style pass. */
+export function setAttr(el: Element, name: string, value: string): void {
   if (value === '') {
     if (el.hasAttribute(name)) {
       el.removeAttribute(name);
@@ -118,8 +123,8 @@ export function attr(el: Element, name: string, value: string): void {
   }
 }
 
-/** Replace the text of an element when it differs. */
-export function say(el: Element, text: string): void {
+/** Set the text content of an element, unless it is unchanged. */
+export function setText(el: Element, text: string): void {
   if (el.textContent !== text) {
     el.textContent = text;
   }

@@ -1,128 +1,134 @@
-// Messages on their way: each travels once, when it first appears live, and then rests.
+// Flights: messages drawn as dots. Each travels along its path once, when it first appears, and then rests.
 
-import type { Clock } from './clock';
-import { attr, num, plain, s, safeClasses, short } from './dom';
-import { CHANGE } from './marks';
-import { Way } from './way';
+import type { AnimationClock } from './clock';
+import { formatNumber, printable, s, safeClasses, setAttr, toNumber } from './dom';
+import { TRANSITION_MS } from './marks';
+import { SampledPath } from './sampled-path';
 import type { Flight } from './wire';
 
-const SHORTEST = 250; // ms; the true time is in the title
-const LONGEST = 600;
-const SLOWEST = 4000; // in a replay, and of what takes its true time
-const MANY = 60; // more at once are placed without travel
+const MIN_TRAVEL_MS = 250; // the real duration is in the flight's title
+const MAX_TRAVEL_MS = 600;
+const MAX_SLOW_TRAVEL_MS = 4000; // in a slowed replay, and for `exact` flights
+const MAX_MOVING_DOTS = 60; // beyond this, new dots are placed without animation
 
+/** A flight and the element that draws it. */
 interface Dot {
   flight: Flight;
   el: SVGGElement;
-  travels: boolean;
-  gone: boolean;
+  moving: boolean;
+  removed: boolean;
 }
 
+/** The layer of flight dots, keyed like marks. */
 export class Flights {
   private dots = new Map<string, Dot>();
-  private owner = new WeakMap<Element, Dot>();
-  private travelling = 0;
+  private dotByElement = new WeakMap<Element, Dot>();
+  private movingCount = 0;
 
-  /** `pace` says how fast messages may move now: 1 is their own time, 0 not at all. */
+  /** `getSpeed` returns the current speed factor: 1 is real time, and 0 means no animation. */
   constructor(
     private el: SVGGElement,
-    private clock: Clock,
-    private pace: () => number
+    private clock: AnimationClock,
+    private getSpeed: () => number
   ) {}
 
+  /** Return the flight that a dot's element draws, or null. */
   get(el: Element): Flight | null {
-    return this.owner.get(el)?.flight ?? null;
+    return this.dotByElement.get(el)?.flight ?? null;
   }
 
-  /** Fade all but these; null: none. */
-  dim(lit: ((flight: Flight) => boolean) | null): void {
+  /** Dim the flights for which `isHighlighted` is false; null undims all. */
+  dim(isHighlighted: ((flight: Flight) => boolean) | null): void {
     for (const { el, flight } of this.dots.values()) {
-      el.classList.toggle('nl-dim', lit !== null && !lit(flight));
+      el.classList.toggle('nl-dim', isHighlighted !== null && !isHighlighted(flight));
     }
   }
 
+  /** Show exactly these flights, removing all others. */
   replace(flights: Flight[]): void {
     const keep = new Set(flights.map(flight => flight.key));
     this.apply(flights, [...this.dots.keys()].filter(key => !keep.has(key)));
   }
 
-  apply(flights: Flight[], gone: string[]): void {
-    for (const key of gone) {
+  /** Add or update `flights`, fade out those in `removedKeys`, and animate the new ones unless there are too many. */
+  apply(flights: Flight[], removedKeys: string[]): void {
+    for (const key of removedKeys) {
       const dot = this.dots.get(key);
       this.dots.delete(key);
       if (dot) {
-        dot.gone = true;
-        if (!dot.travels) {
-          this.leave(dot);
+        dot.removed = true;
+        if (!dot.moving) {
+          this.fadeOut(dot);
         }
       }
     }
-    const fresh: Dot[] = [];
+    const added: Dot[] = [];
     for (const flight of flights) {
-      const old = this.dots.get(flight.key);
-      if (old) {
-        this.dress(old, flight);
-        if (!old.travels) {
-          place(old, num(flight.x), num(flight.y));
+      const existing = this.dots.get(flight.key);
+      if (existing) {
+        this.renderDot(existing, flight);
+        if (!existing.moving) {
+          moveDot(existing, toNumber(flight.x), toNumber(flight.y));
         }
       } else {
-        const dot: Dot = { flight, el: s('g', { 'data-key': flight.key }), travels: false, gone: false };
-        this.owner.set(dot.el, dot);
+        const dot: Dot = { flight, el: s('g', { 'data-key': flight.key }), moving: false, removed: false };
+        this.dotByElement.set(dot.el, dot);
         this.dots.set(flight.key, dot);
-        this.dress(dot, flight);
-        place(dot, num(flight.x), num(flight.y));
+        this.renderDot(dot, flight);
+        moveDot(dot, toNumber(flight.x), toNumber(flight.y));
         this.el.append(dot.el);
-        fresh.push(dot);
+        added.push(dot);
       }
     }
-    if (fresh.length && fresh.length + this.travelling <= MANY && this.pace() > 0) {
+    if (added.length && added.length + this.movingCount <= MAX_MOVING_DOTS && this.getSpeed() > 0) {
       const groups = new Map<string, Dot[]>();
-      for (const dot of fresh) {
+      for (const dot of added) {
         const name = dot.flight.group || `\u0000${dot.flight.key}`;
         groups.set(name, [...(groups.get(name) ?? []), dot]);
       }
       for (const group of groups.values()) {
-        this.send(group);
+        this.animateGroup(group);
       }
     }
-    this.number();
+    this.numberBadges();
   }
 
-  /** Copies of one message go at one speed, so that they are one dot until their ways part. */
-  private send(group: Dot[]): void {
+  /** Animate the copies of one message along their paths, at one speed, so that they overlap until the paths split. */
+  private animateGroup(group: Dot[]): void {
     const ends = group.map(({ flight }) => flight.t1 ?? flight.t0);
-    const true_ms = 1000 * (Math.max(...ends) - Math.min(...group.map(({ flight }) => flight.t0)));
-    const pace = this.pace();
-    const longest = pace < 1 || group.some(({ flight }) => flight.exact) ? SLOWEST : LONGEST;
-    const shortest = pace < 0.2 ? 2 * SHORTEST : SHORTEST;
-    const duration = Math.min(longest, Math.max(shortest, true_ms / pace));
-    const ways = group.map(({ flight }) => {
-      const way = Way.along(flight.d);
-      const stop = flight.stop === undefined ? 1 : Math.min(1, Math.max(0, num(flight.stop)));
-      return { way, length: way.length * stop };
+    const realMs = 1000 * (Math.max(...ends) - Math.min(...group.map(({ flight }) => flight.t0)));
+    const speedFactor = this.getSpeed();
+    const longest = speedFactor < 1 || group.some(({ flight }) => flight.exact) ? MAX_SLOW_TRAVEL_MS : MAX_TRAVEL_MS;
+    const shortest = speedFactor < 0.2 ? 2 * MIN_TRAVEL_MS : MIN_TRAVEL_MS;
+    const duration = Math.min(longest, Math.max(shortest, realMs / speedFactor));
+    const routes = group.map(({ flight }) => {
+      const path = SampledPath.get(flight.d);
+      const stop = flight.stop === undefined ? 1 : Math.min(1, Math.max(0, toNumber(flight.stop)));
+      return { path, length: path.length * stop };
     });
-    const speed = Math.max(...ways.map(({ length }) => length), 1) / duration;
+    const speed = Math.max(...routes.map(({ length }) => length), 1) / duration;
     const start = performance.now();
-    const share = ({ flight }: Dot): number => Math.min(1, Math.max(0, num(flight.delay)));
-    const first = Math.min(...group.map(share)); // what it waits for may have been here before
+    const delayFraction = ({ flight }: Dot): number => Math.min(1, Math.max(0, toNumber(flight.delay)));
+    const minDelay = Math.min(...group.map(delayFraction)); // the flight that it waits for may have arrived earlier
     group.forEach((dot, i) => {
-      const { way, length } = ways[i];
+      const { path, length } = routes[i];
       if (!length) {
         return;
       }
-      const delay = (share(dot) - first) * duration;
-      dot.travels = true;
-      this.travelling++;
+      const delay = (delayFraction(dot) - minDelay) * duration;
+      dot.moving = true;
+      this.movingCount++;
       dot.el.classList.add('nl-travels');
+      /** Move the dot to its position at `now` (ms), and return whether it is still travelling. */
       const draw = (now: number): boolean => {
-        const gone = Math.max(0, now - start - delay) * speed;
-        if (gone < length) {
+        const distance = Math.max(0, now - start - delay) * speed;
+        if (distance < length) {
           dot.el.toggleAttribute('hidden', now - start < delay);
-          place(dot, ...way.at(gone));
+          moveDot(dot, ...path.pointAt(distance));
           return true;
         }
         dot.el.removeAttribute('hidden');
-        this.rest(dot, way, length);
+        this.settle(dot, path, length);
         return false;
       };
       draw(start);
@@ -130,33 +136,34 @@ export class Flights {
     });
   }
 
-  /** From the end of its way to the place where the scene shows it. */
-  private rest(dot: Dot, way: Way, length: number): void {
-    dot.travels = false;
-    this.travelling--;
+  /** End a dot's travel: slide it from the end of its path to its resting position, or fade it out if it was removed. */
+  private settle(dot: Dot, path: SampledPath, length: number): void {
+    dot.moving = false;
+    this.movingCount--;
     dot.el.classList.remove('nl-travels');
-    const [x0, y0] = way.at(length);
-    place(dot, x0, y0);
-    if (dot.gone) {
-      this.leave(dot);
+    const [x0, y0] = path.pointAt(length);
+    moveDot(dot, x0, y0);
+    if (dot.removed) {
+      this.fadeOut(dot);
       return;
     }
     const start = performance.now();
     this.clock.add(now => {
-      const u = Math.min(1, (now - start) / CHANGE);
-      const x = num(dot.flight.x);
-      const y = num(dot.flight.y);
-      place(dot, x0 + (x - x0) * u, y0 + (y - y0) * u);
-      return u < 1 && !dot.gone;
+      const u = Math.min(1, (now - start) / TRANSITION_MS);
+      const x = toNumber(dot.flight.x);
+      const y = toNumber(dot.flight.y);
+      moveDot(dot, x0 + (x - x0) * u, y0 + (y - y0) * u);
+      return u < 1 && !dot.removed;
     });
   }
 
-  private leave(dot: Dot): void {
+  /** Fade a dot out, then remove its element. */
+  private fadeOut(dot: Dot): void {
     dot.el.classList.add('nl-gone');
     const start = performance.now();
     this.clock.add(now => {
-      const u = Math.min(1, (now - start) / CHANGE);
-      dot.el.setAttribute('opacity', short(1 - u));
+      const u = Math.min(1, (now - start) / TRANSITION_MS);
+      dot.el.setAttribute('opacity', formatNumber(1 - u));
       if (u >= 1) {
         dot.el.remove();
       }
@@ -164,38 +171,39 @@ export class Flights {
     });
   }
 
-  private dress(dot: Dot, flight: Flight): void {
+  /** Store `flight` in the dot and rebuild its circle, sign, failure cross, badge and label. */
+  private renderDot(dot: Dot, flight: Flight): void {
     dot.flight = flight;
     const { el } = dot;
-    const r = flight.r === undefined ? 8 : Math.max(0, num(flight.r));
+    const r = flight.r === undefined ? 8 : Math.max(0, toNumber(flight.r));
     const classes = safeClasses(flight.classes ?? 'flight fill');
-    attr(el, 'aria-label', plain(flight.title ?? ''));
-    attr(el, 'role', flight.title ? 'img' : '');
+    setAttr(el, 'aria-label', printable(flight.title ?? ''));
+    setAttr(el, 'role', flight.title ? 'img' : '');
     el.classList.toggle('nl-named', Boolean(flight.title));
     const hollow = classes.split(' ').includes('edge');
     const parts: SVGElement[] = hollow
-      ? [s('circle', { class: 'halo fill ground', r: short(r) }), s('circle', { class: classes, r: short(r), 'stroke-width': 1.75 })]
-      : [s('circle', { class: `halo ${classes}`, r: short(r) })];
+      ? [s('circle', { class: 'halo fill ground', r: formatNumber(r) }), s('circle', { class: classes, r: formatNumber(r), 'stroke-width': 1.75 })]
+      : [s('circle', { class: `halo ${classes}`, r: formatNumber(r) })];
     if (flight.sign) {
-      const on = hollow ? 't13 w6' : `t11 w6 on ${classes.split(' ').filter(c => c !== 'fill').join(' ')}`;
-      parts.push(s('text', { class: 'nl-in middle', y: 4, 'aria-hidden': 'true' }, s('tspan', { class: on }, plain(flight.sign))));
+      const signClasses = hollow ? 't13 w6' : `t11 w6 on ${classes.split(' ').filter(c => c !== 'fill').join(' ')}`;
+      parts.push(s('text', { class: 'nl-in middle', y: 4, 'aria-hidden': 'true' }, s('tspan', { class: signClasses }, printable(flight.sign))));
     }
     if (flight.end === 'lost' || flight.end === 'refused') {
-      const a = short(r * 0.42);
-      const d = `M-${a} -${a}L${a} ${a}M${a} -${a}L-${a} ${a}`;
+      const arm = formatNumber(r * 0.42);
+      const d = `M-${arm} -${arm}L${arm} ${arm}M${arm} -${arm}L-${arm} ${arm}`;
       const state = classes.split(' ').filter(c => c !== 'fill' && c !== 'edge').join(' ');
       parts.push(s('path', { d, class: `nl-cross ${state}`, 'stroke-width': 2 }));
     }
     parts.push(s('text', { class: 'nl-badge middle', y: 4, 'aria-hidden': 'true' }));
     if (flight.label) {
-      const text = s('tspan', { class: 't11 w6' }, plain(flight.label));
-      parts.push(s('text', { class: 'middle halo', y: short(-r - 7) }, text));
+      const text = s('tspan', { class: 't11 w6' }, printable(flight.label));
+      parts.push(s('text', { class: 'middle halo', y: formatNumber(-r - 7) }, text));
     }
     el.replaceChildren(...parts);
   }
 
-  /** Badges say the order, for those who see no travel. */
-  private number(): void {
+  /** Number the dots' badges by start time, which shows their order when motion is reduced. */
+  private numberBadges(): void {
     const inOrder = [...this.dots.values()].sort((a, b) => a.flight.t0 - b.flight.t0);
     inOrder.forEach((dot, i) => {
       const badge = dot.el.querySelector('.nl-badge');
@@ -206,6 +214,7 @@ export class Flights {
   }
 }
 
-function place(dot: Dot, x: number, y: number): void {
-  dot.el.setAttribute('transform', `translate(${short(x)} ${short(y)})`);
+/** Move a dot to (x, y). */
+function moveDot(dot: Dot, x: number, y: number): void {
+  dot.el.setAttribute('transform', `translate(${formatNumber(x)} ${formatNumber(y)})`);
 }

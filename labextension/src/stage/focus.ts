@@ -1,73 +1,75 @@
-// The keyboard's way through the marks: one of them is a stop of the Tab key, arrows walk to the others.
+// Keyboard navigation among marks with a roving tabindex: one mark is the tab stop, and arrow keys move to the others.
 
-import { opens, type Item } from './marks';
+import { isInteractive, type MarkItem } from './marks';
 import type { Picture } from './picture';
 
-export class Focus {
-  private key = ''; // the mark that Tab comes back to
+/** Manages which mark has the keyboard focus and which is the tab stop. */
+export class MarkFocus {
+  private tabStopKey = ''; // the mark that Tab returns to
 
   constructor(
     private root: HTMLElement,
     private picture: Picture
   ) {}
 
-  /** What has the focus, also inside a shadow tree. */
+  /** The focused element, also inside a shadow tree; null if there is none. */
   get active(): Element | null {
     return (this.root.getRootNode() as Document | ShadowRoot).activeElement;
   }
 
-  /** The mark that has it. */
-  get item(): Item | null {
+  /** The focused mark, or null. */
+  get item(): MarkItem | null {
     const { active, picture } = this;
-    return (active && picture.world.contains(active) && picture.ground.owner.get(active)) || null;
+    return (active && picture.world.contains(active) && picture.context.itemByElement.get(active)) || null;
   }
 
-  /** A new order of elements must not lose the focus; a mark that leaves hands it to the view. */
-  keep(change: () => void): void {
-    const before = this.item;
-    change();
-    if (before) {
-      const now = this.picture.ground.index.get(before.key);
-      if (!now) {
+  /** Call `update`, then refocus the mark that had the focus (the stage if it is gone), and ensure a tab stop. */
+  preserveDuring(update: () => void): void {
+    const focused = this.item;
+    update();
+    if (focused) {
+      const current = this.picture.context.itemByKey.get(focused.key);
+      if (!current) {
         this.root.focus({ preventScroll: true });
-      } else if (this.active !== now.el) {
-        now.el.focus({ preventScroll: true });
+      } else if (this.active !== current.el) {
+        current.el.focus({ preventScroll: true });
       }
     }
-    this.rove();
+    this.ensureTabStop();
   }
 
-  /** Go to the next or the previous mark. */
-  walk(by: 1 | -1): void {
-    const all = [...this.picture.marks.walk()].filter(({ mark }) => opens(mark));
-    const now = this.item;
-    const at = now ? all.indexOf(now) + by : by > 0 ? 0 : all.length - 1;
-    const next = all[Math.max(0, Math.min(all.length - 1, at))];
+  /** Focus the next (1) or previous (-1) interactive mark, without wrapping around. */
+  move(by: 1 | -1): void {
+    const items = [...this.picture.marks.walk()].filter(({ mark }) => isInteractive(mark));
+    const current = this.item;
+    const index = current ? items.indexOf(current) + by : by > 0 ? 0 : items.length - 1;
+    const next = items[Math.max(0, Math.min(items.length - 1, index))];
     if (next) {
-      this.stopAt(next);
+      this.setTabStop(next);
       next.el.focus();
     }
   }
 
-  /** Make a mark the stop of the Tab key. */
-  stopAt(item: Item): void {
-    const old = this.picture.ground.index.get(this.key);
-    if (old && old !== item && opens(old.mark)) {
-      old.el.setAttribute('tabindex', '-1');
+  /** Make a mark the picture's only tab stop. */
+  setTabStop(item: MarkItem): void {
+    const previous = this.picture.context.itemByKey.get(this.tabStopKey);
+    if (previous && previous !== item && isInteractive(previous.mark)) {
+      previous.el.setAttribute('tabindex', '-1');
     }
-    this.key = item.key;
+    this.tabStopKey = item.key;
     item.el.setAttribute('tabindex', '0');
   }
 
-  private rove(): void {
-    const now = this.picture.ground.index.get(this.key);
-    if (now && opens(now.mark)) {
-      now.el.setAttribute('tabindex', '0');
+  /** Keep the current tab stop if it is still interactive; otherwise choose the first interactive mark. */
+  private ensureTabStop(): void {
+    const current = this.picture.context.itemByKey.get(this.tabStopKey);
+    if (current && isInteractive(current.mark)) {
+      current.el.setAttribute('tabindex', '0');
       return;
     }
     for (const item of this.picture.marks.walk()) {
-      if (opens(item.mark)) {
-        this.stopAt(item);
+      if (isInteractive(item.mark)) {
+        this.setTabStop(item);
         return;
       }
     }

@@ -1,4 +1,4 @@
-// The stage as an anywidget module: draws any Scene, knows nothing of NATS.
+// The stage (the renderer) as an anywidget module. It draws any scene and knows nothing about NATS.
 
 import { Stage } from './stage';
 import type { Model } from './wire';
@@ -9,17 +9,19 @@ interface RenderProps {
   signal?: AbortSignal;
 }
 
+/** Create a stage for `model` inside `el`, and return a function that removes it; aborting `signal` does too. */
 function render({ model, el, signal }: RenderProps): () => void {
-  const end = new AbortController();
-  const stage = new Stage(model, el, end.signal);
-  const stop = (): void => {
-    if (!end.signal.aborted) {
-      end.abort();
+  const lifetime = new AbortController();
+  const stage = new Stage(model, el, lifetime.signal);
+  /** Stop the stage and remove its element, once. */
+  const dispose = (): void => {
+    if (!lifetime.signal.aborted) {
+      lifetime.abort();
       stage.el.remove();
     }
   };
-  signal?.addEventListener('abort', stop, { once: true, signal: end.signal });
-  return stop;
+  signal?.addEventListener('abort', dispose, { once: true, signal: lifetime.signal });
+  return dispose;
 }
 
 export default { render };

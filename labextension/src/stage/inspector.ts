@@ -1,24 +1,25 @@
-// One mark from near: its sentence, its facts, and what can be done with it.
+// The inspector: a popover with one mark's title, state fields, history and actions.
 
-import { h, plain, say } from './dom';
-import { drawLife } from './life';
-import type { Act, Mark } from './wire';
+import { h, printable, setText } from './dom';
+import { drawHistory } from './history';
+import type { Action, Mark } from './wire';
 
-const SIDE = 16; // px between the card and the frame's sides
-const TIP = 12; // px between the card and its mark
-const CORNER = 30; // px from a side of the card to the middle of its mark, at least
+const MARGIN = 16; // px between the inspector and the sides of the stage
+const GAP = 12; // px between the inspector and its mark
+const MIN_TIP_INSET = 30; // minimum px from a side of the inspector to the centre of its mark
 
-/** A field's name in words. */
-function words(name: string): string {
+/** Return a field name with spaces in place of underscores and hyphens. */
+function formatFieldName(name: string): string {
   return name.replace(/[_-]+/g, ' ');
 }
 
-function value(raw: unknown): string {
+/** Format a state field for display: a dash if empty, yes or no for booleans, commas between array items. */
+function formatValue(raw: unknown): string {
   if (raw === null || raw === undefined || raw === '') {
     return '–';
   }
   if (Array.isArray(raw)) {
-    return raw.length ? raw.map(value).join(', ') : '–';
+    return raw.length ? raw.map(formatValue).join(', ') : '–';
   }
   if (typeof raw === 'boolean') {
     return raw ? 'yes' : 'no';
@@ -29,67 +30,75 @@ function value(raw: unknown): string {
   return typeof raw === 'object' ? JSON.stringify(raw) : String(raw);
 }
 
-/** A fact that is a name of something on the wire, so in fixed width. */
-export const CODE = /subject|pattern|filter|reply|inbox|queue|header|payload|data|id$/;
+/** Matches the names of fields that hold protocol text (subjects, payloads, ids), which is shown in monospace. */
+export const MONOSPACE_FIELD = /subject|pattern|filter|reply|inbox|queue|header|payload|data|id$/;
 
+/** The popover that shows the details of one mark. */
 export class Inspector {
   readonly el: HTMLElement;
-  key = '';
+  key = ''; // of the mark shown; '' while hidden
   onClose: () => void = () => undefined;
-  onAct: (key: string, i: number) => void = () => undefined;
+  onAction: (key: string, i: number) => void = () => undefined;
 
   private tip = h('span', { class: 'nl-tip' });
   private title = h('p', { class: 'nl-card-title' });
-  private more = h('p', { class: 'nl-card-more' });
-  private facts = h('dl');
-  private life = h('div', { class: 'nl-life' });
+  private description = h('p', { class: 'nl-card-more' });
+  private fields = h('dl');
+  private history = h('div', { class: 'nl-life' });
   private actions = h('div', { class: 'nl-acts' });
-  private close = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'Esc: close' }, 'Esc');
-  private lines = '';
-  private side = ''; // of its mark
+  private closeButton = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'Esc: close' }, 'Esc');
+  private signature = ''; // JSON of the actions shown, to avoid rebuilding the buttons
+  private placement = ''; // the chosen position relative to the mark, e.g. "below 0"
 
   constructor(signal: AbortSignal) {
     this.el = h(
       'div',
       { class: 'nl-card', role: 'dialog', 'aria-label': 'Inspector', tabindex: -1, hidden: true },
       this.tip,
-      h('div', { class: 'nl-card-head' }, this.title, this.close),
-      this.more,
-      this.facts,
-      this.life,
+      h('div', { class: 'nl-card-head' }, this.title, this.closeButton),
+      this.description,
+      this.fields,
+      this.history,
       this.actions
     );
-    this.close.addEventListener('click', () => this.onClose(), { signal });
-    this.actions.addEventListener('click', event => this.clicked(event), { signal });
+    this.closeButton.addEventListener('click', () => this.onClose(), { signal });
+    this.actions.addEventListener('click', event => this.handleClick(event), { signal });
   }
 
-  get open(): boolean {
+  /** Whether the inspector is visible. */
+  get isOpen(): boolean {
     return !this.el.hidden;
   }
 
+  /** Fill the inspector from a mark and make it visible; its action buttons are disabled unless `live`. */
   show(mark: Pick<Mark, 'key' | 'title' | 'state' | 'actions' | 'life'>, live: boolean): void {
     if (this.key !== mark.key) {
-      [this.key, this.side] = [mark.key, ''];
+      [this.key, this.placement] = [mark.key, ''];
     }
-    // The first sentence names it, the others say more.
-    const [, first, rest] = /^(.*?[.!?])\s+(.+)$/s.exec(mark.title ?? '') ?? ['', mark.title || mark.key, ''];
-    say(this.title, plain(first));
-    say(this.more, plain(rest));
-    this.more.hidden = !rest;
-    const facts = Object.entries(mark.state ?? {}).map(([name, raw]) =>
-      h('div', {}, h('dt', {}, plain(words(name))), h('dd', CODE.test(name) ? { class: 'nl-mono' } : {}, plain(value(raw))))
+    // The title's first sentence is the heading, and the rest is the description.
+    const [, firstSentence, rest] = /^(.*?[.!?])\s+(.+)$/s.exec(mark.title ?? '') ?? ['', mark.title || mark.key, ''];
+    setText(this.title, printable(firstSentence));
+    setText(this.description, printable(rest));
+    this.description.hidden = !rest;
+    const fields = Object.entries(mark.state ?? {}).map(([name, raw]) =>
+      h(
+        'div',
+        {},
+        h('dt', {}, printable(formatFieldName(name))),
+        h('dd', MONOSPACE_FIELD.test(name) ? { class: 'nl-mono' } : {}, printable(formatValue(raw)))
+      )
     );
-    this.facts.hidden = !facts.length;
-    this.facts.replaceChildren(...facts);
-    this.life.replaceChildren(...drawLife(mark.life ?? []));
-    this.life.hidden = !mark.life?.length;
-    const acts = mark.actions ?? [];
-    const lines = JSON.stringify([mark.key, acts]);
-    if (lines !== this.lines) {
-      this.lines = lines;
-      this.actions.replaceChildren(...acts.map((act, i) => this.action(act, i)));
+    this.fields.hidden = !fields.length;
+    this.fields.replaceChildren(...fields);
+    this.history.replaceChildren(...drawHistory(mark.life ?? []));
+    this.history.hidden = !mark.life?.length;
+    const actions = mark.actions ?? [];
+    const signature = JSON.stringify([mark.key, actions]);
+    if (signature !== this.signature) {
+      this.signature = signature;
+      this.actions.replaceChildren(...actions.map((action, i) => this.createActionRow(action, i)));
     }
-    this.actions.hidden = !acts.length;
+    this.actions.hidden = !actions.length;
     for (const button of this.actions.querySelectorAll<HTMLButtonElement>('[data-act]')) {
       button.disabled = !live;
       button.title = live ? '' : 'only while live';
@@ -97,77 +106,80 @@ export class Inspector {
     this.el.hidden = false;
   }
 
+  /** Hide the inspector and forget its mark. */
   hide(): void {
     this.el.hidden = true;
     this.key = '';
-    this.lines = '';
+    this.signature = '';
   }
 
   /**
-   * Put the card at a mark, inside the frame: under it or above it, wherever it covers the fewest
-   * marks that explain themselves. It stays on that side while it is open and has room there.
-   * Over what follows the picture the card may lie, down to `floor`. `room` is what the picture
-   * was made taller before; returns how much taller it has to be now.
+   * Position the inspector below or above a mark, inside the stage, where it covers the fewest labelled marks. It keeps
+   * that position for as long as it fits, and may overlap what follows the picture, down to `bottomBar`. `padding` is
+   * the picture's current bottom padding; returns the padding that it needs now, in px.
    */
-  place(mark: Element, picture: Element, floor: Element, room: number): number {
+  place(mark: Element, picture: Element, bottomBar: Element, padding: number): number {
     const { offsetWidth: width, offsetHeight: height } = this.el;
     const frame = this.el.parentElement?.getBoundingClientRect() ?? new DOMRect();
-    const at = mark.getBoundingClientRect();
+    const markBox = mark.getBoundingClientRect();
     const body = picture.getBoundingClientRect();
-    const middle = at.left + at.width / 2 - frame.left;
-    const below = at.bottom - frame.top + TIP;
-    const above = at.top - frame.top - TIP - height;
-    const fits = below + height <= floor.getBoundingClientRect().top - frame.top - room - 8;
-    const places = [middle - width / 2, middle - CORNER, middle - width + CORNER].flatMap((x, i) => {
-      const left = Math.max(SIDE, Math.min(x, frame.width - width - SIDE));
+    const middle = markBox.left + markBox.width / 2 - frame.left;
+    const below = markBox.bottom - frame.top + GAP;
+    const above = markBox.top - frame.top - GAP - height;
+    const fits = below + height <= bottomBar.getBoundingClientRect().top - frame.top - padding - 8;
+    const candidates = [middle - width / 2, middle - MIN_TIP_INSET, middle - width + MIN_TIP_INSET].flatMap((x, i) => {
+      const left = Math.max(MARGIN, Math.min(x, frame.width - width - MARGIN));
       const under = { side: `below ${i}`, left, top: below };
       const over = { side: `above ${i}`, left, top: above };
-      return [...(fits ? [under] : []), ...(above >= TIP / 2 ? [over] : [])];
+      return [...(fits ? [under] : []), ...(above >= GAP / 2 ? [over] : [])];
     });
-    let chosen = places.find(({ side }) => side === this.side);
+    let chosen = candidates.find(({ side }) => side === this.placement);
     if (!chosen) {
-      const others = [...picture.querySelectorAll('[aria-label]')]
+      const obstacles = [...picture.querySelectorAll('[aria-label]')]
         .filter(el => !el.contains(mark) && !mark.contains(el) && !el.querySelector('[aria-label]'))
         .map(el => el.getBoundingClientRect());
-      const covers = ({ left, top }: { left: number; top: number }): number => {
+      /** Return how many labelled marks the inspector would cover at a position. */
+      const countCovered = ({ left, top }: { left: number; top: number }): number => {
         const [x, y] = [left + frame.left, top + frame.top];
-        return others.filter(o => o.left < x + width && o.right > x && o.top < y + height && o.bottom > y).length;
+        return obstacles.filter(o => o.left < x + width && o.right > x && o.top < y + height && o.bottom > y).length;
       };
-      const counted = places.map(place => ({ place, many: covers(place) })).sort((p, q) => p.many - q.many);
-      chosen = counted[0]?.place ?? { side: '', left: Math.max(SIDE, Math.min(middle - width / 2, frame.width - width - SIDE)), top: below };
-      this.side = chosen.side;
+      const ranked = candidates.map(candidate => ({ candidate, covered: countCovered(candidate) })).sort((p, q) => p.covered - q.covered);
+      chosen = ranked[0]?.candidate ?? { side: '', left: Math.max(MARGIN, Math.min(middle - width / 2, frame.width - width - MARGIN)), top: below };
+      this.placement = chosen.side;
     }
     const { left, top, side } = chosen;
     this.el.style.left = `${left}px`;
     this.el.style.top = `${top}px`;
     this.el.classList.toggle('nl-up', side.startsWith('above'));
     this.tip.style.left = `${Math.max(18, Math.min(width - 18, middle - left))}px`;
-    return side ? 0 : Math.max(0, below + height + TIP - (body.bottom - frame.top - room));
+    return side ? 0 : Math.max(0, below + height + GAP - (body.bottom - frame.top - padding));
   }
 
-  private action(act: Act, i: number): HTMLElement {
+  /** Return the row for action `i`: its button, its command, and a copy button. */
+  private createActionRow(action: Action, i: number): HTMLElement {
     return h(
       'div',
       { class: 'nl-act' },
-      h('button', { type: 'button', class: 'nl-button', 'data-act': i }, plain(act.label)),
-      h('code', {}, plain(act.line)),
-      h('button', { type: 'button', class: 'nl-copy', 'data-copy': i, 'aria-label': `copy: ${plain(act.line)}` }, 'copy')
+      h('button', { type: 'button', class: 'nl-button', 'data-act': i }, printable(action.label)),
+      h('code', {}, printable(action.line)),
+      h('button', { type: 'button', class: 'nl-copy', 'data-copy': i, 'aria-label': `copy: ${printable(action.line)}` }, 'copy')
     );
   }
 
-  private clicked(event: Event): void {
+  /** Call `onAction` for a click on an action button, or copy the command for a click on a copy button. */
+  private handleClick(event: Event): void {
     const button = (event.target as Element).closest('button');
     if (button?.dataset.act !== undefined) {
-      this.onAct(this.key, Number(button.dataset.act));
+      this.onAction(this.key, Number(button.dataset.act));
     } else if (button?.dataset.copy !== undefined) {
       const code = button.previousElementSibling as HTMLElement;
-      void copy(code).then(done => say(button, done ? 'copied' : 'selected'));
+      void copyText(code).then(copied => setText(button, copied ? 'copied' : 'selected'));
     }
   }
 }
 
-/** Copy the text of an element; where that is forbidden, select it. */
-async function copy(code: HTMLElement): Promise<boolean> {
+/** Copy an element's text to the clipboard and return true; if that is denied, select the text and return false. */
+async function copyText(code: HTMLElement): Promise<boolean> {
   try {
     await navigator.clipboard.writeText(code.textContent ?? '');
     return true;

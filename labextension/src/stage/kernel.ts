@@ -1,139 +1,148 @@
-// The kernel of one view: what is said to it, which of its frames can be shown, and whether it still answers.
+// A stage's connection to its view in the kernel: sends requests, checks the order of frames, and detects a lost
+// kernel.
 
 import type { Cursor, Delta, FromKernel, Model, SceneData, ToKernel } from './wire';
 
-const PATIENCE = 1500; // ms until a missing picture is explained
-const AGAIN = 1000; // ms until an unanswered hello is said again
-const BEHIND = 0.25; // seconds that frames may wait here before the kernel is told
-const NEWS = 0.5; // seconds between two such messages
+const FIRST_SCENE_TIMEOUT_MS = 1500; // before a missing picture is explained
+const HELLO_TIMEOUT_MS = 1000; // before a hello counts as unanswered
+const MAX_LAG = 0.25; // seconds that frames may queue in the browser before the kernel is notified
+const LAG_REPORT_INTERVAL = 0.5; // seconds between two such notifications
 
-export interface Listener {
-  /** Whether the stage has little room. */
-  narrow(): boolean;
-  whole(scene: SceneData, cursor?: Cursor): void;
-  change(delta: Delta): void;
-  /** Everything else that it says. */
-  other(message: FromKernel): void;
-  /** It no longer knows this view. */
-  over(): void;
-  /** Why there is no picture. */
-  silent(why: string): void;
+/** The callbacks through which a KernelConnection updates its stage. */
+export interface KernelListener {
+  /** Return whether the stage wants the narrow picture. */
+  isNarrow(): boolean;
+  /** Called with a complete scene. */
+  onScene(scene: SceneData, cursor?: Cursor): void;
+  /** Called with the changes since the previous frame. */
+  onDelta(delta: Delta): void;
+  /** Called with every message that is neither a scene nor a delta. */
+  onMessage(message: FromKernel): void;
+  /** Called when the kernel no longer knows this view. */
+  onEnded(): void;
+  /** Called with a text that explains why there is no picture. */
+  onUnavailable(reason: string): void;
 }
 
-export class Kernel {
-  private seq = -1; // of the newest frame shown; -1: a full scene is needed
-  private asked = -Infinity; // when hello was last said
-  private nearest = Infinity; // the least seconds between the kernel's clock and the browser's
-  private doubting = 0; // timer: whether the kernel still answers
-  private told = -Infinity; // seconds; when the kernel was last told that we are behind
+/** The stage's side of the widget protocol. */
+export class KernelConnection {
+  private seq = -1; // of the newest frame shown; -1 if a full scene is needed
+  private helloSentAt = -Infinity; // ms
+  private minOffset = Infinity; // the smallest difference seen between the browser's clock and the tape's, in seconds
+  private probeTimer = 0; // fires if the kernel does not answer after a connection change
+  private lagReportedAt = -Infinity; // seconds
 
   constructor(
     private model: Model,
-    private stage: string, // the kernel may have several for one view
-    private listener: Listener,
+    private stageId: string, // one view in the kernel may have several stages
+    private listener: KernelListener,
     private signal: AbortSignal
   ) {}
 
-  /** Say hello, and hear what comes until the stage is gone. */
-  begin(): void {
+  /** Subscribe to the model's messages and request the first scene. Unsubscribes and sends `bye` on abort. */
+  start(): void {
     const { model, signal } = this;
-    const heard = (content: unknown): void => this.hear(content as FromKernel);
-    model.on('msg:custom', heard);
-    const parted = (): void => this.doubt();
-    model.on('comm_live_update', parted);
-    this.hello();
-    const patience = setTimeout(() => {
+    const onMessage = (content: unknown): void => this.handleMessage(content as FromKernel);
+    model.on('msg:custom', onMessage);
+    const onConnectionChange = (): void => this.probe();
+    model.on('comm_live_update', onConnectionChange);
+    this.requestScene();
+    const timer = setTimeout(() => {
       if (this.seq < 0) {
-        this.listener.silent('No picture has come from the kernel yet. Run the cell that shows this view.');
+        this.listener.onUnavailable('No picture has come from the kernel yet. Run the cell that shows this view.');
       }
-    }, PATIENCE);
-    window.addEventListener('pagehide', this.bye, { signal });
+    }, FIRST_SCENE_TIMEOUT_MS);
+    window.addEventListener('pagehide', this.sendBye, { signal });
     signal.addEventListener(
       'abort',
       () => {
-        this.bye();
-        model.off('msg:custom', heard);
-        model.off('comm_live_update', parted);
-        clearTimeout(patience);
-        clearTimeout(this.doubting);
+        this.sendBye();
+        model.off('msg:custom', onMessage);
+        model.off('comm_live_update', onConnectionChange);
+        clearTimeout(timer);
+        clearTimeout(this.probeTimer);
       },
       { once: true }
     );
   }
 
+  /** Send a message to the kernel; if that throws, show that the kernel is gone. */
   send(message: ToKernel): void {
     try {
       this.model.send(message);
     } catch {
-      this.gone();
+      this.reportGone();
     }
   }
 
-  /** Ask for the whole scene, in the width that there is room for. */
-  hello(): void {
-    this.asked = performance.now();
-    const { stage } = this;
-    this.send(this.listener.narrow() ? { op: 'hello', stage, narrow: true } : { op: 'hello', stage });
+  /** Send `hello`, which requests a complete scene in the width that the stage has. */
+  requestScene(): void {
+    this.helloSentAt = performance.now();
+    const { stageId } = this;
+    this.send(this.listener.isNarrow() ? { op: 'hello', stage: stageId, narrow: true } : { op: 'hello', stage: stageId });
   }
 
-  /** It need not draw for this stage any more. */
-  private bye = (): void => {
+  /** Notify the kernel that it can stop drawing for this stage; errors are ignored. */
+  private sendBye = (): void => {
     try {
-      this.model.send({ op: 'bye', stage: this.stage });
+      this.model.send({ op: 'bye', stage: this.stageId });
     } catch {
-      // The kernel went first.
+      // The kernel is already gone.
     }
   };
 
-  /** The connection changed: without an answer the view has ended. */
-  private doubt(): void {
-    clearTimeout(this.doubting);
-    this.hello();
-    this.doubting = window.setTimeout(() => {
-      this.listener.over();
+  /** After a connection change, request a scene, and treat the view as ended if no message arrives in time. */
+  private probe(): void {
+    clearTimeout(this.probeTimer);
+    this.requestScene();
+    this.probeTimer = window.setTimeout(() => {
+      this.listener.onEnded();
       this.seq = -1;
-      this.gone();
-    }, AGAIN);
+      this.reportGone();
+    }, HELLO_TIMEOUT_MS);
   }
 
-  private gone(): void {
-    this.listener.silent('The kernel of this view is gone. Run the cell again to connect it.');
+  /** Have the listener show that the kernel is gone. */
+  private reportGone(): void {
+    this.listener.onUnavailable('The kernel of this view is gone. Run the cell again to connect it.');
   }
 
-  private hear(message: FromKernel): void {
-    clearTimeout(this.doubting);
+  /** Pass a kernel message to the listener. After a gap in the deltas, request a complete scene instead. */
+  private handleMessage(message: FromKernel): void {
+    clearTimeout(this.probeTimer);
     if (message?.op === 'scene') {
       this.seq = message.seq;
-      this.listener.whole(message.scene, message.cursor);
-      this.nearest = Infinity;
-      this.painted();
+      this.listener.onScene(message.scene, message.cursor);
+      this.minOffset = Infinity;
+      this.reportPainted();
     } else if (message?.op !== 'delta') {
-      this.listener.other(message);
+      this.listener.onMessage(message);
     } else if (this.seq >= 0 && message.seq === this.seq + 1) {
       this.seq = message.seq;
-      this.listener.change(message);
-      this.pace(message.cursor);
-      this.painted();
-    } else if (this.seq < 0 ? performance.now() - this.asked > AGAIN : message.seq > this.seq) {
+      this.listener.onDelta(message);
+      this.reportLag(message.cursor);
+      this.reportPainted();
+    } else if (this.seq < 0 ? performance.now() - this.helloSentAt > HELLO_TIMEOUT_MS : message.seq > this.seq) {
       this.seq = -1;
-      this.hello();
+      this.requestScene();
     }
   }
 
-  /** Frames that come faster than this browser draws them would show an ever older past. */
-  private pace(cursor: Cursor | undefined): void {
+  /** Send `behind` if frames arrive faster than this browser draws them, which would show an ever older state. */
+  private reportLag(cursor: Cursor | undefined): void {
     if (cursor) {
       const now = performance.now() / 1000;
-      // A little more each time: a clock that was set must not look like waiting for ever.
-      this.nearest = Math.min(this.nearest + 0.002, now - cursor.now);
-      if (now - cursor.now - this.nearest > BEHIND && now - this.told > NEWS) {
-        this.told = now;
+      // Let the minimum creep upwards, so that a clock adjustment does not look like permanent lag.
+      this.minOffset = Math.min(this.minOffset + 0.002, now - cursor.now);
+      if (now - cursor.now - this.minOffset > MAX_LAG && now - this.lagReportedAt > LAG_REPORT_INTERVAL) {
+        this.lagReportedAt = now;
         this.send({ op: 'behind' });
       }
     }
   }
 
-  private painted(): void {
+  /** If the model's `measure` is set, send the time at which the current frame is painted (for benchmarks). */
+  private reportPainted(): void {
     if (this.model.get('measure') === true) {
       const { seq } = this;
       requestAnimationFrame(() => {

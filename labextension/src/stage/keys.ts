@@ -1,27 +1,43 @@
-// The keys of a view. They work only while it has the focus, and what they do not use goes on.
+// A view's keyboard shortcuts. They work only while it has the focus; other keys propagate to the host.
 
-import { h, plain, say } from './dom';
+import { h, printable, setText } from './dom';
 
-export interface Keys {
-  toggle(): void;
+/** The operations that keyboard shortcuts trigger. */
+export interface KeyActions {
+  /** Pause or resume playback. */
+  togglePause(): void;
+  /** Step forwards (1) or back (-1) on the tape; `burst` makes it a long step. */
   step(by: 1 | -1, burst: boolean): void;
-  pace(by: 1 | -1): void;
-  slow(): void;
-  live(): void;
-  open(): void;
-  table(): void;
-  legend(): void;
-  filter(): void;
-  ghosts(): void;
-  leave(): void;
-  walk(by: 1 | -1): void;
-  present(): void;
+  /** Make playback one notch slower (1) or faster (-1). */
+  changeSpeed(by: 1 | -1): void;
+  /** Replay the latest burst in slow motion. */
+  playSlowMotion(): void;
+  /** Return to the newest state. */
+  goLive(): void;
+  /** Do what a click on the focused mark does. */
+  activateMark(): void;
+  /** Show or hide the table. */
+  toggleTable(): void;
+  /** Show or hide the legend. */
+  toggleLegend(): void;
+  /** Filter by the next legend entry. */
+  cycleFilter(): void;
+  /** Show or hide the removed and predicted marks. */
+  toggleGhosts(): void;
+  /** Close the open popover, or else clear the selection, or else give up the focus. */
+  dismiss(): void;
+  /** Focus the next (1) or previous (-1) mark. */
+  moveFocus(by: 1 | -1): void;
+  /** Enter or leave full screen. */
+  toggleFullscreen(): void;
+  /** Multiply the zoom level by `factor`. */
   zoom(factor: number): void;
-  unzoom(): void;
+  /** Show the whole picture. */
+  resetZoom(): void;
 }
 
-/** Do what a key asks for; returns whether it asked for anything. */
-export function press(event: KeyboardEvent, keys: Keys): boolean {
+/** Run the action bound to a key, and return whether there was one. Keys with Ctrl, Meta or Alt are ignored. */
+export function handleShortcut(event: KeyboardEvent, actions: KeyActions): boolean {
   if (event.ctrlKey || event.metaKey || event.altKey) {
     return false;
   }
@@ -32,80 +48,80 @@ export function press(event: KeyboardEvent, keys: Keys): boolean {
   }
   switch (event.key) {
     case ' ':
-      keys.toggle();
+      actions.togglePause();
       return true;
     case 'ArrowLeft':
-      keys.step(-1, event.shiftKey);
+      actions.step(-1, event.shiftKey);
       return true;
     case 'ArrowRight':
-      keys.step(1, event.shiftKey);
+      actions.step(1, event.shiftKey);
       return true;
     case 'ArrowUp':
     case 'ArrowDown':
       if (target.classList.contains('nl-table')) {
-        return false; // it scrolls
+        return false; // the arrows scroll the table
       }
-      keys.walk(event.key === 'ArrowUp' ? -1 : 1);
+      actions.moveFocus(event.key === 'ArrowUp' ? -1 : 1);
       return true;
     case '[':
-      keys.pace(1);
+      actions.changeSpeed(1);
       return true;
     case ']':
-      keys.pace(-1);
+      actions.changeSpeed(-1);
       return true;
     case 'b':
     case 'B':
-      keys.slow();
+      actions.playSlowMotion();
       return true;
     case 'l':
     case 'L':
-      keys.live();
+      actions.goLive();
       return true;
     case 't':
     case 'T':
-      keys.table();
+      actions.toggleTable();
       return true;
     case '?':
-      keys.legend();
+      actions.toggleLegend();
       return true;
     case 'f':
     case 'F':
-      keys.filter();
+      actions.cycleFilter();
       return true;
     case 'g':
     case 'G':
-      keys.ghosts();
+      actions.toggleGhosts();
       return true;
     case 'p':
     case 'P':
-      keys.present();
+      actions.toggleFullscreen();
       return true;
     case 'Enter':
-      keys.open();
+      actions.activateMark();
       return true;
     case 'Escape':
-      keys.leave();
+      actions.dismiss();
       return true;
     case '+':
     case '=':
-      keys.zoom(1.25);
+      actions.zoom(1.25);
       return true;
     case '-':
-      keys.zoom(0.8);
+      actions.zoom(0.8);
       return true;
     case '0':
-      keys.unzoom();
+      actions.resetZoom();
       return true;
     default:
       return false;
   }
 }
 
-/** The row that says so. */
-export class KeyRow {
+/** The row that lists the keyboard shortcuts. */
+export class KeyHints {
   readonly el: HTMLElement;
-  private does = h('span');
-  private drag = h('span', { hidden: true }, h('kbd', { class: 'nl-key' }, 'drag'), this.does);
+  private dragLabel = h('span');
+  private dragHint = h('span', { hidden: true }, h('kbd', { class: 'nl-key' }, 'drag'), this.dragLabel);
 
   constructor() {
     const rows: [keys: string[], does: string, held?: string][] = [
@@ -123,21 +139,21 @@ export class KeyRow {
       [['P'], 'whole screen'],
       [['Esc'], 'leave']
     ];
-    const words = rows.map(([keys, does, held]) =>
+    const hints = rows.map(([keys, label, pausedLabel]) =>
       h(
         'span',
         {},
         ...keys.map(key => h('kbd', { class: 'nl-key' }, key)),
-        h('span', { class: held ? 'nl-moving' : '' }, does),
-        ...(held ? [h('span', { class: 'nl-held' }, held)] : [])
+        h('span', { class: pausedLabel ? 'nl-moving' : '' }, label),
+        ...(pausedLabel ? [h('span', { class: 'nl-held' }, pausedLabel)] : [])
       )
     );
-    this.el = h('div', { class: 'nl-keys', 'aria-hidden': 'true' }, ...words, this.drag);
+    this.el = h('div', { class: 'nl-keys', 'aria-hidden': 'true' }, ...hints, this.dragHint);
   }
 
-  /** What a line that is drawn across marks does to them; '' where it does nothing. */
-  cross(label: string): void {
-    this.drag.hidden = !label;
-    say(this.does, plain(`${label.toLowerCase()} what the line crosses`));
+  /** Show the hint for the cross gesture with its action's label; hide it if `label` is ''. */
+  setCrossHint(label: string): void {
+    this.dragHint.hidden = !label;
+    setText(this.dragLabel, printable(`${label.toLowerCase()} what the line crosses`));
   }
 }

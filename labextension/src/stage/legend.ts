@@ -1,177 +1,191 @@
-// The legend: what the picture's marks mean. An entry is also a filter, the switch adds textures.
+// The legend, which explains the picture's marks. Each entry is also a filter, and a switch adds textures.
 
-import { attr, h, plain, s, short } from './dom';
-import { Layer, type Ground, type Item } from './marks';
-import type { Head, Mark } from './wire';
+import { formatNumber, h, printable, s, setAttr } from './dom';
+import { Layer, type MarkItem, type RenderContext } from './marks';
+import type { Mark, SceneInfo } from './wire';
 
-/** Classes that say what a mark is; the others only say how it is painted. */
-const MEANING = new Set('stored flight done retry dead inferred bet stale open diff ghost wall odd even'.split(' '));
-/** Room for the switch right of the entries. */
-const SWITCH = 130;
+/** Classes that carry a mark's meaning; the others only affect how it is painted. */
+const SEMANTIC_CLASSES = new Set('stored flight done retry dead inferred bet stale open diff ghost wall odd even'.split(' '));
+/** Width reserved for the patterns switch, to the right of the entries. */
+const SWITCH_WIDTH = 130;
 
+/** The legend below the picture, with the selected filter and the patterns switch. */
 export class Legend {
   readonly el: HTMLElement;
-  /** The filter, the room or the textures changed. */
+  /** Called when the filter, the legend's visibility or the patterns switch has changed. */
   onChange: () => void = () => undefined;
-  /** Which marks the chosen entry stands for; null when none is chosen. */
-  filter: ((item: Item) => boolean) | null = null;
-  open = true;
+  /** Tests whether a mark matches the selected entry; null if none is selected. */
+  filter: ((item: MarkItem) => boolean) | null = null;
+  isOpen = true;
   patterns = false;
 
-  private chosen = '';
+  private selectedKey = '';
   private picture: SVGSVGElement;
   private width = 900;
   private height = 44;
   private marks: Layer;
-  private toggle = h(
+  private patternSwitch = h(
     'button',
     { type: 'button', class: 'nl-switch', role: 'switch', 'aria-checked': 'false' },
     h('span', {}, 'patterns'),
     h('span', { class: 'nl-knob' })
   );
 
-  constructor(ground: Ground, signal: AbortSignal) {
+  constructor(context: RenderContext, signal: AbortSignal) {
     const layer = s('g');
-    this.marks = new Layer(layer, ground, null, false);
+    this.marks = new Layer(layer, context, null, false);
     const picture = s('svg', { class: 'nl-legend-picture', role: 'presentation' }, layer);
     this.picture = picture;
-    this.el = h('div', { class: 'nl-legend', hidden: true }, h('div', { class: 'nl-scroll' }, picture), this.toggle);
-    const choose = (event: Event): boolean => {
+    this.el = h('div', { class: 'nl-legend', hidden: true }, h('div', { class: 'nl-scroll' }, picture), this.patternSwitch);
+    /** Toggle the filter of the entry that contains the event's target; return whether there is such an entry. */
+    const toggleTarget = (event: Event): boolean => {
       for (let el = event.target as Element | null; el && el !== picture; el = el.parentElement) {
-        const item = ground.owner.get(el);
+        const item = context.itemByElement.get(el);
         if (item?.parent === this.marks && item.mark.kind === 'group') {
-          this.choose(item.mark);
+          this.toggleFilter(item.mark);
           return true;
         }
       }
       return false;
     };
-    picture.addEventListener('click', choose, { signal });
+    picture.addEventListener('click', toggleTarget, { signal });
     picture.addEventListener(
       'keydown',
       event => {
-        if ((event.key === 'Enter' || event.key === ' ') && choose(event)) {
+        if ((event.key === 'Enter' || event.key === ' ') && toggleTarget(event)) {
           event.preventDefault();
           event.stopPropagation();
         }
       },
       { signal }
     );
-    this.toggle.addEventListener(
+    this.patternSwitch.addEventListener(
       'click',
       () => {
         this.patterns = !this.patterns;
-        this.toggle.setAttribute('aria-checked', String(this.patterns));
+        this.patternSwitch.setAttribute('aria-checked', String(this.patterns));
         this.onChange();
       },
       { signal }
     );
   }
 
+  /** Replace the legend's marks. */
   show(marks: Mark[]): void {
     this.marks.replace(marks);
     this.draw();
   }
 
-  resize({ width, foot }: Head): void {
+  /** Fit the legend's viewBox to the scene's width and legend height. */
+  resize({ width, foot }: SceneInfo): void {
     if (width !== this.width || foot !== this.height || !this.picture.hasAttribute('viewBox')) {
       this.width = width;
       this.height = foot;
-      this.picture.setAttribute('viewBox', `0 0 ${short(width)} ${short(foot || 44)}`);
+      this.picture.setAttribute('viewBox', `0 0 ${formatNumber(width)} ${formatNumber(foot || 44)}`);
       this.draw();
     }
   }
 
+  /** Show or hide the legend, and call `onChange`. Hiding it clears the filter. */
   toggleOpen(): void {
-    this.open = !this.open;
-    if (!this.open) {
-      this.chosen = '';
+    this.isOpen = !this.isOpen;
+    if (!this.isOpen) {
+      this.selectedKey = '';
       this.filter = null;
     }
     this.draw();
     this.onChange();
   }
 
-  /** Choose the next entry; after the last one, none. Returns what is shown then. */
-  next(): string {
+  /**
+   * Open the legend and filter by its next entry. Return that entry's text, or '' when the filter is cleared after the
+   * last one.
+   */
+  cycleFilter(): string {
     const entries = [...this.marks.items.values()].map(({ mark }) => mark).filter(mark => mark.kind === 'group');
-    const at = entries.findIndex(({ key }) => key === this.chosen);
-    const entry = entries[at + 1];
-    if (!this.open) {
+    const index = entries.findIndex(({ key }) => key === this.selectedKey);
+    const entry = entries[index + 1];
+    if (!this.isOpen) {
       this.toggleOpen();
     }
     if (entry) {
-      this.choose(entry);
-      return words(entry).trim();
+      this.toggleFilter(entry);
+      return markText(entry).trim();
     }
-    if (at >= 0) {
-      this.choose(entries[at]);
+    if (index >= 0) {
+      this.toggleFilter(entries[index]);
     }
     return '';
   }
 
-  /** The entry that an element of it belongs to. */
-  entry(inside: Element): { mark: Mark; el: Element } | null {
-    const el = inside.closest('.nl-entry');
+  /** Return the legend entry that contains `target`, or null. */
+  entryAt(target: Element): { mark: Mark; el: Element } | null {
+    const el = target.closest('.nl-entry');
     const mark = el && [...this.marks.items.values()].find(item => item.el === el)?.mark;
     return el && mark ? { mark, el } : null;
   }
 
-  private choose(entry: Mark): void {
-    this.chosen = this.chosen === entry.key ? '' : entry.key;
-    this.filter = this.chosen ? matcher(entry) : null;
+  /** Filter by `entry`, or clear the filter if it is already selected; then call `onChange`. */
+  private toggleFilter(entry: Mark): void {
+    this.selectedKey = this.selectedKey === entry.key ? '' : entry.key;
+    this.filter = this.selectedKey ? makeMatcher(entry) : null;
     this.draw();
     this.onChange();
   }
 
+  /** Update the legend's visibility and layout classes, and make its entries accessible buttons. */
   private draw(): void {
     const { items } = this.marks;
-    this.el.hidden = !items.size || !this.open;
+    this.el.hidden = !items.size || !this.isOpen;
     let right = 0;
     for (const { el, mark } of items.values()) {
       if (mark.kind === 'group') {
         el.classList.add('nl-entry');
         el.setAttribute('tabindex', '0');
         el.setAttribute('role', 'button');
-        el.setAttribute('aria-label', plain(`show only ${words(mark).trim()}`));
-        attr(el, 'aria-description', plain(mark.title ?? ''));
-        el.setAttribute('aria-pressed', String(mark.key === this.chosen));
-        right = Math.max(right, ...mark.marks.map(end));
+        el.setAttribute('aria-label', printable(`show only ${markText(mark).trim()}`));
+        setAttr(el, 'aria-description', printable(mark.title ?? ''));
+        el.setAttribute('aria-pressed', String(mark.key === this.selectedKey));
+        right = Math.max(right, ...mark.marks.map(estimateRight));
       }
     }
-    this.el.classList.toggle('nl-wide', right > this.width - SWITCH || this.height > 44);
+    this.el.classList.toggle('nl-wide', right > this.width - SWITCH_WIDTH || this.height > 44);
     this.el.classList.toggle('nl-filtering', this.filter !== null);
   }
 }
 
-/** The text of a mark and what it holds. */
-function words(mark: Mark): string {
+/** Return the text of a text mark, or the concatenated text inside a group; '' for shapes. */
+function markText(mark: Mark): string {
   if (mark.kind === 'text') {
     return mark.runs.map(([text]) => text).join('');
   }
-  return mark.kind === 'group' ? mark.marks.map(words).join('') : '';
+  return mark.kind === 'group' ? mark.marks.map(markText).join('') : '';
 }
 
-/** Where a mark of the legend ends, near enough. */
-function end(mark: Mark): number {
-  return mark.kind === 'text' ? mark.x + words(mark).length * 7.5 : 0;
+/** Return the approximate x at which a text mark ends; 0 for other marks. */
+function estimateRight(mark: Mark): number {
+  return mark.kind === 'text' ? mark.x + markText(mark).length * 7.5 : 0;
 }
 
+/** Return the classes of a mark and, for a group, of everything inside it. */
 function classesOf(mark: Mark): string[] {
-  const own = (mark.classes ?? '').split(' ').filter(Boolean);
-  return mark.kind === 'group' ? [...own, ...mark.marks.flatMap(classesOf)] : own;
+  const classes = (mark.classes ?? '').split(' ').filter(Boolean);
+  return mark.kind === 'group' ? [...classes, ...mark.marks.flatMap(classesOf)] : classes;
 }
 
-/** Whether a mark is of the kind that a legend entry shows. */
-function matcher(entry: Mark): (item: Item) => boolean {
-  const all = classesOf(entry);
-  const meant = all.filter(name => MEANING.has(name));
-  const wanted = meant.length ? meant : all;
+/**
+ * Return a test for non-group marks that have all semantic classes of a legend entry (all of its classes, if none is
+ * semantic).
+ */
+function makeMatcher(entry: Mark): (item: MarkItem) => boolean {
+  const classes = classesOf(entry);
+  const semantic = classes.filter(name => SEMANTIC_CLASSES.has(name));
+  const required = semantic.length ? semantic : classes;
   return ({ mark }) => {
-    if (mark.kind === 'group' || !wanted.length) {
+    if (mark.kind === 'group' || !required.length) {
       return false;
     }
     const names = new Set((mark.classes ?? '').split(' '));
-    return wanted.every(name => names.has(name));
+    return required.every(name => names.has(name));
   };
 }

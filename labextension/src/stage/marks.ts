@@ -1,187 +1,196 @@
-// The keyed join: marks enter, change and leave by key, groups within groups.
+// The keyed join of marks to SVG elements: marks enter, update and exit by key, also in nested groups.
 
-import type { Clock, Job } from './clock';
-import { attr, num, plain, s, safeClasses, short } from './dom';
-import { arrowHead, morph } from './path';
-import type { Mark, Run } from './wire';
+import type { AnimationClock, FrameJob } from './clock';
+import { formatNumber, printable, s, safeClasses, setAttr, toNumber } from './dom';
+import { arrowHead, interpolatePath } from './path';
+import type { Mark, TextRun } from './wire';
 
-export const CHANGE = 150; // ms that a change of state takes
-const LEVEL = 600; // ms that a level may take to its next value
+export const TRANSITION_MS = 150; // duration of a change of state
+const MAX_LEVEL_MS = 600; // longest time that a `level` mark takes to reach its next value
 
-/** What marks of one stage share. */
-export interface Ground {
-  clock: Clock;
-  /** Every mark by its key, in groups too. */
-  index: Map<string, Item>;
-  /** The mark an element draws. */
-  owner: WeakMap<Element, Item>;
-  /** Whether changes may be animated now. */
-  moves(): boolean;
+/** The state shared by the marks of one stage. */
+export interface RenderContext {
+  clock: AnimationClock;
+  /** Every mark by its key, including those inside groups. */
+  itemByKey: Map<string, MarkItem>;
+  /** The mark that each element draws. */
+  itemByElement: WeakMap<Element, MarkItem>;
+  /** Return whether changes may be animated now. */
+  canAnimate(): boolean;
 }
 
+/** The animatable attributes of a mark; `tx` and `ty` are a group's translation. */
 type Geometry = Record<string, number | string>;
 
-function is(mark: Mark, name: string): boolean {
+/** Return whether a mark has the class `name`. */
+function hasClass(mark: Mark, name: string): boolean {
   return (mark.classes ?? '').split(' ').includes(name);
 }
 
-/** Whether a mark can be pointed at and opened. */
-export function opens(mark: Mark): boolean {
+/** Return whether a mark can be hovered, focused and clicked: it has a title, actions or a tape position. */
+export function isInteractive(mark: Mark): boolean {
   return Boolean(mark.title || mark.actions?.length || mark.at);
 }
 
-/** Whether a click on a mark shows its actions beside it. */
-export function menus(mark: Mark): boolean {
-  return Boolean(mark.actions?.length) && is(mark, 'menu');
+/** Return whether a click on a mark opens its action menu. */
+export function hasMenu(mark: Mark): boolean {
+  return Boolean(mark.actions?.length) && hasClass(mark, 'menu');
 }
 
-/** Whether a click on a mark does its first action at once. */
-export function presses(mark: Mark): boolean {
-  return Boolean(mark.actions?.length) && is(mark, 'button');
+/** Return whether a click on a mark runs its first action at once. */
+export function isButton(mark: Mark): boolean {
+  return Boolean(mark.actions?.length) && hasClass(mark, 'button');
 }
 
-/** Whether the picture itself draws what there is to say of a mark, once it is selected. */
-export function carded(mark: Mark): boolean {
-  return is(mark, 'card');
+/** Return whether the view itself draws a mark's details, as a card, when it is selected. */
+export function hasCard(mark: Mark): boolean {
+  return hasClass(mark, 'card');
 }
 
+/** Map linear progress `u` (0 to 1) to a cubic ease-out. */
 function easeOut(u: number): number {
   return 1 - (1 - u) ** 3;
 }
 
-function geometry(mark: Mark): Geometry {
-  const geo: Geometry = { opacity: mark.opacity === undefined ? 1 : num(mark.opacity) };
+/** Return a mark's animatable attributes, with invalid numbers replaced by 0. */
+function geometryOf(mark: Mark): Geometry {
+  const attrs: Geometry = { opacity: mark.opacity === undefined ? 1 : toNumber(mark.opacity) };
   switch (mark.kind) {
     case 'rect':
-      geo.x = num(mark.x);
-      geo.y = num(mark.y);
-      geo.width = Math.max(0, num(mark.w));
-      geo.height = Math.max(0, num(mark.h));
-      geo.rx = Math.max(0, num(mark.r));
+      attrs.x = toNumber(mark.x);
+      attrs.y = toNumber(mark.y);
+      attrs.width = Math.max(0, toNumber(mark.w));
+      attrs.height = Math.max(0, toNumber(mark.h));
+      attrs.rx = Math.max(0, toNumber(mark.r));
       break;
     case 'circle':
-      geo.cx = num(mark.x);
-      geo.cy = num(mark.y);
-      geo.r = Math.max(0, num(mark.r));
+      attrs.cx = toNumber(mark.x);
+      attrs.cy = toNumber(mark.y);
+      attrs.r = Math.max(0, toNumber(mark.r));
       break;
     case 'path':
-      geo.d = String(mark.d ?? '');
+      attrs.d = String(mark.d ?? '');
       break;
     case 'text':
-      geo.x = num(mark.x);
-      geo.y = num(mark.y);
+      attrs.x = toNumber(mark.x);
+      attrs.y = toNumber(mark.y);
       break;
     case 'group':
-      geo.tx = num(mark.x);
-      geo.ty = num(mark.y);
+      attrs.tx = toNumber(mark.x);
+      attrs.ty = toNumber(mark.y);
       break;
   }
   if ('width' in mark && mark.width !== undefined) {
-    geo['stroke-width'] = Math.max(0, num(mark.width));
+    attrs['stroke-width'] = Math.max(0, toNumber(mark.width));
   }
-  return geo;
+  return attrs;
 }
 
-function spans(runs: Run[]): SVGTSpanElement[] {
+/** Return one `<tspan>` for each run of text. */
+function createSpans(runs: TextRun[]): SVGTSpanElement[] {
   return runs.map(([text, classes]) => {
     const names = safeClasses(classes);
-    return s('tspan', names ? { class: names } : {}, plain(String(text ?? '')));
+    return s('tspan', names ? { class: names } : {}, printable(String(text ?? '')));
   });
 }
 
-/** The anchor of a line of text is asked for by its first run. */
-function anchor(runs: Run[]): string {
+/** Return the text-anchor class of a line of text ('end', 'middle' or ''), which its first run sets. */
+function anchorClass(runs: TextRun[]): string {
   const names = (runs[0]?.[1] ?? '').split(' ');
   return ['end', 'middle'].filter(name => names.includes(name)).join(' ');
 }
 
-export class Item {
+/** A mark on the screen: its SVG element, and the animation between its states. */
+export class MarkItem {
   readonly el: SVGElement;
-  /** Marks inside, for a group. */
-  readonly kids: Layer | null = null;
-  private shape: SVGElement; // carries the geometry: the element itself, except for arrows
-  private head: SVGPathElement | null = null;
-  private shown: Geometry = {}; // as on the screen now
-  private goal: Geometry = {}; // as it will be when nothing moves
-  private job: Job | null = null;
-  private changed = -Infinity; // when it last began to move
+  /** The marks inside a group; null for other marks. */
+  readonly children: Layer | null = null;
+  private shape: SVGElement; // carries the geometry: `el` itself, except for arrows
+  private arrowhead: SVGPathElement | null = null;
+  private current: Geometry = {}; // what is on the screen now
+  private target: Geometry = {}; // what will be on the screen when the animation ends
+  private job: FrameJob | null = null;
+  private changedAt = -Infinity; // when the last animation began, in ms
 
   constructor(
     public mark: Mark,
     readonly parent: Layer,
-    private ground: Ground
+    private context: RenderContext
   ) {
     if (mark.kind === 'path' && mark.arrow) {
-      this.head = s('path', { class: 'nl-head' });
+      this.arrowhead = s('path', { class: 'nl-head' });
       this.shape = s('path');
-      this.el = s('g', {}, this.shape, this.head);
+      this.el = s('g', {}, this.shape, this.arrowhead);
     } else if (mark.kind === 'group') {
       this.el = this.shape = s('g');
-      this.kids = new Layer(this.el, ground, this, parent.live);
+      this.children = new Layer(this.el, context, this, parent.interactive);
     } else {
       this.el = this.shape = s(mark.kind);
     }
     this.el.setAttribute('data-key', mark.key);
-    ground.index.set(mark.key, this);
-    ground.owner.set(this.el, this);
-    this.goal = geometry(mark);
-    this.dress(null);
-    this.show(this.goal);
+    context.itemByKey.set(mark.key, this);
+    context.itemByElement.set(this.el, this);
+    this.target = geometryOf(mark);
+    this.applyContent(null);
+    this.applyGeometry(this.target);
   }
 
+  /** The mark's key. */
   get key(): string {
     return this.mark.key;
   }
 
-  /** Whether an item can turn into this mark without being made anew. */
-  fits(mark: Mark): boolean {
+  /** Return whether this item's element can be reused for `mark`: same kind, and same presence of an arrowhead. */
+  canBecome(mark: Mark): boolean {
     return (
       mark.kind === this.mark.kind &&
-      (mark.kind !== 'path' || Boolean(mark.arrow) === Boolean(this.head))
+      (mark.kind !== 'path' || Boolean(mark.arrow) === Boolean(this.arrowhead))
     );
   }
 
-  appear(): void {
-    if (this.ground.moves()) {
-      this.show({ ...this.goal, opacity: 0 });
+  /** Fade the item in, if animation is allowed. */
+  fadeIn(): void {
+    if (this.context.canAnimate()) {
+      this.applyGeometry({ ...this.target, opacity: 0 });
       this.tween();
     }
   }
 
+  /** Show a new version of the mark; changes of geometry are animated if that is allowed. */
   update(mark: Mark): void {
-    const before = this.mark;
+    const previous = this.mark;
     this.mark = mark;
-    this.dress(before);
-    const goal = geometry(mark);
-    const names = new Set([...Object.keys(goal), ...Object.keys(this.goal)]);
-    if ([...names].every(name => goal[name] === this.goal[name])) {
+    this.applyContent(previous);
+    const target = geometryOf(mark);
+    const names = new Set([...Object.keys(target), ...Object.keys(this.target)]);
+    if ([...names].every(name => target[name] === this.target[name])) {
       return;
     }
-    this.goal = goal;
-    if (this.ground.moves()) {
+    this.target = target;
+    if (this.context.canAnimate()) {
       this.tween();
     } else {
-      this.halt();
-      this.show(goal);
+      this.stopAnimation();
+      this.applyGeometry(target);
     }
   }
 
-  /** Fade out, then be gone. Its key is free at once. */
-  leave(): void {
-    this.forget();
+  /** Unregister the item at once, so that its key is free, and remove its element (after a fade, if allowed). */
+  remove(): void {
+    this.unregister();
     const { el } = this;
-    if (!this.ground.moves()) {
+    if (!this.context.canAnimate()) {
       el.remove();
       return;
     }
     el.classList.add('nl-gone');
     el.setAttribute('aria-hidden', 'true');
-    const from = num(this.shown.opacity);
+    const from = toNumber(this.current.opacity);
     const start = performance.now();
-    this.ground.clock.add(now => {
-      const u = Math.min(1, (now - start) / CHANGE);
+    this.context.clock.add(now => {
+      const u = Math.min(1, (now - start) / TRANSITION_MS);
       if (u < 1) {
-        el.setAttribute('opacity', short(from * (1 - u)));
+        el.setAttribute('opacity', formatNumber(from * (1 - u)));
         return true;
       }
       el.remove();
@@ -189,63 +198,66 @@ export class Item {
     });
   }
 
-  /** Nothing refers to this item any more. */
-  forget(): void {
-    this.halt();
-    this.kids?.forget();
-    if (this.ground.index.get(this.key) === this) {
-      this.ground.index.delete(this.key);
+  /** Stop the item's animation, and remove it and its children from `itemByKey`. */
+  unregister(): void {
+    this.stopAnimation();
+    this.children?.unregister();
+    if (this.context.itemByKey.get(this.key) === this) {
+      this.context.itemByKey.delete(this.key);
     }
   }
 
-  private halt(): void {
+  /** Cancel the running animation, leaving the geometry as it is. */
+  private stopAnimation(): void {
     if (this.job) {
-      this.ground.clock.drop(this.job);
+      this.context.clock.cancel(this.job);
       this.job = null;
     }
   }
 
-  /** Classes, words and what is inside: everything that changes at once. */
-  private dress(before: Mark | null): void {
+  /** Apply everything that is not animated: classes, dashes, text, children and the accessible name. */
+  private applyContent(previous: Mark | null): void {
     const { mark, el } = this;
-    if (!before || before.classes !== mark.classes || mark.kind === 'text') {
+    if (!previous || previous.classes !== mark.classes || mark.kind === 'text') {
       let names = safeClasses(mark.classes);
       if (mark.kind === 'text') {
-        names = `${names} ${anchor(mark.runs ?? [])}`.trim();
+        names = `${names} ${anchorClass(mark.runs ?? [])}`.trim();
       }
-      attr(this.shape, 'class', names);
-      if (this.head) {
-        attr(this.head, 'class', `nl-head ${names}`);
+      setAttr(this.shape, 'class', names);
+      if (this.arrowhead) {
+        setAttr(this.arrowhead, 'class', `nl-head ${names}`);
       }
       el.classList.toggle('nl-dim', this.dimmed);
     }
     if (mark.kind !== 'group' && mark.kind !== 'text') {
-      attr(this.shape, 'stroke-dasharray', mark.dash ? String(mark.dash) : '');
+      setAttr(this.shape, 'stroke-dasharray', mark.dash ? String(mark.dash) : '');
     }
     if (mark.kind === 'text') {
-      const same = before?.kind === 'text' && JSON.stringify(before.runs) === JSON.stringify(mark.runs);
-      if (!same) {
+      const unchanged = previous?.kind === 'text' && JSON.stringify(previous.runs) === JSON.stringify(mark.runs);
+      if (!unchanged) {
         el.setAttribute('xml:space', 'preserve');
-        el.replaceChildren(...spans(mark.runs ?? []));
+        el.replaceChildren(...createSpans(mark.runs ?? []));
       }
     }
-    this.kids?.replace(mark.kind === 'group' ? (mark.marks ?? []) : [], before === null);
-    if (before?.title !== mark.title || before?.actions?.length !== mark.actions?.length) {
-      this.name();
+    this.children?.replace(mark.kind === 'group' ? (mark.marks ?? []) : [], previous === null);
+    if (previous?.title !== mark.title || previous?.actions?.length !== mark.actions?.length) {
+      this.applyAria();
     }
   }
 
-  private name(): void {
+  /** Set the element's accessible name, role and tabindex from the mark. */
+  private applyAria(): void {
     const { mark, el } = this;
-    const open = this.parent.live && opens(mark);
-    attr(el, 'aria-label', plain(mark.title || mark.actions?.[0]?.label || ''));
-    attr(el, 'role', open ? 'button' : mark.title ? 'img' : '');
-    attr(el, 'tabindex', open ? el.getAttribute('tabindex') ?? '-1' : '');
-    el.classList.toggle('nl-open', open);
+    const interactive = this.parent.interactive && isInteractive(mark);
+    setAttr(el, 'aria-label', printable(mark.title || mark.actions?.[0]?.label || ''));
+    setAttr(el, 'role', interactive ? 'button' : mark.title ? 'img' : '');
+    setAttr(el, 'tabindex', interactive ? el.getAttribute('tabindex') ?? '-1' : '');
+    el.classList.toggle('nl-open', interactive);
   }
 
   private dimmed = false;
 
+  /** Dim or undim the item. */
   dim(on: boolean): void {
     if (on !== this.dimmed) {
       this.dimmed = on;
@@ -253,94 +265,97 @@ export class Item {
     }
   }
 
-  private show(geo: Geometry): void {
-    const before = this.shown;
-    this.shown = geo;
-    const { shape, head } = this;
-    for (const [name, value] of Object.entries(geo)) {
-      // The browser takes its time for an attribute even when nothing changes.
-      if (name === 'tx' || name === 'ty' || value === before[name]) {
+  /** Write the attributes that differ from the current ones to the element, and store them as current. */
+  private applyGeometry(attrs: Geometry): void {
+    const previous = this.current;
+    this.current = attrs;
+    const { shape, arrowhead } = this;
+    for (const [name, value] of Object.entries(attrs)) {
+      // Setting an attribute is costly even when its value is unchanged.
+      if (name === 'tx' || name === 'ty' || value === previous[name]) {
         continue;
       }
       if (name === 'opacity') {
-        attr(this.el, name, value === 1 ? '' : short(num(value)));
+        setAttr(this.el, name, value === 1 ? '' : formatNumber(toNumber(value)));
       } else {
-        shape.setAttribute(name, typeof value === 'number' ? short(value) : value);
+        shape.setAttribute(name, typeof value === 'number' ? formatNumber(value) : value);
       }
-      if (head && name === 'd') {
-        head.setAttribute('d', arrowHead(String(value)));
-      } else if (head && name === 'stroke-width') {
-        head.setAttribute(name, short(num(value)));
+      if (arrowhead && name === 'd') {
+        arrowhead.setAttribute('d', arrowHead(String(value)));
+      } else if (arrowhead && name === 'stroke-width') {
+        arrowhead.setAttribute(name, formatNumber(toNumber(value)));
       }
     }
-    if (geo.tx !== undefined && (geo.tx !== before.tx || geo.ty !== before.ty)) {
-      attr(shape, 'transform', geo.tx || geo.ty ? `translate(${short(num(geo.tx))} ${short(num(geo.ty))})` : '');
+    if (attrs.tx !== undefined && (attrs.tx !== previous.tx || attrs.ty !== previous.ty)) {
+      setAttr(shape, 'transform', attrs.tx || attrs.ty ? `translate(${formatNumber(toNumber(attrs.tx))} ${formatNumber(toNumber(attrs.ty))})` : '');
     }
-    if (geo['stroke-width'] === undefined && shape.hasAttribute('stroke-width')) {
+    if (attrs['stroke-width'] === undefined && shape.hasAttribute('stroke-width')) {
       shape.removeAttribute('stroke-width');
-      head?.removeAttribute('stroke-width');
+      arrowhead?.removeAttribute('stroke-width');
     }
   }
 
+  /** Animate from the current geometry to the target, replacing any running animation. */
   private tween(): void {
-    this.halt();
-    const { goal, ground, mark } = this;
-    // A level goes on as it did until the next frame; everything else is there soon.
-    const level = is(mark, 'level');
-    const lasts = level ? Math.min(LEVEL, Math.max(CHANGE, performance.now() - this.changed)) : CHANGE;
-    this.changed = performance.now();
-    const moving: [name: string, at: (u: number) => number | string][] = [];
-    for (const [name, to] of Object.entries(goal)) {
-      const from = this.shown[name];
+    this.stopAnimation();
+    const { target, context, mark } = this;
+    // A level moves linearly, for about as long as frames are apart; everything else eases out quickly.
+    const isLevel = hasClass(mark, 'level');
+    const duration = isLevel ? Math.min(MAX_LEVEL_MS, Math.max(TRANSITION_MS, performance.now() - this.changedAt)) : TRANSITION_MS;
+    this.changedAt = performance.now();
+    const tweens: [name: string, at: (u: number) => number | string][] = [];
+    for (const [name, to] of Object.entries(target)) {
+      const from = this.current[name];
       if (from === undefined || from === to) {
         continue;
       }
       if (typeof to === 'number') {
-        const start = num(from);
-        moving.push([name, u => start + (to - start) * u]);
+        const start = toNumber(from);
+        tweens.push([name, u => start + (to - start) * u]);
       } else {
-        const way = morph(String(from), to);
-        if (way) {
-          moving.push([name, way]);
+        const morphed = interpolatePath(String(from), to);
+        if (morphed) {
+          tweens.push([name, morphed]);
         } else {
-          this.fadeOld();
+          this.fadeOldPath();
         }
       }
     }
-    if (!moving.length) {
-      this.show(goal);
+    if (!tweens.length) {
+      this.applyGeometry(target);
       return;
     }
     const start = performance.now();
-    const job: Job = now => {
-      const u = Math.min(1, (now - start) / lasts);
+    /** Draw the frame for `now` (ms), and return whether the animation continues. */
+    const job: FrameJob = now => {
+      const u = Math.min(1, (now - start) / duration);
       if (u >= 1) {
         this.job = null;
-        this.show(goal);
+        this.applyGeometry(target);
         return false;
       }
-      const frame = { ...goal };
-      for (const [name, at] of moving) {
-        frame[name] = at(level ? Math.max(0, u) : easeOut(Math.max(0, u)));
+      const frame = { ...target };
+      for (const [name, valueAt] of tweens) {
+        frame[name] = valueAt(isLevel ? Math.max(0, u) : easeOut(Math.max(0, u)));
       }
-      this.show(frame);
+      this.applyGeometry(frame);
       return true;
     };
     this.job = job;
-    ground.clock.add(job);
+    context.clock.add(job);
   }
 
-  /** A path that cannot turn into its new shape: the old one fades away over the new one. */
-  private fadeOld(): void {
+  /** Fade out a copy of the current path on top of the item, for a path that cannot morph into its new shape. */
+  private fadeOldPath(): void {
     const ghost = this.shape.cloneNode(false) as SVGElement;
     ghost.removeAttribute('data-key');
     ghost.classList.add('nl-gone');
     this.el.parentNode?.insertBefore(ghost, this.el.nextSibling);
     const start = performance.now();
-    this.ground.clock.add(now => {
-      const u = Math.min(1, (now - start) / CHANGE);
+    this.context.clock.add(now => {
+      const u = Math.min(1, (now - start) / TRANSITION_MS);
       if (u < 1) {
-        ghost.setAttribute('opacity', short(1 - u));
+        ghost.setAttribute('opacity', formatNumber(1 - u));
         return true;
       }
       ghost.remove();
@@ -349,20 +364,20 @@ export class Item {
   }
 }
 
-/** Marks with one parent element, in drawing order. */
+/** The marks under one parent element, in drawing order. */
 export class Layer {
-  readonly items = new Map<string, Item>();
+  readonly items = new Map<string, MarkItem>();
 
-  /** `live` marks can be focused and opened. */
+  /** `group` is the item that contains this layer, if any. Only marks of an `interactive` layer can get the focus. */
   constructor(
     private el: SVGElement,
-    private ground: Ground,
-    readonly within: Item | null = null,
-    readonly live = true
+    private context: RenderContext,
+    readonly group: MarkItem | null = null,
+    readonly interactive = true
   ) {}
 
-  /** Exactly these marks, in this order. */
-  replace(marks: Mark[], still = false): void {
+  /** Show exactly these marks, in this order. With `instant`, new marks do not fade in. */
+  replace(marks: Mark[], instant = false): void {
     const keep = new Set(marks.map(mark => mark.key));
     for (const key of [...this.items.keys()]) {
       if (!keep.has(key)) {
@@ -370,37 +385,39 @@ export class Layer {
       }
     }
     for (const mark of marks) {
-      this.put(mark, still);
+      this.put(mark, instant);
     }
     this.arrange(marks.map(mark => mark.key));
   }
 
-  put(mark: Mark, still = false): void {
-    const old = this.items.get(mark.key);
-    if (old?.fits(mark)) {
-      old.update(mark);
+  /** Add a mark, or update the one with the same key. With `instant`, a new mark does not fade in. */
+  put(mark: Mark, instant = false): void {
+    const existing = this.items.get(mark.key);
+    if (existing?.canBecome(mark)) {
+      existing.update(mark);
       return;
     }
-    const item = new Item(mark, this, this.ground);
+    const item = new MarkItem(mark, this, this.context);
     this.items.set(mark.key, item);
-    if (old) {
-      this.el.insertBefore(item.el, old.el);
-      old.leave();
-      this.ground.index.set(mark.key, item);
+    if (existing) {
+      this.el.insertBefore(item.el, existing.el);
+      existing.remove();
+      this.context.itemByKey.set(mark.key, item);
     } else {
       this.el.append(item.el);
     }
-    if (!still) {
-      item.appear();
+    if (!instant) {
+      item.fadeIn();
     }
   }
 
+  /** Remove the mark `key`, if there is one. */
   remove(key: string): void {
-    this.items.get(key)?.leave();
+    this.items.get(key)?.remove();
     this.items.delete(key);
   }
 
-  /** Bring the elements into this order, moving as few as possible. */
+  /** Reorder the elements to follow the keys in `order`, moving as few as possible. */
   arrange(order: string[]): void {
     let next = this.el.firstElementChild;
     for (const key of order) {
@@ -419,38 +436,39 @@ export class Layer {
     }
   }
 
-  /** All items in drawing order, groups before what they hold. */
-  *walk(): Generator<Item> {
+  /** Yield all items in drawing order, each group before its contents. */
+  *walk(): Generator<MarkItem> {
     for (const el of this.el.children) {
-      const item = this.ground.owner.get(el);
+      const item = this.context.itemByElement.get(el);
       if (item && this.items.get(item.key) === item) {
         yield item;
-        if (item.kids) {
-          yield* item.kids.walk();
+        if (item.children) {
+          yield* item.children.walk();
         }
       }
     }
   }
 
-  /** Fade all that `lit` does not want; a group stays when anything in it does. */
-  dim(lit: ((item: Item) => boolean) | null): void {
+  /** Dim the items that fail `isHighlighted`, except groups that contain one that passes; null undims all. */
+  dim(isHighlighted: ((item: MarkItem) => boolean) | null): void {
     for (const item of this.items.values()) {
-      if (!lit || lit(item)) {
+      if (!isHighlighted || isHighlighted(item)) {
         item.dim(false);
-        item.kids?.dim(null);
-      } else if (item.kids && [...item.kids.walk()].some(lit)) {
+        item.children?.dim(null);
+      } else if (item.children && [...item.children.walk()].some(isHighlighted)) {
         item.dim(false);
-        item.kids.dim(lit);
+        item.children.dim(isHighlighted);
       } else {
         item.dim(true);
-        item.kids?.dim(null);
+        item.children?.dim(null);
       }
     }
   }
 
-  forget(): void {
+  /** Unregister all items, leaving their elements in place. */
+  unregister(): void {
     for (const item of this.items.values()) {
-      item.forget();
+      item.unregister();
     }
   }
 }

@@ -1,30 +1,31 @@
-// What can be done with one mark, beside it: each a line that a learner could type, and a letter.
+// The action menu of a mark. Each row runs a command that a learner could type, and may have a shortcut letter.
 
-import { floorOf, h, icon, onAct, plain } from './dom';
-import { glyph } from './track';
-import type { Act, Mark } from './wire';
+import { createIcon, h, onActionClick, printable, visibleBottom } from './dom';
+import { glyphPath } from './track';
+import type { Action, Mark } from './wire';
 
-const SIDE = 8; // px between the menu and the frame's sides
-const TIP = 9; // px between the menu and its mark
+const MARGIN = 8; // px between the menu and the sides of the stage
+const GAP = 9; // px between the menu and its mark
 
+/** The popover that lists the actions of one mark. */
 export class Menu {
   readonly el = h('div', { class: 'nl-menu', role: 'menu', tabindex: -1, hidden: true });
-  key = '';
-  onAct: (key: string, i: number) => void = () => undefined;
+  key = ''; // of the mark shown; '' while hidden
+  onAction: (key: string, i: number) => void = () => undefined;
   onInspect: (key: string) => void = () => undefined;
   onClose: () => void = () => undefined;
 
   private tip = h('span', { class: 'nl-tip' });
-  private acts: Act[] = [];
-  private drawing = false;
+  private actions: Action[] = [];
+  private rebuilding = false; // while true, losing the focus does not close the menu
 
   constructor(signal: AbortSignal) {
-    onAct(this.el, signal, i => this.choose(i));
-    this.el.addEventListener('keydown', event => this.press(event), { signal });
+    onActionClick(this.el, signal, i => this.choose(i));
+    this.el.addEventListener('keydown', event => this.handleKey(event), { signal });
     this.el.addEventListener(
       'focusout',
       event => {
-        if (this.open && !this.drawing && !this.el.contains(event.relatedTarget as Node | null)) {
+        if (this.isOpen && !this.rebuilding && !this.el.contains(event.relatedTarget as Node | null)) {
           this.onClose();
         }
       },
@@ -32,73 +33,77 @@ export class Menu {
     );
   }
 
-  get open(): boolean {
+  /** Whether the menu is visible. */
+  get isOpen(): boolean {
     return !this.el.hidden;
   }
 
-  /** The actions of a mark; the last row shows it from near. */
+  /** Show a mark's actions, disabled unless `live`, and a last row that opens the inspector. */
   show(mark: Mark, live: boolean): void {
     this.key = mark.key;
-    const acts = mark.actions ?? [];
-    const lines = JSON.stringify([mark.key, acts, live]);
-    if (this.el.dataset.lines !== lines) {
-      this.el.dataset.lines = lines;
-      this.acts = acts;
-      const rows = acts.map((act, i) => this.row(act, i, live));
+    const actions = mark.actions ?? [];
+    const signature = JSON.stringify([mark.key, actions, live]);
+    if (this.el.dataset.lines !== signature) {
+      this.el.dataset.lines = signature;
+      this.actions = actions;
+      const rows = actions.map((action, i) => this.createRow(action, i, live));
       const root = this.el.getRootNode() as Document | ShadowRoot;
-      const at = this.buttons.indexOf(root.activeElement as HTMLButtonElement);
-      this.drawing = true;
-      this.el.replaceChildren(this.tip, ...rows, this.row({ line: '', label: 'Look closer', key: 'I', sign: '' }, -1, true));
-      if (at >= 0) {
-        (this.buttons[at] ?? this.el).focus({ preventScroll: true });
+      const focusedIndex = this.buttons.indexOf(root.activeElement as HTMLButtonElement);
+      this.rebuilding = true;
+      this.el.replaceChildren(this.tip, ...rows, this.createRow({ line: '', label: 'Look closer', key: 'I', sign: '' }, -1, true));
+      if (focusedIndex >= 0) {
+        (this.buttons[focusedIndex] ?? this.el).focus({ preventScroll: true });
       }
-      this.drawing = false;
+      this.rebuilding = false;
     }
-    this.el.setAttribute('aria-label', plain(mark.title ?? ''));
+    this.el.setAttribute('aria-label', printable(mark.title ?? ''));
     this.el.hidden = false;
   }
 
+  /** Hide the menu and forget its mark. */
   hide(): void {
     this.el.hidden = true;
     this.key = '';
     this.el.dataset.lines = '';
   }
 
-  /** The first row that can be used. */
+  /** Focus the first enabled row. */
   focus(): void {
     (this.buttons[0] ?? this.el).focus({ preventScroll: true });
   }
 
-  /** Under its mark, or above where there is no room; inside the frame. */
-  place(mark: Element, floor: Element): void {
+  /** Position the menu inside the stage: below its mark, or above it if it would be clipped or cover `bottomBar`. */
+  place(mark: Element, bottomBar: Element): void {
     const { offsetWidth: width, offsetHeight: height } = this.el;
     const frame = this.el.parentElement?.getBoundingClientRect() ?? new DOMRect();
-    const at = mark.getBoundingClientRect();
-    const middle = at.left + at.width / 2 - frame.left;
-    const left = Math.max(SIDE, Math.min(middle - width / 2, frame.width - width - SIDE));
-    const below = at.bottom - frame.top + TIP;
-    const up = below + height > Math.min(floor.getBoundingClientRect().top, floorOf(this.el)) - frame.top;
+    const markBox = mark.getBoundingClientRect();
+    const middle = markBox.left + markBox.width / 2 - frame.left;
+    const left = Math.max(MARGIN, Math.min(middle - width / 2, frame.width - width - MARGIN));
+    const below = markBox.bottom - frame.top + GAP;
+    const above = below + height > Math.min(bottomBar.getBoundingClientRect().top, visibleBottom(this.el)) - frame.top;
     this.el.style.left = `${left}px`;
-    this.el.style.top = `${up ? Math.max(SIDE, at.top - frame.top - TIP - height) : below}px`;
-    this.el.classList.toggle('nl-up', up);
+    this.el.style.top = `${above ? Math.max(MARGIN, markBox.top - frame.top - GAP - height) : below}px`;
+    this.el.classList.toggle('nl-up', above);
     this.tip.style.left = `${Math.max(14, Math.min(width - 14, middle - left))}px`;
   }
 
-  /** Do what a letter stands for; returns whether there is such a letter. */
-  letter(key: string): boolean {
-    const wanted = key.toUpperCase();
-    const at = this.acts.findIndex(act => act.key?.toUpperCase() === wanted);
-    if (at < 0 && wanted !== 'I') {
+  /** Choose the row whose shortcut is `key` ("I" is the inspector), and return whether there is such a row. */
+  chooseByLetter(key: string): boolean {
+    const letter = key.toUpperCase();
+    const index = this.actions.findIndex(action => action.key?.toUpperCase() === letter);
+    if (index < 0 && letter !== 'I') {
       return false;
     }
-    this.choose(at);
+    this.choose(index);
     return true;
   }
 
+  /** The enabled rows. */
   private get buttons(): HTMLButtonElement[] {
     return [...this.el.querySelectorAll<HTMLButtonElement>('button:not(:disabled)')];
   }
 
+  /** Close the menu and call `onAction` for row `i`, or `onInspect` for -1. Does nothing for a disabled row. */
   private choose(i: number): void {
     const { key } = this;
     const button = this.el.querySelector<HTMLButtonElement>(`[data-act="${i}"]`);
@@ -109,41 +114,43 @@ export class Menu {
     if (i < 0) {
       this.onInspect(key);
     } else {
-      this.onAct(key, i);
+      this.onAction(key, i);
     }
   }
 
-  private press(event: KeyboardEvent): void {
+  /** Handle the arrow keys, Escape and shortcut letters while the menu has the focus. */
+  private handleKey(event: KeyboardEvent): void {
     if (event.ctrlKey || event.metaKey || event.altKey) {
       return;
     }
     const { buttons } = this;
-    const at = buttons.indexOf(event.target as HTMLButtonElement);
+    const index = buttons.indexOf(event.target as HTMLButtonElement);
     if (event.key === 'ArrowDown' || event.key === 'ArrowUp') {
       const by = event.key === 'ArrowDown' ? 1 : -1;
-      buttons[(at + by + buttons.length) % buttons.length]?.focus();
+      buttons[(index + by + buttons.length) % buttons.length]?.focus();
     } else if (event.key === 'Escape') {
       this.onClose();
     } else if (event.key === 'Enter' || event.key === ' ' || event.key === 'Tab') {
-      event.stopPropagation(); // the button's own
+      event.stopPropagation(); // leave these keys to the focused button
       return;
-    } else if (event.key.length !== 1 || !this.letter(event.key)) {
+    } else if (event.key.length !== 1 || !this.chooseByLetter(event.key)) {
       return;
     }
     event.preventDefault();
     event.stopPropagation();
   }
 
-  private row(act: Act, i: number, live: boolean): HTMLElement {
-    const drawn = glyph(act.sign ?? '');
-    const sign = drawn ? icon(drawn.d, 16, { 'stroke-width': 1.75, transform: 'translate(8 -18)', ...drawn.more }) : plain(act.sign ?? '');
+  /** Return the button for action `i`, with its sign, label and shortcut; it is disabled unless `live`. */
+  private createRow(action: Action, i: number, live: boolean): HTMLElement {
+    const shape = glyphPath(action.sign ?? '');
+    const sign = shape ? createIcon(shape.d, 16, { 'stroke-width': 1.75, transform: 'translate(8 -18)', ...shape.attrs }) : printable(action.sign ?? '');
     const attrs = { type: 'button', class: 'nl-row', role: 'menuitem', 'data-act': i, disabled: !live };
     return h(
       'button',
-      { ...attrs, title: live ? plain(act.line) : 'only while live' },
+      { ...attrs, title: live ? printable(action.line) : 'only while live' },
       h('span', { class: 'nl-menu-sign' }, sign),
-      h('span', { class: 'nl-menu-word' }, plain(act.label)),
-      h('span', { class: 'nl-menu-key' }, plain(act.key ?? ''))
+      h('span', { class: 'nl-menu-word' }, printable(action.label)),
+      h('span', { class: 'nl-menu-key' }, printable(action.key ?? ''))
     );
   }
 }

@@ -1,14 +1,15 @@
-// The output of a line that only reads, under the mark that was clicked. It stays when that mark goes.
+// The output of a read-only command, shown below the mark that was clicked. It stays open if that mark disappears.
 
-import { h, plain, say } from './dom';
+import { h, printable, setText } from './dom';
 
-const GAP = 6; // px to the mark, and to the frame
+const GAP = 6; // px to the mark, and to the edges of the stage
 
-export class Output {
+/** The popover that shows a read-only command and its output. */
+export class OutputPopover {
   readonly el: HTMLElement;
   private code = h('code');
   private text = h('pre', { class: 'nl-mono', tabindex: 0, 'aria-live': 'polite' });
-  private awaited = '';
+  private command = ''; // the command whose output is expected
   private mark: SVGElement | null = null;
   private top = 0;
 
@@ -16,45 +17,48 @@ export class Output {
     const close = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'Esc: close the output' }, 'Esc');
     this.el = h('div', { class: 'nl-output', role: 'dialog', 'aria-label': 'Output', hidden: true }, h('div', {}, this.code, close), this.text);
     close.addEventListener('click', () => this.close(), { signal });
-    // Arrows scroll the text here, and do not step through the tape.
+    // Here the arrow keys scroll the text, instead of stepping through the tape.
     this.el.addEventListener('keydown', event => event.key === 'Escape' || event.stopPropagation(), { signal });
   }
 
-  get open(): boolean {
+  /** Whether the popover is visible. */
+  get isOpen(): boolean {
     return !this.el.hidden;
   }
 
-  /** The line of that mark was sent to the kernel. */
-  wait(line: string, mark: SVGElement): void {
-    [this.awaited, this.mark] = [line, mark];
+  /** Open and focus the popover below `mark`, showing `command` as running. */
+  start(command: string, mark: SVGElement): void {
+    [this.command, this.mark] = [command, mark];
     this.top = mark.getBoundingClientRect().bottom - (this.el.parentElement?.getBoundingClientRect().top ?? 0) + GAP;
-    say(this.code, plain(`%${line}`));
+    setText(this.code, printable(`%${command}`));
     this.el.hidden = false;
     this.draw('runs …', false);
     this.text.focus({ preventScroll: true });
   }
 
-  /** Show what a line answered; false when it is not the one that is waited for. */
-  done(line: string, output: string, error: string): boolean {
-    const awaited = this.open && line === this.awaited;
-    if (awaited) {
+  /** Show a command's output or error and return true; return false if the popover is not open for that command. */
+  finish(command: string, output: string, error: string): boolean {
+    const expected = this.isOpen && command === this.command;
+    if (expected) {
       this.draw(error || output || 'done', !!error);
     }
-    return awaited;
+    return expected;
   }
 
+  /** Hide the popover and return the focus to its mark, or to the stage if the mark is gone. */
   close(): void {
     this.el.hidden = true;
     (this.mark?.isConnected ? this.mark : this.el.parentElement)?.focus({ preventScroll: true });
     this.mark = null;
   }
 
+  /** Show `text`, styled as an error if `failed`; keep the popover inside the stage and scroll it into view. */
   private draw(text: string, failed: boolean): void {
     const { el } = this;
-    say(this.text, plain(text));
+    setText(this.text, printable(text));
     el.classList.toggle('nl-failed', failed);
-    const lowest = (el.parentElement?.clientHeight ?? 0) - el.offsetHeight - GAP;
-    el.style.top = `${Math.max(GAP, Math.min(this.top, lowest))}px`;
+    const maxTop = (el.parentElement?.clientHeight ?? 0) - el.offsetHeight - GAP;
+    el.style.top = `${Math.max(GAP, Math.min(this.top, maxTop))}px`;
     el.scrollIntoView({ block: 'nearest' });
   }
 }

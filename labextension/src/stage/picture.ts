@@ -1,58 +1,56 @@
-// The picture of a view: its marks by key, messages on their way, and the rings around marks.
+// The picture of a view: its keyed marks, its flights, and the rings around marks.
 
-import { Clock } from './clock';
-import { h, s, say, short } from './dom';
+import { AnimationClock } from './clock';
+import { formatNumber, h, s, setText } from './dom';
 import { Flights } from './flights';
-import { Layer, opens, type Ground, type Item } from './marks';
+import { isInteractive, Layer, type MarkItem, type RenderContext } from './marks';
 import { drawRings, type Ring } from './rings';
-import type { Delta, Flight, Head, Mark } from './wire';
+import type { Delta, Flight, Mark, SceneInfo } from './wire';
 import { Zoom } from './zoom';
 
-const CROWD = 300; // more marks that change at once change without a transition
+const MAX_ANIMATED_MARKS = 300; // a delta that sets more marks is applied without transitions
 /**
- * Whether the mark `key` is lit by a selection: it is the same thing, a part of it, or the whole of it.
- * As `selected` in natslab/views/_contract.py: parts follow after a `/` or `@`.
+ * Return whether the mark `key` is the selection, a part of it, or contains it; false for an empty selection. Mirrors
+ * `matches_selection` in natslab/views/_contract.py: the key of a part continues after a `/` or `@`.
  */
-export function selected(selection: string, key: string): boolean {
-  const [a, b] = selection.length < key.length ? [selection, key] : [key, selection];
-  return a !== '' && b.startsWith(a) && (a.length === b.length || '/@'.includes(b[a.length]));
+export function matchesSelection(selection: string, key: string): boolean {
+  const [shorter, longer] = selection.length < key.length ? [selection, key] : [key, selection];
+  return shorter !== '' && longer.startsWith(shorter) && (shorter.length === longer.length || '/@'.includes(longer[shorter.length]));
 }
 
-/** Marks that explain the picture never fade. */
-const WORDS = new Set(['sentence', 'note']);
+/** The keys of the marks that explain the picture, which are never dimmed. */
+const CAPTION_KEYS = new Set(['sentence', 'note']);
 
+/** The main SVG of a stage, with its layers of marks, flights and rings, and its zoom. */
 export class Picture {
   readonly el: HTMLElement;
   readonly svg = s('svg', { class: 'nl-picture', role: 'presentation' });
   readonly world = s('g', { class: 'nl-world' });
-  readonly clock: Clock;
-  readonly ground: Ground;
+  readonly clock: AnimationClock;
+  readonly context: RenderContext;
   readonly marks: Layer;
   readonly flights: Flights;
   readonly zoom: Zoom;
-  /** Nothing was drawn yet, or another view: what comes appears without a transition. */
-  fresh = true;
+  /** True before the first scene and for a scene of another view or width, which appears without transitions. */
+  skipTransitions = true;
 
-  private crowd = false;
-  private fading = false;
+  private bulkUpdate = false;
+  private dimmed = false;
   private ringLayer = s('g', { class: 'nl-rings', 'aria-hidden': 'true' });
   private message = h('p', { class: 'nl-waiting' });
 
-  /**
-   * `seen`: whether anybody can see the picture. `calm`: whether motion is unwanted.
-   * `pace`: how fast messages may travel, 0 for not at all.
-   */
+  /** `flightSpeed` returns the speed factor of flights: 1 is real time, and 0 means no animation. */
   constructor(
-    { seen, calm, pace }: Record<'seen' | 'calm', () => boolean> & { pace: () => number },
+    { isVisible, isMotionReduced, flightSpeed }: Record<'isVisible' | 'isMotionReduced', () => boolean> & { flightSpeed: () => number },
     signal: AbortSignal
   ) {
-    this.clock = new Clock(seen);
-    const moves = (): boolean => !this.fresh && !this.crowd && !calm() && seen();
-    this.ground = { clock: this.clock, index: new Map(), owner: new WeakMap(), moves };
+    this.clock = new AnimationClock(isVisible);
+    const canAnimate = (): boolean => !this.skipTransitions && !this.bulkUpdate && !isMotionReduced() && isVisible();
+    this.context = { clock: this.clock, itemByKey: new Map(), itemByElement: new WeakMap(), canAnimate };
     const markLayer = s('g');
     const flightLayer = s('g', { class: 'nl-flights' });
-    this.marks = new Layer(markLayer, this.ground);
-    this.flights = new Flights(flightLayer, this.clock, () => (moves() ? pace() : 0));
+    this.marks = new Layer(markLayer, this.context);
+    this.flights = new Flights(flightLayer, this.clock, () => (canAnimate() ? flightSpeed() : 0));
     this.world.append(markLayer, flightLayer, this.ringLayer);
     this.svg.append(this.world);
     this.zoom = new Zoom(this.svg, this.world, signal);
@@ -60,90 +58,95 @@ export class Picture {
     signal.addEventListener('abort', () => this.clock.stop(), { once: true });
   }
 
-  /** Words in the place of a picture. */
-  say(text: string): void {
-    say(this.message, text);
+  /** Show `text` in place of a picture; '' clears it. */
+  setMessage(text: string): void {
+    setText(this.message, text);
   }
 
-  resize({ width, top, height }: Head): void {
-    const box = `0 ${short(top)} ${short(width)} ${short(Math.max(40, height - top))}`;
-    if (this.svg.getAttribute('viewBox') !== box) {
-      this.svg.setAttribute('viewBox', box);
+  /** Set the SVG's viewBox and aspect ratio from the scene's dimensions. */
+  resize({ width, top, height }: SceneInfo): void {
+    const viewBox = `0 ${formatNumber(top)} ${formatNumber(width)} ${formatNumber(Math.max(40, height - top))}`;
+    if (this.svg.getAttribute('viewBox') !== viewBox) {
+      this.svg.setAttribute('viewBox', viewBox);
       this.svg.style.setProperty('--ratio', (width / Math.max(40, height - top)).toFixed(4));
     }
   }
 
-  whole(marks: Mark[]): void {
+  /** Replace all marks. */
+  setMarks(marks: Mark[]): void {
     this.marks.replace(marks);
   }
 
-  change({ set = [], del = [], order }: Delta): void {
-    this.crowd = set.length > CROWD;
+  /** Remove, add, update and reorder marks as a delta specifies. */
+  applyDelta({ set = [], del = [], order }: Delta): void {
+    this.bulkUpdate = set.length > MAX_ANIMATED_MARKS;
     del.forEach(key => this.marks.remove(key));
     set.forEach(mark => this.marks.put(mark));
     if (order) {
       this.marks.arrange(order);
     }
-    this.crowd = false;
+    this.bulkUpdate = false;
   }
 
-  /** Fade what `lit` does not want; null: nothing. */
-  fade(lit: ((item: Item) => boolean) | null, flown: ((flight: Flight) => boolean) | null): void {
-    if (lit || this.fading) {
-      this.marks.dim(lit && (item => WORDS.has(item.key) || lit(item)));
-      this.flights.dim(flown);
+  /** Dim the marks that fail `keepMark` (never captions) and the flights that fail `keepFlight`; null dims nothing. */
+  dim(keepMark: ((item: MarkItem) => boolean) | null, keepFlight: ((flight: Flight) => boolean) | null): void {
+    if (keepMark || this.dimmed) {
+      this.marks.dim(keepMark && (item => CAPTION_KEYS.has(item.key) || keepMark(item)));
+      this.flights.dim(keepFlight);
     }
-    this.fading = lit !== null;
+    this.dimmed = keepMark !== null;
   }
 
-  ring(rings: Ring[]): void {
+  /** Replace the rings around marks. */
+  setRings(rings: Ring[]): void {
     if (rings.length || this.ringLayer.firstChild) {
       drawRings(this.ringLayer, rings);
     }
   }
 
-  get ringed(): boolean {
+  /** Whether any ring is drawn. */
+  get hasRings(): boolean {
     return this.ringLayer.firstChild !== null;
   }
 
-  /** The marks that a selection lights: the outermost ones, and no text but what can be opened. */
-  entity(selection: string): Item[] {
-    const lit = ({ key, mark }: Item): boolean => selected(selection, key) && (mark.kind !== 'text' || key === selection);
-    const found = [...this.ground.index.values()].filter(item => lit(item) && !(item.parent.within && lit(item.parent.within)));
-    // Where the thing itself is drawn, its bare parts are not lit besides.
-    return found.some(({ key }) => key === selection) ? found.filter(item => item.key === selection || opens(item.mark)) : found;
+  /** Return the outermost marks that match a selection; text marks count only if their key matches exactly. */
+  selectedItems(selection: string): MarkItem[] {
+    const isSelected = ({ key, mark }: MarkItem): boolean => matchesSelection(selection, key) && (mark.kind !== 'text' || key === selection);
+    const items = [...this.context.itemByKey.values()].filter(item => isSelected(item) && !(item.parent.group && isSelected(item.parent.group)));
+    // If the selected entity has a mark of its own, leave out its non-interactive parts.
+    return items.some(({ key }) => key === selection) ? items.filter(item => item.key === selection || isInteractive(item.mark)) : items;
   }
 
-  /** The message that an element draws. */
+  /** Return the flight whose dot contains `target`, or null. */
   flightAt(target: Element): Flight | null {
     const el = target.closest('.nl-flights > g');
     return el && this.flights.get(el);
   }
 
-  /** The nearest mark around an element that can be opened. */
-  markAt(from: Element | null): Item | null {
+  /** Return the innermost interactive mark that contains the element `from`, or null. */
+  markAt(from: Element | null): MarkItem | null {
     for (let el = from; el && el !== this.svg; el = el.parentElement) {
-      const item = this.ground.owner.get(el);
-      if (item && opens(item.mark)) {
+      const item = this.context.itemByElement.get(el);
+      if (item && isInteractive(item.mark)) {
         return item;
       }
     }
     return null;
   }
 
-  /** The mark under a pointer, or one so near that a finger would mean it. */
-  under({ target, clientX, clientY }: MouseEvent): Item | null {
-    const found = this.markAt(target as Element);
-    if (found) {
-      return found;
+  /** Return the interactive mark under the pointer or within 10 px of it (for touch), or null. */
+  markNear({ target, clientX, clientY }: MouseEvent): MarkItem | null {
+    const item = this.markAt(target as Element);
+    if (item) {
+      return item;
     }
     const root = this.svg.getRootNode() as Document | ShadowRoot;
-    for (const by of [5, 10]) {
-      for (const [dx, dy] of [[0, -by], [0, by], [-by, 0], [by, 0]]) {
+    for (const distance of [5, 10]) {
+      for (const [dx, dy] of [[0, -distance], [0, distance], [-distance, 0], [distance, 0]]) {
         const el = root.elementFromPoint(clientX + dx, clientY + dy);
-        const near = this.world.contains(el) ? this.markAt(el) : null;
-        if (near) {
-          return near;
+        const nearby = this.world.contains(el) ? this.markAt(el) : null;
+        if (nearby) {
+          return nearby;
         }
       }
     }

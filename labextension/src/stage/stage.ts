@@ -1,35 +1,35 @@
-// One view on the screen: puts its parts together, follows the kernel, and passes on what people do.
+// The stage renders one view: it assembles the parts, applies the kernel's frames, and forwards user input.
 
 import { Announcer } from './announcer';
-import { Banner, Controls, Header, Notice } from './bars';
-import { Beside } from './beside';
-import { Bubble } from './bubble';
-import { Crossing, crosses } from './crossing';
-import { h, plain, unique } from './dom';
-import { Focus } from './focus';
-import { Kernel } from './kernel';
-import { KeyRow, press, type Keys } from './keys';
+import { CommandNotice, Controls, Header, RewindBanner } from './bars';
+import { Popovers } from './popovers';
+import { Tooltip } from './tooltip';
+import { crossActionIndex, CrossGesture } from './cross-gesture';
+import { h, printable, uniqueId } from './dom';
+import { MarkFocus } from './focus';
+import { KernelConnection } from './kernel';
+import { handleShortcut, KeyHints, type KeyActions } from './keys';
 import { Legend } from './legend';
-import { menus, opens, presses, type Item } from './marks';
-import { Output } from './output';
+import { hasMenu, isButton, isInteractive, type MarkItem } from './marks';
+import { OutputPopover } from './output';
 import { Picture } from './picture';
-import { Pointing } from './pointing';
-import { Room, WIDTH } from './room';
+import { Highlighter } from './highlighter';
+import { Sizing, WIDTH } from './sizing';
 import { Scrubber } from './scrubber';
 import { Table } from './table';
-import { textures } from './textures';
+import { createTextures } from './textures';
 import { followTheme } from './theme';
-import { Wishes } from './wishes';
-import type { Cursor, Delta, FromKernel, Head, Model, SceneData } from './wire';
+import { Preferences } from './preferences';
+import type { Cursor, Delta, FromKernel, Model, SceneData, SceneInfo } from './wire';
 
-const TOP = 44; // height of the header
-const MOSTLY = 0.6; // of a view, or of the screen, that must be seen for slow motion to start by itself
+const HEADER_HEIGHT = 44;
+const MIN_VISIBLE_SHARE = 0.6; // of the view, or of the window, for slow motion to start automatically
 
-const EMPTY: Head = {
+const EMPTY_INFO: SceneInfo = {
   view: '',
   title: '',
   width: WIDTH,
-  top: TOP,
+  top: HEADER_HEIGHT,
   height: 140,
   foot: 0,
   now: 0,
@@ -40,172 +40,182 @@ const EMPTY: Head = {
   burst: null,
   empty: false
 };
-const START: Cursor = { mode: 'live', n: 0, head: 0, t: 0, now: 0, speed: 1, selection: '' };
+const INITIAL_CURSOR: Cursor = { mode: 'live', n: 0, head: 0, t: 0, now: 0, speed: 1, selection: '' };
 
-/** The lines that crossing these marks stands for. */
-function crossed(met: Item[]): string[] {
-  return met.map(item => item.mark.actions?.[crosses(item)].line ?? '');
+/** Return the command that crossing each of these marks runs. */
+function crossCommands(items: MarkItem[]): string[] {
+  return items.map(item => item.mark.actions?.[crossActionIndex(item)].line ?? '');
 }
 
+/** One rendered view: the picture, with its header, legend, table, scrubber and popovers. */
 export class Stage {
   readonly el: HTMLElement;
 
-  private id = unique(); // the kernel may have several stages for one view
-  private head = EMPTY;
+  private id = uniqueId(); // one view in the kernel may have several stages
+  private info = EMPTY_INFO;
   private cursor: Cursor | null = null;
   private newest = 0; // the newest event shown since the view was last live
   private rewound = false;
   private onScreen = true;
-  private looked = true; // most of the view is on the screen
-  private room: Room;
-  private wishes: Wishes;
-  private offered = new Set<string>(); // bursts that were seen, or shown slowly
+  private mostlyVisible = true;
+  private sizing: Sizing;
+  private preferences: Preferences;
+  private seenBursts = new Set<string>(); // keys of the bursts that must not be replayed automatically (again)
 
-  private kernel: Kernel;
+  private kernel: KernelConnection;
   private picture: Picture;
-  private focus: Focus;
+  private focus: MarkFocus;
   private header: Header;
-  private banner: Banner;
-  private notice: Notice;
-  private output: Output;
+  private banner: RewindBanner;
+  private notice: CommandNotice;
+  private output: OutputPopover;
   private legend: Legend;
   private controls: Controls;
   private table: Table;
   private scrubber: Scrubber;
-  private beside: Beside;
+  private popovers: Popovers;
   private announcer: Announcer;
-  private bubble = new Bubble();
-  private keyRow = new KeyRow();
-  private crossing: Crossing;
-  private pointing: Pointing;
+  private tooltip = new Tooltip();
+  private keyHints = new KeyHints();
+  private crossGesture: CrossGesture;
+  private highlighter: Highlighter;
 
+  /** Build the stage inside `host` and request the first scene. Aborting `signal` stops it. */
   constructor(
     private model: Model,
     host: HTMLElement,
     private signal: AbortSignal
   ) {
-    this.kernel = new Kernel(
+    this.kernel = new KernelConnection(
       model,
       this.id,
       {
-        narrow: () => this.room.narrow,
-        whole: (scene, cursor) => this.whole(scene, cursor),
-        change: delta => this.change(delta),
-        other: message => this.hear(message),
-        over: () => this.over(),
-        silent: why => this.picture.say(why)
+        isNarrow: () => this.sizing.narrow,
+        onScene: (scene, cursor) => this.showScene(scene, cursor),
+        onDelta: delta => this.applyDelta(delta),
+        onMessage: message => this.handleMessage(message),
+        onEnded: () => this.markEnded(),
+        onUnavailable: reason => this.picture.setMessage(reason)
       },
       signal
     );
-    this.wishes = new Wishes(() => this.wish(), signal);
-    const questions = { seen: () => this.seen, calm: () => this.wishes.calm, pace: () => this.pacing };
-    this.picture = new Picture(questions, signal);
-    this.crossing = new Crossing(this.picture, () => this.live, signal);
-    // Header and legend are no part of the picture: their keys are not found in it.
-    const apart = { ...this.picture.ground, index: new Map<string, Item>() };
-    this.header = new Header(apart, this.picture.zoom.el);
-    this.legend = new Legend(apart, signal);
-    this.banner = new Banner(signal);
-    this.notice = new Notice(signal);
-    this.output = new Output(signal);
+    this.preferences = new Preferences(() => this.applyPreferences(), signal);
+    const queries = {
+      isVisible: () => this.isVisible,
+      isMotionReduced: () => this.preferences.reducedMotion,
+      flightSpeed: () => this.flightSpeed
+    };
+    this.picture = new Picture(queries, signal);
+    this.crossGesture = new CrossGesture(this.picture, () => this.isLive, signal);
+    // The header and the legend get their own key index, so that lookups in the picture do not find their marks.
+    const barContext = { ...this.picture.context, itemByKey: new Map<string, MarkItem>() };
+    this.header = new Header(barContext, this.picture.zoom.el);
+    this.legend = new Legend(barContext, signal);
+    this.banner = new RewindBanner(signal);
+    this.notice = new CommandNotice(signal);
+    this.output = new OutputPopover(signal);
     this.controls = new Controls(signal);
     this.table = new Table(signal);
     this.scrubber = new Scrubber(message => this.kernel.send(message), signal);
-    this.beside = new Beside(signal);
+    this.popovers = new Popovers(signal);
     this.announcer = new Announcer(signal);
     const parts = [this.header, this.banner, this.notice, this.picture, this.legend, this.controls, this.table, this.scrubber];
     this.el = h(
       'div',
       { class: 'natslab nl', tabindex: 0, role: 'group', 'data-mode': 'live', 'data-lm-suppress-shortcuts': 'true' },
       ...parts.map(part => part.el),
-      this.keyRow.el,
-      this.beside.inspector.el,
-      this.beside.menu.el,
+      this.keyHints.el,
+      this.popovers.inspector.el,
+      this.popovers.menu.el,
       this.output.el,
-      this.bubble.el,
+      this.tooltip.el,
       this.announcer.el
     );
-    this.picture.svg.prepend(textures(this.el, this.id));
-    this.focus = new Focus(this.el, this.picture);
+    this.picture.svg.prepend(createTextures(this.el, this.id));
+    this.focus = new MarkFocus(this.el, this.picture);
     host.append(this.el);
 
-    this.beside.within({
+    this.popovers.setHost({
       el: this.el,
       picture: this.picture,
       focus: this.focus,
-      bubble: this.bubble,
-      floor: this.scrubber.el,
+      tooltip: this.tooltip,
+      bottomBar: this.scrubber.el,
       send: message => this.kernel.send(message),
-      live: () => this.live,
+      isLive: () => this.isLive,
       selection: () => this.selection,
-      carried: () => model.get('carried') === true,
-      closed: () => this.pointing.ring()
+      isExported: () => model.get('carried') === true,
+      onClosed: () => this.highlighter.updateRings()
     });
-    const { picture, focus, legend, table, bubble, beside, crossing } = this;
+    const { picture, focus, legend, table, tooltip, popovers, crossGesture } = this;
     const selection = (): string => this.selection;
-    this.pointing = new Pointing({ picture, focus, legend, table, bubble, beside, crossing, selection }, signal);
-    this.connect();
-    this.listen();
-    this.watch();
-    this.scrubber.show(START);
-    this.fit();
-    this.room = new Room(this.el, this.wishes.scale);
-    this.kernel.begin();
+    this.highlighter = new Highlighter({ picture, focus, legend, table, tooltip, popovers, crossGesture, selection }, signal);
+    this.connectParts();
+    this.addListeners();
+    this.observeEnvironment();
+    this.scrubber.show(INITIAL_CURSOR);
+    this.fitToScene();
+    this.sizing = new Sizing(this.el, this.preferences.fontScale);
+    this.kernel.start();
   }
 
-  // --- what the kernel says ---
+  // --- kernel messages ---
 
-  private hear(message: FromKernel): void {
+  /** Apply a kernel message other than a frame: a track, a table, a command's result, or a request to scroll here. */
+  private handleMessage(message: FromKernel): void {
     if (message?.op === 'track') {
-      this.scrubber.draw(message);
+      this.scrubber.setTrack(message);
     } else if (message?.op === 'table') {
       this.table.show(message);
     } else if (message?.op === 'said') {
-      if (!this.output.done(message.line, message.output ?? '', message.error)) {
-        this.notice.done(message.line, message.error);
+      if (!this.output.finish(message.line, message.output ?? '', message.error)) {
+        this.notice.finish(message.line, message.error);
       }
     } else if (message?.op === 'look') {
-      this.el.scrollIntoView({ block: 'nearest', behavior: this.wishes.calm ? 'auto' : 'smooth' });
+      this.el.scrollIntoView({ block: 'nearest', behavior: this.preferences.reducedMotion ? 'auto' : 'smooth' });
     }
   }
 
-  private over(): void {
+  /** Show the view as ended, because its kernel no longer answers. */
+  private markEnded(): void {
     if (this.cursor) {
       this.cursor = { ...this.cursor, over: true };
       this.notice.hide();
-      this.frame();
+      this.refresh();
     }
   }
 
-  private whole(scene: SceneData, cursor?: Cursor): void {
+  /** Replace everything that is displayed with a complete scene. */
+  private showScene(scene: SceneData, cursor?: Cursor): void {
     const { head, marks, flights, legend, ...rest } = scene;
-    const before = this.head;
-    this.head = { ...EMPTY, ...rest };
-    const other = this.head.width !== before.width;
-    this.picture.fresh ||= other || this.head.view !== before.view;
-    if (this.head.burst) {
-      this.offered.add(this.head.burst.key); // it was over before anybody looked
+    const previous = this.info;
+    this.info = { ...EMPTY_INFO, ...rest };
+    const widthChanged = this.info.width !== previous.width;
+    this.picture.skipTransitions ||= widthChanged || this.info.view !== previous.view;
+    if (this.info.burst) {
+      this.seenBursts.add(this.info.burst.key); // it ended before the view was shown
     }
-    this.picture.say('');
-    this.follow(cursor);
-    this.focus.keep(() => this.picture.whole(marks ?? []));
+    this.picture.setMessage('');
+    this.updateCursor(cursor);
+    this.focus.preserveDuring(() => this.picture.setMarks(marks ?? []));
     this.header.show(head ?? []);
     this.legend.show(legend ?? []);
     this.header.legend.setAttribute('aria-pressed', String(!this.legend.el.hidden));
     this.picture.flights.replace(flights ?? []);
-    if (other) {
+    if (widthChanged) {
       this.picture.zoom.reset();
       this.resize();
     }
-    this.frame();
-    this.picture.fresh = false;
+    this.refresh();
+    this.picture.skipTransitions = false;
   }
 
-  private change(delta: Delta): void {
-    this.head = { ...this.head, ...delta.head };
-    this.head.controls = delta.controls ?? this.head.controls;
-    this.follow(delta.cursor);
-    this.focus.keep(() => this.picture.change(delta));
+  /** Apply one frame's changes to the picture, the header, the legend and the bars. */
+  private applyDelta(delta: Delta): void {
+    this.info = { ...this.info, ...delta.head };
+    this.info.controls = delta.controls ?? this.info.controls;
+    this.updateCursor(delta.cursor);
+    this.focus.preserveDuring(() => this.picture.applyDelta(delta));
     if (delta.hd) {
       this.header.show(delta.hd);
     }
@@ -214,260 +224,272 @@ export class Stage {
       this.header.legend.setAttribute('aria-pressed', String(!this.legend.el.hidden));
     }
     this.picture.flights.apply(delta.flights ?? [], delta.gone ?? []);
-    this.frame();
+    this.refresh();
   }
 
-  private follow(cursor: Cursor | undefined): void {
+  /** Store a frame's cursor, if it has one, and update `rewound` and the stage's `data-mode`. */
+  private updateCursor(cursor: Cursor | undefined): void {
     if (cursor) {
-      // Holding still is not going back: only who has been further, or replays, sees the past.
+      // Pausing is not rewinding: the view shows the past only in a replay, or after it has shown a later event.
       const { mode, n, head } = cursor;
       this.newest = mode === 'live' ? n : Math.max(n, this.cursor ? this.newest : head);
       this.rewound = mode === 'replay' || (mode === 'paused' && n < this.newest);
       this.cursor = cursor;
     }
-    this.el.dataset.mode = this.cursor?.mode ?? this.head.mode;
+    this.el.dataset.mode = this.cursor?.mode ?? this.info.mode;
   }
 
-  // --- what is shown ---
+  // --- display ---
 
-  private get live(): boolean {
+  /** Whether the view is in live mode and has not ended, so that actions may run. */
+  private get isLive(): boolean {
     return this.el.dataset.mode === 'live' && !this.cursor?.over;
   }
 
-  /** How fast messages travel: in their own time while live, as slowly as a replay goes, else not at all. */
-  private get pacing(): number {
-    if (this.live) {
+  /** The speed factor of flights: 1 while live, the playback speed in a replay, and otherwise 0. */
+  private get flightSpeed(): number {
+    if (this.isLive) {
       return 1;
     }
     return this.cursor?.mode === 'replay' ? this.cursor.speed : 0;
   }
 
-  /** The key that the kernel has selected. */
+  /** The key that is selected in the kernel, or ''. */
   private get selection(): string {
     return this.cursor?.selection ?? '';
   }
 
-  private get seen(): boolean {
+  /** Whether some of the stage is on screen, in a visible tab. */
+  private get isVisible(): boolean {
     return this.onScreen && !document.hidden;
   }
 
-  private frame(): void {
-    const { head, el, cursor } = this;
-    el.dataset.view = head.view;
-    el.setAttribute('aria-label', plain(`${head.title}: ${head.said}`));
-    el.toggleAttribute('data-empty', head.empty === true);
-    this.fit();
-    this.announcer.say(head.said);
+  /** Update everything around the marks (bars, scrubber, highlights, popovers) from the current scene and cursor. */
+  private refresh(): void {
+    const { info, el, cursor } = this;
+    el.dataset.view = info.view;
+    el.setAttribute('aria-label', printable(`${info.title}: ${info.said}`));
+    el.toggleAttribute('data-empty', info.empty === true);
+    this.fitToScene();
+    this.announcer.announce(info.said);
     if (cursor) {
       this.scrubber.show(cursor);
     }
-    this.scrubber.offer(head.burst);
-    this.slowly();
+    this.scrubber.offerBurst(info.burst);
+    this.autoPlayBurst();
     this.banner.show(this.rewound ? this.scrubber.lag : 0, cursor ?? undefined);
-    this.controls.show(head.controls, this.live);
-    el.toggleAttribute('data-acts', this.live);
-    this.keyRow.cross(this.live ? this.crossing.word : '');
-    this.crossing.refresh();
-    this.pointing.refresh();
-    this.beside.refresh();
-    this.pointing.ring();
-    this.pointing.name();
+    this.controls.show(info.controls, this.isLive);
+    el.toggleAttribute('data-acts', this.isLive);
+    this.keyHints.setCrossHint(this.isLive ? this.crossGesture.actionLabel : '');
+    this.crossGesture.refresh();
+    this.highlighter.refresh();
+    this.popovers.refresh();
+    this.highlighter.updateRings();
+    this.highlighter.updateTooltip();
   }
 
-  /** The pictures take the size of the scene. */
-  private fit(): void {
-    this.picture.resize(this.head);
-    this.header.resize(this.head);
-    this.legend.resize(this.head);
+  /** Resize the picture, the header and the legend to the scene's dimensions. */
+  private fitToScene(): void {
+    this.picture.resize(this.info);
+    this.header.resize(this.info);
+    this.legend.resize(this.info);
   }
 
-  /** What has just been over too soon is shown slowly, once, to who has it before them and is about nothing else. */
-  private slowly(): void {
-    const { burst } = this.head;
-    if (!burst?.auto || this.offered.has(burst.key)) {
+  /**
+   * Request slow motion once for a new `auto` burst, if the view is live and mostly visible, motion is not reduced, and
+   * no popover is open.
+   */
+  private autoPlayBurst(): void {
+    const { burst } = this.info;
+    if (!burst?.auto || this.seenBursts.has(burst.key)) {
       return;
     }
-    this.offered.add(burst.key);
-    if (this.live && this.seen && this.looked && !this.wishes.calm && !this.beside.open) {
+    this.seenBursts.add(burst.key);
+    if (this.isLive && this.isVisible && this.mostlyVisible && !this.preferences.reducedMotion && !this.popovers.isOpen) {
       this.kernel.send({ op: 'slow', auto: true });
     }
   }
 
-  // --- what people do ---
+  // --- user input ---
 
-  private keys: Keys = {
-    toggle: () => this.scrubber.toggle(),
+  private keyActions: KeyActions = {
+    togglePause: () => this.scrubber.togglePause(),
     step: (by, burst) => this.kernel.send({ op: 'step', by, burst }),
-    pace: by => this.scrubber.pace(by),
-    slow: () => this.scrubber.slowMotion(),
-    live: () => this.scrubber.live(),
-    open: () => {
+    changeSpeed: by => this.scrubber.changeSpeed(by),
+    playSlowMotion: () => this.scrubber.playSlowMotion(),
+    goLive: () => this.scrubber.goLive(),
+    activateMark: () => {
       const { item } = this.focus;
-      if (item && opens(item.mark)) {
-        this.open(item);
+      if (item && isInteractive(item.mark)) {
+        this.activateMark(item);
       }
     },
-    table: () => this.toggleTable(),
-    legend: () => this.legend.toggleOpen(),
-    filter: () => {
-      const word = this.legend.next();
-      this.announcer.say(word ? `Only ${word}.` : 'Everything.');
+    toggleTable: () => this.toggleTable(),
+    toggleLegend: () => this.legend.toggleOpen(),
+    cycleFilter: () => {
+      const label = this.legend.cycleFilter();
+      this.announcer.announce(label ? `Only ${label}.` : 'Everything.');
     },
-    ghosts: () => {
+    toggleGhosts: () => {
       const hidden = this.el.classList.toggle('nl-ghostless');
-      this.announcer.say(hidden ? 'Without what was removed or predicted.' : 'With what was removed or predicted.');
+      this.announcer.announce(hidden ? 'Without what was removed or predicted.' : 'With what was removed or predicted.');
     },
-    leave: () => {
-      if (this.output.open) {
+    dismiss: () => {
+      if (this.output.isOpen) {
         this.output.close();
-      } else if (this.beside.inspector.open) {
-        this.beside.close();
+      } else if (this.popovers.inspector.isOpen) {
+        this.popovers.closeInspector();
       } else if (this.selection) {
         this.kernel.send({ op: 'select', key: '' });
       } else {
         (this.focus.active as HTMLElement | null)?.blur();
       }
     },
-    walk: by => this.focus.walk(by),
-    present: () => this.present(),
-    zoom: factor => this.picture.zoom.by(factor),
-    unzoom: () => this.picture.zoom.reset()
+    moveFocus: by => this.focus.move(by),
+    toggleFullscreen: () => this.toggleFullscreen(),
+    zoom: factor => this.picture.zoom.zoomBy(factor),
+    resetZoom: () => this.picture.zoom.reset()
   };
 
+  /** Show or hide the table and notify the kernel, which sends rows only while it is open. */
   private toggleTable(): void {
     const open = this.table.el.hidden;
     this.table.el.hidden = !open;
     this.header.table.setAttribute('aria-pressed', String(open));
     this.kernel.send({ op: 'table', stage: this.id, open });
-    this.beside.refresh();
+    this.popovers.refresh();
   }
 
-  /** Ask whoever is around to show this view beside the notebook. */
-  private dock(): void {
-    const of = this.model.get('of');
+  /** Dispatch a `natslab:dock` event, which asks the workbench to show this view beside the notebook. */
+  private requestDock(): void {
+    const filters = this.model.get('of');
     const attached = this.model.get('attached');
-    const detail = { view: this.head.view, of: Array.isArray(of) ? of : [], ...(attached ? { attached } : {}) };
+    const detail = { view: this.info.view, of: Array.isArray(filters) ? filters : [], ...(attached ? { attached } : {}) };
     this.el.dispatchEvent(new CustomEvent('natslab:dock', { bubbles: true, composed: true, detail }));
   }
 
-  /** Whether this view has the screen for itself. */
-  private get presented(): boolean {
+  /** Whether this stage is the full-screen element. */
+  private get isFullscreen(): boolean {
     return (this.el.getRootNode() as Document | ShadowRoot).fullscreenElement === this.el;
   }
 
-  private present(): void {
-    const done = this.presented ? document.exitFullscreen() : this.el.requestFullscreen();
-    done.catch(() => this.announcer.say('This page may not fill the screen.'));
+  /** Enter or leave full screen; a refusal is announced to screen readers. */
+  private toggleFullscreen(): void {
+    const request = this.isFullscreen ? document.exitFullscreen() : this.el.requestFullscreen();
+    request.catch(() => this.announcer.announce('This page may not fill the screen.'));
   }
 
-  private act(key: string, i: number): void {
-    const item = this.picture.ground.index.get(key);
-    const acts = key ? item?.mark.actions : this.head.controls;
-    if (this.live && acts?.[i]) {
-      if (item && acts[i].reads) {
-        if (this.beside.inspector.open) {
-          this.beside.close();
+  /** If live, have the kernel run action `i` of the mark `key` (of the view's controls for ''), and show its progress. */
+  private runAction(key: string, i: number): void {
+    const item = this.picture.context.itemByKey.get(key);
+    const actions = key ? item?.mark.actions : this.info.controls;
+    if (this.isLive && actions?.[i]) {
+      if (item && actions[i].reads) {
+        if (this.popovers.inspector.isOpen) {
+          this.popovers.closeInspector();
         }
-        this.output.wait(acts[i].line, item.el);
-        this.bubble.hide();
+        this.output.start(actions[i].line, item.el);
+        this.tooltip.hide();
       } else {
-        this.notice.wait([acts[i].line]);
+        this.notice.start([actions[i].line]);
       }
       this.kernel.send({ op: 'act', key, i });
     }
   }
 
-  /** A line was drawn across these marks. */
-  private cross(met: Item[]): void {
-    if (this.live && met.length) {
-      const lines = crossed(met);
-      this.notice.wait(lines, true);
-      this.announcer.say(lines.join(', '));
-      met.forEach(item => this.kernel.send({ op: 'act', key: item.key, i: crosses(item) }));
+  /** If live, have the kernel run the cross action of each mark, and show and announce the commands. */
+  private runCrossActions(items: MarkItem[]): void {
+    if (this.isLive && items.length) {
+      const commands = crossCommands(items);
+      this.notice.start(commands, true);
+      this.announcer.announce(commands.join(', '));
+      items.forEach(item => this.kernel.send({ op: 'act', key: item.key, i: crossActionIndex(item) }));
     }
   }
 
-  /** A mark that was clicked: a button does its line, a moment is gone to, everything else is looked into. */
-  private open(item: Item): void {
-    if (this.output.open) {
+  /** Handle a click on a mark: run a button's action, seek to its event, or open its menu or inspector. */
+  private activateMark(item: MarkItem): void {
+    if (this.output.isOpen) {
       this.output.close();
     }
-    // A line that reads and cannot run now is still there to be copied.
-    if (presses(item.mark) && (this.live || !item.mark.actions?.[0].reads)) {
-      this.act(item.key, 0);
+    // A read-only command that cannot run now opens the inspector, where it can be copied.
+    if (isButton(item.mark) && (this.isLive || !item.mark.actions?.[0].reads)) {
+      this.runAction(item.key, 0);
     } else if (item.mark.at) {
       this.kernel.send({ op: 'seek', n: item.mark.at });
-    } else if (menus(item.mark)) {
-      this.beside.choose(item);
+    } else if (hasMenu(item.mark)) {
+      this.popovers.openMenu(item);
     } else {
-      this.beside.inspect(item);
+      this.popovers.inspect(item);
     }
   }
 
-  /** The parts tell each other through the stage alone. */
-  private connect(): void {
+  /** Set the callbacks of the parts, which communicate only through the stage. */
+  private connectParts(): void {
     const { legend, picture } = this;
-    const legendChanged = (): void => {
+    /** Apply the legend's patterns switch, visibility and filter to the rest of the stage. */
+    const handleLegendChange = (): void => {
       this.el.classList.toggle('patterns', legend.patterns);
       this.header.legend.setAttribute('aria-pressed', String(!legend.el.hidden));
-      this.pointing.fade();
-      this.beside.refresh();
+      this.highlighter.updateDimming();
+      this.popovers.refresh();
     };
-    legend.onChange = legendChanged;
-    legendChanged();
-    this.banner.onBack = () => this.scrubber.live();
-    this.controls.onAct = i => this.act('', i);
-    this.beside.inspector.onAct = (key, i) => this.act(key, i);
-    this.beside.menu.onAct = (key, i) => this.act(key, i);
-    this.beside.menu.onInspect = key => {
-      const item = picture.ground.index.get(key);
+    legend.onChange = handleLegendChange;
+    handleLegendChange();
+    this.banner.onBack = () => this.scrubber.goLive();
+    this.controls.onAction = i => this.runAction('', i);
+    this.popovers.inspector.onAction = (key, i) => this.runAction(key, i);
+    this.popovers.menu.onAction = (key, i) => this.runAction(key, i);
+    this.popovers.menu.onInspect = key => {
+      const item = picture.context.itemByKey.get(key);
       if (item) {
-        this.beside.inspect(item);
+        this.popovers.inspect(item);
       }
     };
     this.table.onOpen = key => {
-      const item = picture.ground.index.get(key);
-      if (item && opens(item.mark)) {
-        this.beside.inspect(item);
+      const item = picture.context.itemByKey.get(key);
+      if (item && isInteractive(item.mark)) {
+        this.popovers.inspect(item);
       }
     };
-    this.scrubber.onBubble = (text, x, y) => this.bubble.show(text, x, y);
-    this.scrubber.onBubbleEnd = () => this.bubble.hide();
-    this.crossing.onDraw = (met, x, y) => {
-      if (this.pointing.any || !met.length) {
-        this.pointing.point(null);
+    this.scrubber.onTooltip = (text, x, y) => this.tooltip.show(text, x, y);
+    this.scrubber.onTooltipEnd = () => this.tooltip.hide();
+    this.crossGesture.onDraw = (items, x, y) => {
+      if (this.highlighter.hasItem || !items.length) {
+        this.highlighter.highlight(null);
       }
-      if (met.length) {
-        this.bubble.show(crossed(met).join('\n'), x, y - 8);
+      if (items.length) {
+        this.tooltip.show(crossCommands(items).join('\n'), x, y - 8);
       }
     };
-    this.crossing.onEnd = met => {
-      this.bubble.hide();
-      this.cross(met);
+    this.crossGesture.onEnd = items => {
+      this.tooltip.hide();
+      this.runCrossActions(items);
     };
-    picture.clock.moved = () => picture.ringed && this.pointing.ring();
+    picture.clock.onFrame = () => picture.hasRings && this.highlighter.updateRings();
     picture.zoom.onChange = () => {
-      this.el.classList.toggle('nl-zooming', picture.zoom.k > 1);
-      this.beside.refresh();
-      this.pointing.ring();
+      this.el.classList.toggle('nl-zooming', picture.zoom.level > 1);
+      this.popovers.refresh();
+      this.highlighter.updateRings();
     };
   }
 
-  private listen(): void {
-    const { el, picture, header, bubble } = this;
-    const on = { signal: this.signal };
+  /** Add the keyboard, focus, click, hover and full-screen listeners of the stage, its header and its picture. */
+  private addListeners(): void {
+    const { el, picture, header, tooltip } = this;
+    const options = { signal: this.signal };
     el.addEventListener(
       'keydown',
       event => {
-        if (press(event, this.keys)) {
+        if (handleShortcut(event, this.keyActions)) {
           event.preventDefault();
           event.stopPropagation();
         }
       },
-      on
+      options
     );
-    // A class, because :has(:focus-visible) would be weighed again with every mark that changes.
-    el.addEventListener('focusin', () => el.classList.toggle('nl-focus', el.querySelector(':focus-visible') !== null), on);
+    // Use a class, because :has(:focus-visible) would be re-evaluated whenever a mark changes.
+    el.addEventListener('focusin', () => el.classList.toggle('nl-focus', el.querySelector(':focus-visible') !== null), options);
     el.addEventListener(
       'focusout',
       event => {
@@ -475,97 +497,100 @@ export class Stage {
           el.classList.remove('nl-focus');
         }
       },
-      on
+      options
     );
-    header.legend.addEventListener('click', () => this.legend.toggleOpen(), on);
-    header.table.addEventListener('click', () => this.toggleTable(), on);
+    header.legend.addEventListener('click', () => this.legend.toggleOpen(), options);
+    header.table.addEventListener('click', () => this.toggleTable(), options);
     header.dock.hidden = this.model.get('docked') === true;
-    header.dock.addEventListener('click', () => this.dock(), on);
-    header.screen.hidden = !document.fullscreenEnabled;
-    header.screen.addEventListener('click', () => this.present(), on);
+    header.dock.addEventListener('click', () => this.requestDock(), options);
+    header.fullscreen.hidden = !document.fullscreenEnabled;
+    header.fullscreen.addEventListener('click', () => this.toggleFullscreen(), options);
     el.addEventListener(
       'fullscreenchange',
       () => {
-        el.classList.toggle('nl-full', this.presented);
-        header.screen.setAttribute('aria-pressed', String(this.presented));
+        el.classList.toggle('nl-full', this.isFullscreen);
+        header.fullscreen.setAttribute('aria-pressed', String(this.isFullscreen));
         this.resize();
       },
-      on
+      options
     );
     header.picture.addEventListener(
       'pointermove',
       event => {
-        const named = (event.target as Element).closest('[aria-label]');
-        if (named) {
-          bubble.name(named.getAttribute('aria-label') ?? '', named, event);
+        const labelled = (event.target as Element).closest('[aria-label]');
+        if (labelled) {
+          tooltip.showFor(labelled.getAttribute('aria-label') ?? '', labelled, event);
         } else {
-          bubble.hide();
+          tooltip.hide();
         }
       },
-      on
+      options
     );
-    header.picture.addEventListener('pointerleave', () => bubble.hide(), on);
+    header.picture.addEventListener('pointerleave', () => tooltip.hide(), options);
     picture.svg.addEventListener(
       'click',
       event => {
-        const item = picture.under(event);
+        const item = picture.markNear(event);
         if (item) {
-          this.open(item);
-        } else if (this.beside.inspector.open) {
-          this.beside.close();
+          this.activateMark(item);
+        } else if (this.popovers.inspector.isOpen) {
+          this.popovers.closeInspector();
         } else if (this.selection && !(event.target as Element).closest('[data-key^="card/"]')) {
           this.kernel.send({ op: 'select', key: '' });
         }
       },
-      on
+      options
     );
   }
 
-  /** Size, theme, and whether anybody looks. */
-  private watch(): void {
+  /** Follow the theme, the stage's size and its visibility, until the signal aborts. */
+  private observeEnvironment(): void {
     const { el, signal, picture } = this;
     followTheme(el, signal);
-    const resized = new ResizeObserver(() => this.resize());
-    resized.observe(el);
-    resized.observe(this.scrubber.el);
-    const parts = { threshold: Array.from({ length: 11 }, (_, i) => i / 10) };
-    const seen = new IntersectionObserver(entries => {
-      const { isIntersecting, boundingClientRect: whole, intersectionRect: part } = entries[entries.length - 1];
+    const resizeObserver = new ResizeObserver(() => this.resize());
+    resizeObserver.observe(el);
+    resizeObserver.observe(this.scrubber.el);
+    const thresholds = { threshold: Array.from({ length: 11 }, (_, i) => i / 10) };
+    const visibilityObserver = new IntersectionObserver(entries => {
+      const { isIntersecting, boundingClientRect: bounds, intersectionRect: visible } = entries[entries.length - 1];
       this.onScreen = isIntersecting;
-      this.looked =
-        part.height > MOSTLY * Math.min(whole.height, innerHeight) && part.width > MOSTLY * Math.min(whole.width, innerWidth);
+      this.mostlyVisible =
+        visible.height > MIN_VISIBLE_SHARE * Math.min(bounds.height, innerHeight) &&
+        visible.width > MIN_VISIBLE_SHARE * Math.min(bounds.width, innerWidth);
       if (!this.onScreen) {
-        picture.clock.settle();
+        picture.clock.finishAll();
       }
-    }, parts);
-    seen.observe(el);
-    document.addEventListener('visibilitychange', () => document.hidden && picture.clock.settle(), { signal });
+    }, thresholds);
+    visibilityObserver.observe(el);
+    document.addEventListener('visibilitychange', () => document.hidden && picture.clock.finishAll(), { signal });
     signal.addEventListener(
       'abort',
       () => {
-        resized.disconnect();
-        seen.disconnect();
+        resizeObserver.disconnect();
+        visibilityObserver.disconnect();
       },
       { once: true }
     );
   }
 
-  private wish(): void {
-    this.picture.clock.settle();
+  /** Finish all animations and resize, after the motion or font-size preference has changed. */
+  private applyPreferences(): void {
+    this.picture.clock.finishAll();
     this.resize();
   }
 
+  /** Fit the stage to its available width; request a new scene if it switches between wide and narrow. */
   private resize(): void {
-    const { narrow } = this.room;
-    const unit = this.room.fit(this.head.width, this.wishes.scale);
+    const { narrow } = this.sizing;
+    const unit = this.sizing.fit(this.info.width, this.preferences.fontScale);
     if (!unit) {
       return;
     }
-    if (narrow !== this.room.narrow) {
-      this.kernel.hello();
+    if (narrow !== this.sizing.narrow) {
+      this.kernel.requestScene();
     }
     this.scrubber.resize(unit);
-    this.beside.refresh();
-    this.pointing.ring();
+    this.popovers.refresh();
+    this.highlighter.updateRings();
   }
 }

@@ -1,100 +1,103 @@
-// The same facts in words: a real table, each row tied to the mark of its key.
+// A view's data as an HTML table. Each row is linked to the mark with the same key.
 
-import { attr, h, plain, say } from './dom';
-import { CODE } from './inspector';
-import { next, numeric, sorted, type Order } from './order';
+import { h, printable, setAttr, setText } from './dom';
+import { MONOSPACE_FIELD } from './inspector';
+import { isNumericColumn, nextSortOrder, sortedIndices, type SortOrder } from './sorting';
 import type { TableData } from './wire';
 
+/** The sortable table below the picture. */
 export class Table {
   readonly el: HTMLElement;
-  /** A row was pointed at ('' when none is). */
+  /** Called with the key of the hovered row, or '' when there is none. */
   onHover: (key: string) => void = () => undefined;
+  /** Called with the key of a clicked row. */
   onOpen: (key: string) => void = () => undefined;
 
   private head = h('tr');
   private body = h('tbody');
   private caption = h('caption');
-  private columns = '';
-  private shown: TableData = { columns: [], rows: [], keys: [] };
-  private order: Order | null = null; // null: as the view has it
+  private signature = ''; // JSON of the column names shown
+  private data: TableData = { columns: [], rows: [], keys: [] };
+  private order: SortOrder | null = null; // null keeps the view's own order
   private rows = new Map<string, HTMLTableRowElement>();
-  private lit = '';
+  private highlightedKey = '';
 
   constructor(signal: AbortSignal) {
     const table = h('table', {}, this.caption, h('thead', {}, this.head), this.body);
     this.el = h('div', { class: 'nl-table', hidden: true, tabindex: 0, role: 'region', 'aria-label': 'Table' }, table);
-    const key = (event: Event): string =>
+    const rowKey = (event: Event): string =>
       (event.target as Element).closest<HTMLElement>('tbody tr')?.dataset.key ?? '';
-    this.body.addEventListener('pointerover', event => this.onHover(key(event)), { signal });
+    this.body.addEventListener('pointerover', event => this.onHover(rowKey(event)), { signal });
     this.body.addEventListener('pointerleave', () => this.onHover(''), { signal });
-    this.body.addEventListener('click', event => this.onOpen(key(event)), { signal });
-    this.head.addEventListener('click', event => this.sort((event.target as Element).closest('th')), { signal });
+    this.body.addEventListener('click', event => this.onOpen(rowKey(event)), { signal });
+    this.head.addEventListener('click', event => this.cycleSort((event.target as Element).closest('th')), { signal });
   }
 
-  /** A click on the head of a column: by this column, the other way round, then as the view has it. */
-  private sort(head: HTMLTableCellElement | null): void {
-    if (head) {
-      this.order = next(this.order, head.cellIndex, numeric(this.shown.rows, head.cellIndex));
-      this.show(this.shown);
+  /** Handle a click on a column header: sort by that column, then in reverse, then restore the view's order. */
+  private cycleSort(th: HTMLTableCellElement | null): void {
+    if (th) {
+      this.order = nextSortOrder(this.order, th.cellIndex, isNumericColumn(this.data.rows, th.cellIndex));
+      this.show(this.data);
     }
   }
 
-  show(told: TableData): void {
-    this.shown = told;
-    const { columns } = told;
-    const names = JSON.stringify(columns);
-    if (names !== this.columns) {
-      this.columns = names;
+  /** Display `data` in the current sort order, reusing row elements by key. New columns reset the order. */
+  show(data: TableData): void {
+    this.data = data;
+    const { columns } = data;
+    const signature = JSON.stringify(columns);
+    if (signature !== this.signature) {
+      this.signature = signature;
       this.order = null;
-      this.head.replaceChildren(...columns.map(name => h('th', { scope: 'col' }, h('button', { type: 'button' }, plain(name)))));
+      this.head.replaceChildren(...columns.map(name => h('th', { scope: 'col' }, h('button', { type: 'button' }, printable(name)))));
       this.body.replaceChildren();
       this.rows.clear();
     }
-    const apart = new Set(told.apart);
-    const order = sorted(told.rows, this.order, i => apart.has(told.keys[i]));
-    const [rows, keys] = [order.map(i => told.rows[i]), order.map(i => told.keys[i])];
-    const numbers = columns.map((_, i) => i > 0 && numeric(rows, i));
+    const pinned = new Set(data.apart);
+    const order = sortedIndices(data.rows, this.order, i => pinned.has(data.keys[i]));
+    const [rows, keys] = [order.map(i => data.rows[i]), order.map(i => data.keys[i])];
+    const isNumeric = columns.map((_, i) => i > 0 && isNumericColumn(rows, i));
     [...this.head.children].forEach((th, i) => {
-      th.classList.toggle('nl-number', numbers[i]);
-      attr(th, 'aria-sort', this.order?.column !== i ? '' : this.order.falling ? 'descending' : 'ascending');
+      th.classList.toggle('nl-number', isNumeric[i]);
+      setAttr(th, 'aria-sort', this.order?.column !== i ? '' : this.order.descending ? 'descending' : 'ascending');
     });
-    say(this.caption, `${rows.length} row${rows.length === 1 ? '' : 's'}`);
-    const keep = new Map<string, HTMLTableRowElement>();
-    let place = this.body.firstElementChild;
+    setText(this.caption, `${rows.length} row${rows.length === 1 ? '' : 's'}`);
+    const rendered = new Map<string, HTMLTableRowElement>();
+    let nextRow = this.body.firstElementChild;
     rows.forEach((cells, i) => {
       const key = String(keys[i] ?? i);
-      const name = keep.has(key) ? `${key}\u0000${i}` : key;
+      const name = rendered.has(key) ? `${key}\u0000${i}` : key;
       const tr = this.rows.get(name) ?? h('tr', {}, ...columns.map(() => h('td')));
       tr.dataset.key = key;
       columns.forEach((_, c) => {
-        say(tr.cells[c], plain(String(cells[c] ?? '')));
-        tr.cells[c].classList.toggle('nl-number', numbers[c]);
-        tr.cells[c].classList.toggle('nl-mono', CODE.test(columns[c]));
+        setText(tr.cells[c], printable(String(cells[c] ?? '')));
+        tr.cells[c].classList.toggle('nl-number', isNumeric[c]);
+        tr.cells[c].classList.toggle('nl-mono', MONOSPACE_FIELD.test(columns[c]));
       });
-      keep.set(name, tr);
-      if (tr === place) {
-        place = place.nextElementSibling;
+      rendered.set(name, tr);
+      if (tr === nextRow) {
+        nextRow = nextRow.nextElementSibling;
       } else {
-        this.body.insertBefore(tr, place);
+        this.body.insertBefore(tr, nextRow);
       }
     });
     for (const [name, tr] of this.rows) {
-      if (keep.get(name) !== tr) {
+      if (rendered.get(name) !== tr) {
         tr.remove();
       }
     }
-    this.rows = keep;
-    this.light(this.lit);
+    this.rows = rendered;
+    this.highlight(this.highlightedKey);
   }
 
-  /** The row of the mark that is pointed at. */
-  light(key: string): void {
-    this.lit = key;
+  /** Highlight the rows with this key ('' for none), and scroll the table to them unless it is hovered. */
+  highlight(key: string): void {
+    this.highlightedKey = key;
     for (const tr of this.rows.values()) {
-      const on = key !== '' && tr.dataset.key === key;
-      tr.classList.toggle('nl-lit', on);
-      if (on && !this.el.hidden && !this.body.matches(':hover')) {
-        // Only this panel may scroll, never the page.
+      const highlighted = key !== '' && tr.dataset.key === key;
+      tr.classList.toggle('nl-lit', highlighted);
+      if (highlighted && !this.el.hidden && !this.body.matches(':hover')) {
+        // Scroll only the table, never the page.
         const top = tr.offsetTop - 30;
         if (top < this.el.scrollTop || tr.offsetTop + tr.offsetHeight > this.el.scrollTop + this.el.clientHeight) {
           this.el.scrollTop = top;

@@ -1,10 +1,11 @@
-// Where a moment of the tape stands on the track, and back: idle time is folded into a fixed width.
+// Maps tape time to x on the scrubber's track and back. Idle gaps are collapsed to a fixed width.
 
 import type { Track } from './wire';
 
-export const IDLE = 44; // width of a folded gap
+export const GAP_WIDTH = 44; // of a collapsed gap
 
-interface Piece {
+/** A time range and the x range to which it maps linearly; `idle` if it is a collapsed gap. */
+interface Segment {
   t0: number;
   t1: number;
   x0: number;
@@ -12,62 +13,65 @@ interface Piece {
   idle: boolean;
 }
 
-/** Where nothing happened: longer than two seconds and than three times the usual distance. */
-function gapsOf(track: Track): [t0: number, t1: number][] {
+/** Return the idle periods of a track that are longer than two seconds and than three times the median interval. */
+function findGaps(track: Track): [t0: number, t1: number][] {
   const beats = track.beats ?? [];
   const times = [...track.pubs, ...beats].map(([, t]) => t).concat(track.signs.map(({ t }) => t)).sort((a, b) => a - b);
-  const steps = times.slice(1).map((t, i) => t - times[i]);
-  const median = [...steps].sort((a, b) => a - b)[steps.length >> 1] ?? 0;
-  const least = Math.max(2, 3 * median);
+  const intervals = times.slice(1).map((t, i) => t - times[i]);
+  const median = [...intervals].sort((a, b) => a - b)[intervals.length >> 1] ?? 0;
+  const minGap = Math.max(2, 3 * median);
   const points = [track.t0, ...times, track.t1];
   return points
     .slice(1)
     .map((t, i): [number, number] => [points[i], t])
-    .filter(([a, b]) => b - a > least);
+    .filter(([a, b]) => b - a > minGap);
 }
 
+/** The piecewise linear scale of a track. */
 export class Timeline {
-  readonly pieces: Piece[] = [];
-  private known: [t: number, n: number][];
+  readonly segments: Segment[] = [];
+  private samples: [t: number, n: number][]; // events whose time is known, in order of time
 
-  /** `unfolded`: starts of gaps that are shown to scale. */
+  /** `expandedGaps` has the start times of the gaps that are shown to scale. */
   constructor(
     readonly track: Track,
     readonly width: number,
-    unfolded: Set<number>
+    expandedGaps: Set<number>
   ) {
     const end = Math.max(track.t1, track.t0 + 0.001);
-    // Too many folds would leave no room for what happened: the longest stay folded.
-    const gaps = gapsOf(track)
-      .filter(([a]) => !unfolded.has(a))
+    // Collapsed gaps may take half of the width at most, so only the longest are collapsed.
+    const gaps = findGaps(track)
+      .filter(([a]) => !expandedGaps.has(a))
       .sort((a, b) => b[1] - b[0] - (a[1] - a[0]))
-      .slice(0, Math.max(0, Math.floor((width * 0.5) / IDLE)))
+      .slice(0, Math.max(0, Math.floor((width * 0.5) / GAP_WIDTH)))
       .sort((a, b) => a[0] - b[0]);
     const idle = gaps.reduce((sum, [a, b]) => sum + b - a, 0);
-    const scale = (width - gaps.length * IDLE) / Math.max(0.001, end - track.t0 - idle);
+    const scale = (width - gaps.length * GAP_WIDTH) / Math.max(0.001, end - track.t0 - idle);
     let t0 = track.t0;
     let x0 = 0;
-    const add = (t1: number, wide: number, folded: boolean): void => {
-      this.pieces.push({ t0, t1, x0, x1: x0 + wide, idle: folded });
+    /** Append a segment that ends at time `t1`. */
+    const addSegment = (t1: number, segmentWidth: number, collapsed: boolean): void => {
+      this.segments.push({ t0, t1, x0, x1: x0 + segmentWidth, idle: collapsed });
       t0 = t1;
-      x0 += wide;
+      x0 += segmentWidth;
     };
     for (const [a, b] of gaps) {
       if (a > t0) {
-        add(a, (a - t0) * scale, false);
+        addSegment(a, (a - t0) * scale, false);
       }
-      add(Math.min(b, end), IDLE, true);
+      addSegment(Math.min(b, end), GAP_WIDTH, true);
     }
     if (end > t0) {
-      add(end, (end - t0) * scale, false);
+      addSegment(end, (end - t0) * scale, false);
     }
-    this.known = [...track.pubs, ...(track.beats ?? [])].map(([n, t]): [number, number] => [t, n]);
-    this.known.push(...track.signs.map(({ n, t }): [number, number] => [t, n]), [track.t1, track.head]);
-    this.known.sort((a, b) => a[0] - b[0] || a[1] - b[1]);
+    this.samples = [...track.pubs, ...(track.beats ?? [])].map(([n, t]): [number, number] => [t, n]);
+    this.samples.push(...track.signs.map(({ n, t }): [number, number] => [t, n]), [track.t1, track.head]);
+    this.samples.sort((a, b) => a[0] - b[0] || a[1] - b[1]);
   }
 
-  x(t: number): number {
-    for (const { t0, t1, x0, x1 } of this.pieces) {
+  /** Return the x of tape time `t`, clamped to the track. */
+  xAt(t: number): number {
+    for (const { t0, t1, x0, x1 } of this.segments) {
       if (t <= t1) {
         return x0 + (x1 - x0) * Math.max(0, Math.min(1, (t - t0) / (t1 - t0 || 1)));
       }
@@ -75,8 +79,9 @@ export class Timeline {
     return this.width;
   }
 
-  t(x: number): number {
-    for (const { t0, t1, x0, x1 } of this.pieces) {
+  /** Return the tape time at `x`, clamped to the track. */
+  timeAt(x: number): number {
+    for (const { t0, t1, x0, x1 } of this.segments) {
       if (x <= x1) {
         return t0 + (t1 - t0) * Math.max(0, (x - x0) / (x1 - x0 || 1));
       }
@@ -84,10 +89,10 @@ export class Timeline {
     return this.track.t1;
   }
 
-  /** The newest event at this time; between two known ones, by proportion. */
-  n(t: number): number {
+  /** Return the number of the newest event at time `t`, interpolated between the known events. */
+  eventAt(t: number): number {
     let [t0, n0] = [this.track.t0, this.track.n0 ?? 0];
-    for (const [t1, n1] of this.known) {
+    for (const [t1, n1] of this.samples) {
       if (t1 > t) {
         return Math.max(0, Math.floor(n0 + Math.max(0, (t - t0) / (t1 - t0 || 1)) * (n1 - n0)));
       }
@@ -98,13 +103,13 @@ export class Timeline {
     return n0;
   }
 
-  /** Where the next fold begins whose words a name at this place would touch. */
-  foldAfter(x: number): number {
-    return this.pieces.find(({ idle, x1 }) => idle && x1 > x)?.x0 ?? Infinity;
+  /** Return the x at which the first collapsed gap that ends after `x` begins; Infinity if there is none. */
+  nextGapX(x: number): number {
+    return this.segments.find(({ idle, x1 }) => idle && x1 > x)?.x0 ?? Infinity;
   }
 
-  /** The fold at a place. */
-  fold(x: number): Piece | undefined {
-    return this.pieces.find(({ idle, x0, x1 }) => idle && x > x0 && x < x1);
+  /** Return the collapsed gap at `x`, if there is one. */
+  gapAt(x: number): Segment | undefined {
+    return this.segments.find(({ idle, x0, x1 }) => idle && x > x0 && x < x1);
   }
 }

@@ -1,48 +1,49 @@
-// The tape painted: publishes as bars, signs on stems, idle time as a zigzag.
+// Draws the scrubber's track: publishes as bars, notable events as signs on stems, and idle time as zigzags.
 
-import { plain, s, short } from './dom';
-import { IDLE, type Timeline } from './timeline';
+import { formatNumber, printable, s } from './dom';
+import { GAP_WIDTH, type Timeline } from './timeline';
 import type { Band, Sign } from './wire';
 
-const LINE = 50; // baseline
-const PITCH = 4; // between two bars
-const APART = 13; // least distance of two signs
-const BAND = 59; // top of the bands
-const TALL = 17;
+const BASELINE_Y = 50;
+const PITCH = 4; // distance between two bars
+const MIN_SIGN_DISTANCE = 13;
+const BAND_TOP = 59;
+const BAND_HEIGHT = 17;
 
-/** A length of time in words, as long as it needs to be. */
-export function duration(seconds: number): string {
+/** Format seconds as "1.5 s", "42 s" or, from two minutes on, "3 min". */
+export function formatDuration(seconds: number): string {
   if (seconds >= 120) {
     return `${Math.round(seconds / 60)} min`;
   }
   return seconds >= 10 ? `${Math.round(seconds)} s` : `${seconds.toFixed(1)} s`;
 }
 
-/** Everything on the track. What belongs to a moment has it as data-t, a fold its start as data-gap. */
-export function paint(timeline: Timeline): SVGElement[] {
-  const signs = apart(timeline);
+/** Return all SVG elements of the track. Each has its time as `data-t`; a collapsed gap has its start as `data-gap`. */
+export function drawTrack(timeline: Timeline): SVGElement[] {
+  const signs = placeSigns(timeline);
   const stems = signs.map(({ x }) => x);
   return [
-    baseline(timeline.width),
-    ...ticks(timeline),
-    ...bars(timeline, stems),
-    ...zigzags(timeline),
-    ...bands(timeline),
-    ...signs.map(({ sign, x }, i) => drawSign(sign, x, Math.min(stems[i + 1] ?? timeline.width, timeline.foldAfter(x))))
+    drawBaseline(timeline.width),
+    ...drawTicks(timeline),
+    ...drawBars(timeline, stems),
+    ...drawGaps(timeline),
+    ...drawBands(timeline),
+    ...signs.map(({ sign, x }, i) => drawSign(sign, x, Math.min(stems[i + 1] ?? timeline.width, timeline.nextGapX(x))))
   ];
 }
 
-export function baseline(width: number): SVGElement {
-  return s('path', { d: `M0 ${LINE}.5H${short(width)}`, class: 'edge line' });
+/** Return the horizontal line of a track of this width. */
+export function drawBaseline(width: number): SVGElement {
+  return s('path', { d: `M0 ${BASELINE_Y}.5H${formatNumber(width)}`, class: 'edge line' });
 }
 
-/** Signs that would stand on each other: the newest is drawn. */
-function apart(timeline: Timeline): { sign: Sign; x: number }[] {
+/** Return the signs to draw, each with its x; of signs that would overlap, only the newest. */
+function placeSigns(timeline: Timeline): { sign: Sign; x: number }[] {
   const placed: { sign: Sign; x: number }[] = [];
   for (const sign of timeline.track.signs) {
-    const x = timeline.x(sign.t);
+    const x = timeline.xAt(sign.t);
     const last = placed[placed.length - 1];
-    if (last && x - last.x < APART) {
+    if (last && x - last.x < MIN_SIGN_DISTANCE) {
       last.sign = sign;
     } else {
       placed.push({ sign, x });
@@ -51,67 +52,68 @@ function apart(timeline: Timeline): { sign: Sign; x: number }[] {
   return placed;
 }
 
-/** Height by the logarithm of the count: 5 for one message, 14 for a thousand. */
-function bars(timeline: Timeline, stems: number[]): SVGElement[] {
-  const found = new Map<number, { t: number; count: number }>();
+/** Return the publish bars, except those too close to a stem. Height is logarithmic: 5 for one message, 14 for 1000. */
+function drawBars(timeline: Timeline, stems: number[]): SVGElement[] {
+  const barByX = new Map<number, { t: number; count: number }>();
   for (const [, t, count] of timeline.track.pubs) {
-    const x = Math.round(timeline.x(t) / PITCH) * PITCH;
-    const bar = found.get(x);
+    const x = Math.round(timeline.xAt(t) / PITCH) * PITCH;
+    const bar = barByX.get(x);
     if (bar) {
       bar.count += count;
     } else {
-      found.set(x, { t, count });
+      barByX.set(x, { t, count });
     }
   }
-  return [...found]
+  return [...barByX]
     .filter(([x]) => stems.every(stem => Math.abs(stem - x) >= 5))
     .map(([x, { t, count }]) => {
-      const tall = Math.min(14, 5 + 3 * Math.log10(Math.max(1, count)));
-      const box = { x: short(x - 1), y: short(LINE - tall), width: 2, height: short(tall) };
+      const height = Math.min(14, 5 + 3 * Math.log10(Math.max(1, count)));
+      const box = { x: formatNumber(x - 1), y: formatNumber(BASELINE_Y - height), width: 2, height: formatNumber(height) };
       return s('rect', { ...box, class: 'fill ink3', 'data-t': t });
     });
 }
 
-/** What became of messages that were there already: a short tick each. */
-function ticks(timeline: Timeline): SVGElement[] {
-  const found = new Map((timeline.track.beats ?? []).map(([, t]) => [Math.round(timeline.x(t) / PITCH) * PITCH, t]));
-  return [...found].map(([x, t]) => s('rect', { x: short(x - 0.5), y: LINE + 2, width: 1, height: 3, class: 'fill ink3', 'data-t': t }));
+/** Return a short tick below the baseline for each beat: a later event of an existing message. */
+function drawTicks(timeline: Timeline): SVGElement[] {
+  const timeByX = new Map((timeline.track.beats ?? []).map(([, t]) => [Math.round(timeline.xAt(t) / PITCH) * PITCH, t]));
+  return [...timeByX].map(([x, t]) => s('rect', { x: formatNumber(x - 0.5), y: BASELINE_Y + 2, width: 1, height: 3, class: 'fill ink3', 'data-t': t }));
 }
 
-function zigzags(timeline: Timeline): SVGElement[] {
-  return timeline.pieces
+/** Return a clickable zigzag, labelled with its duration, for each collapsed gap. */
+function drawGaps(timeline: Timeline): SVGElement[] {
+  return timeline.segments
     .filter(({ idle }) => idle)
     .map(({ t0, t1, x0 }) =>
       s(
         'g',
-        { class: 'nl-idle', 'data-gap': t0, transform: `translate(${short(x0)} 0)` },
-        s('rect', { x: 0, y: 28, width: IDLE, height: 32, class: 'nl-hit' }),
-        s('rect', { x: 0, y: LINE - 2, width: IDLE, height: 5, class: 'fill panel' }),
-        s('path', { d: `M0 ${LINE}.5l4 -4l6 8l6 -8l6 8l6 -8l6 8l6 -8l4 4`, class: 'edge ink3 round' }),
-        s('text', { x: IDLE / 2, y: 42, class: 't11 middle nl-ink3' }, duration(t1 - t0))
+        { class: 'nl-idle', 'data-gap': t0, transform: `translate(${formatNumber(x0)} 0)` },
+        s('rect', { x: 0, y: 28, width: GAP_WIDTH, height: 32, class: 'nl-hit' }),
+        s('rect', { x: 0, y: BASELINE_Y - 2, width: GAP_WIDTH, height: 5, class: 'fill panel' }),
+        s('path', { d: `M0 ${BASELINE_Y}.5l4 -4l6 8l6 -8l6 8l6 -8l6 8l6 -8l4 4`, class: 'edge ink3 round' }),
+        s('text', { x: GAP_WIDTH / 2, y: 42, class: 't11 middle nl-ink3' }, formatDuration(t1 - t0))
       )
     );
 }
 
-/** Who led: a band from when to when, with the words that fit; none where nobody did. */
-function bands(timeline: Timeline): SVGElement[] {
-  const all = timeline.track.bands ?? [];
-  return all.map((band, i) => {
-    const x0 = timeline.x(band.t0);
-    const x1 = Math.max(x0 + 2, timeline.x(band.t1 ?? timeline.track.t1));
-    const words = [band.text, band.name].find(text => text.length * 6.6 + 14 <= x1 - x0);
+/** Return a band for each period with a leader, with the longest label that fits. */
+function drawBands(timeline: Timeline): SVGElement[] {
+  const bands = timeline.track.bands ?? [];
+  return bands.map((band, i) => {
+    const x0 = timeline.xAt(band.t0);
+    const x1 = Math.max(x0 + 2, timeline.xAt(band.t1 ?? timeline.track.t1));
+    const label = [band.text, band.name].find(text => text.length * 6.6 + 14 <= x1 - x0);
     return s(
       'g',
       { class: 'nl-band', 'data-t': band.t0, 'data-band': i },
-      s('rect', { x: short(x0), y: BAND, width: short(x1 - x0), height: TALL, rx: 4, class: `fill ${band.term % 2 ? 'odd' : 'even'}` }),
-      ...(words ? [s('text', { x: short(x0 + 7), y: BAND + 12.5, class: 't11 nl-ink2' }, plain(words))] : [])
+      s('rect', { x: formatNumber(x0), y: BAND_TOP, width: formatNumber(x1 - x0), height: BAND_HEIGHT, rx: 4, class: `fill ${band.term % 2 ? 'odd' : 'even'}` }),
+      ...(label ? [s('text', { x: formatNumber(x0 + 7), y: BAND_TOP + 12.5, class: 't11 nl-ink2' }, printable(label))] : [])
     );
   });
 }
 
-/** The band at a place, if the pointer is as low as that. */
+/** Return the leader band at `x`, if there is one. */
 export function bandAt(timeline: Timeline, x: number): Band | undefined {
-  return timeline.track.bands?.find(({ t0, t1 }) => x >= timeline.x(t0) && x <= timeline.x(t1 ?? timeline.track.t1));
+  return timeline.track.bands?.find(({ t0, t1 }) => x >= timeline.xAt(t0) && x <= timeline.xAt(t1 ?? timeline.track.t1));
 }
 
 const GLYPHS: Record<string, { d: string; class?: string; 'stroke-width'?: number | string; 'stroke-dasharray'?: string }> = {
@@ -130,27 +132,27 @@ const GLYPHS: Record<string, { d: string; class?: string; 'stroke-width'?: numbe
   }
 };
 
-/** How a known sign is drawn around (0, 26). */
-export function glyph(sign: string): { d: string; more: Record<string, string | number> } | null {
-  const known = GLYPHS[sign];
-  if (!known) {
+/** Return the path, centred on (0, 26), and the extra attributes that draw a sign character; null if unknown. */
+export function glyphPath(sign: string): { d: string; attrs: Record<string, string | number> } | null {
+  const glyph = GLYPHS[sign];
+  if (!glyph) {
     return null;
   }
-  const { d, class: _, ...more } = known;
-  return { d, more: known.class ? { ...more, class: 'nl-solid' } : more };
+  const { d, class: _, ...attrs } = glyph;
+  return { d, attrs: glyph.class ? { ...attrs, class: 'nl-solid' } : attrs };
 }
 
-/** A sign at x; its name if there is room for all of it before what is next. */
-function drawSign({ glyph, name, t }: Sign, x: number, next: number): SVGElement {
-  const known = GLYPHS[glyph];
+/** Return a sign on its stem at `x`, with its name if that fits before `nextX`. */
+function drawSign({ glyph, name, t }: Sign, x: number, nextX: number): SVGElement {
+  const shape = GLYPHS[glyph];
   const parts: SVGElement[] = [
-    known
-      ? s('path', { class: 'edge ink2 round', 'stroke-width': 1.5, ...known })
-      : s('text', { y: 30, class: 't12 w6 middle nl-ink2' }, plain(glyph.slice(0, 2))),
-    s('path', { d: `M0 33V${LINE}`, class: 'edge line' })
+    shape
+      ? s('path', { class: 'edge ink2 round', 'stroke-width': 1.5, ...shape })
+      : s('text', { y: 30, class: 't12 w6 middle nl-ink2' }, printable(glyph.slice(0, 2))),
+    s('path', { d: `M0 33V${BASELINE_Y}`, class: 'edge line' })
   ];
-  if (name && x + 8 + name.length * 7 <= next - 4) {
-    parts.push(s('text', { x: 8, y: 30, class: 't11 nl-ink3' }, plain(name)));
+  if (name && x + 8 + name.length * 7 <= nextX - 4) {
+    parts.push(s('text', { x: 8, y: 30, class: 't11 nl-ink3' }, printable(name)));
   }
-  return s('g', { class: 'nl-sign', 'data-t': t, transform: `translate(${short(x)} 0)` }, ...parts);
+  return s('g', { class: 'nl-sign', 'data-t': t, transform: `translate(${formatNumber(x)} 0)` }, ...parts);
 }

@@ -1,25 +1,27 @@
-// What travels between the kernel and the stage: the scene of natslab/drawing/scene.py as JSON.
-// Fields at their default are left out by the kernel, so most are optional here.
+// The wire format between the kernel and the stage: the scene of natslab/drawing/scene.py as JSON.
+// The kernel omits fields that have their default value, so most are optional here.
 
-export interface Act {
-  line: string;
+/** An action that a click can run. */
+export interface Action {
+  line: string; // the command, as a learner would type it
   label: string;
-  key?: string; // a letter that does it while the menu of its mark is open
+  key?: string; // shortcut letter while the mark's menu is open
   sign?: string; // one character before the label in a menu
-  cross?: boolean; // a line that is drawn across its mark does it too
-  reads?: boolean; // it changes nothing, and its output is shown
+  cross?: boolean; // dragging a line across the mark also runs it
+  reads?: boolean; // read-only, and its output is shown
 }
 
-interface Base {
+/** The fields shared by all marks (the drawable elements of a scene). */
+interface MarkBase {
   key: string;
   classes?: string;
   title?: string;
   state?: Record<string, unknown>;
-  actions?: Act[];
+  actions?: Action[];
   opacity?: number;
-  light?: string[];
-  at?: number; // the event that it tells of: a click goes back there
-  /** What became of it, in order: from and to in tape seconds (the same for a moment), class, words. */
+  light?: string[]; // keys of the marks that are highlighted together with this one
+  at?: number; // the tape event that it shows; a click seeks there
+  /** Its history: start and end in tape seconds (equal for an instant), classes, and text. */
   life?: [t0: number, t1: number, classes: string, words: string][];
 }
 
@@ -28,14 +30,15 @@ interface Stroke {
   dash?: string;
 }
 
-export type Run = [text: string, classes: string];
-export type RectMark = Base & Stroke & { kind: 'rect'; x: number; y: number; w: number; h: number; r?: number };
-export type CircleMark = Base & Stroke & { kind: 'circle'; x: number; y: number; r: number };
-export type PathMark = Base & Stroke & { kind: 'path'; d: string; arrow?: boolean };
-export type TextMark = Base & { kind: 'text'; x: number; y: number; runs: Run[] };
-export type GroupMark = Base & { kind: 'group'; x?: number; y?: number; marks: Mark[] };
+export type TextRun = [text: string, classes: string];
+export type RectMark = MarkBase & Stroke & { kind: 'rect'; x: number; y: number; w: number; h: number; r?: number };
+export type CircleMark = MarkBase & Stroke & { kind: 'circle'; x: number; y: number; r: number };
+export type PathMark = MarkBase & Stroke & { kind: 'path'; d: string; arrow?: boolean };
+export type TextMark = MarkBase & { kind: 'text'; x: number; y: number; runs: TextRun[] };
+export type GroupMark = MarkBase & { kind: 'group'; x?: number; y?: number; marks: Mark[] };
 export type Mark = RectMark | CircleMark | PathMark | TextMark | GroupMark;
 
+/** A message that travels along the path `d` from `t0` to `t1` (tape seconds), and then rests at (x, y). */
 export interface Flight {
   key: string;
   d: string;
@@ -44,75 +47,77 @@ export interface Flight {
   t0: number;
   t1?: number | null;
   end?: 'delivered' | 'lost' | 'refused' | 'late' | 'open';
-  stop?: number;
+  stop?: number; // fraction of the path that a lost message travelled
   r?: number;
   classes?: string;
   title?: string;
   label?: string;
-  sign?: string; // inside the dot
-  delay?: number;
-  group?: string;
-  exact?: boolean; // it takes its true time, however long
+  sign?: string; // drawn inside the dot
+  delay?: number; // fraction of its group's duration after which it starts
+  group?: string; // flights of one group are copies of one message
+  exact?: boolean; // animate it for its real duration
 }
 
 export type Mode = 'live' | 'paused' | 'replay';
 
-/** What a scene says besides its marks. */
-export interface Head {
+/** A scene's fields other than its marks. */
+export interface SceneInfo {
   view: string;
   title: string;
   width: number; // of the picture
-  top: number; // where it begins, below the header
-  height: number; // where it ends
+  top: number; // y at which the picture begins, below the header
+  height: number; // y at which it ends
   foot: number; // height of the legend
   now: number;
   mode: Mode;
   lab: string;
-  said: string;
-  controls: Act[];
+  said: string; // the summary, for screen readers
+  controls: Action[];
   burst: Burst | null;
   empty: boolean;
 }
 
-/** What was over too soon to be seen. `auto`: worth being shown in slow motion without being asked. */
+/** A run of events too quick to see live. `words` describes it; with `auto` it is replayed slowly without a request. */
 export interface Burst {
   key: string;
   words: string;
   auto?: boolean;
 }
 
-export interface SceneData extends Partial<Head> {
+/** A complete scene; `head` has the marks of the header. */
+export interface SceneData extends Partial<SceneInfo> {
   head?: Mark[];
   marks?: Mark[];
   flights?: Flight[];
   legend?: Mark[];
 }
 
-/** Where on the tape all views of a lab stand. Times are tape seconds, `head` is the newest event. */
+/** The playback position shared by all views of a lab. Times are tape seconds; `head` is the newest event. */
 export interface Cursor {
   mode: Mode;
-  n: number;
-  first?: number; // what can be shown begins after this event
+  n: number; // the event shown
+  first?: number; // only later events can be shown
   head: number;
   t: number;
   now: number;
   speed: number;
   selection: string;
-  shows?: string; // what slow motion shows, for all who look
-  over?: boolean; // the lab is gone: nothing more will happen
-  foreign?: boolean; // it is no lab, but an attached NATS
-  recorded?: boolean; // it never was there: this is a saved tape, or a block of one
+  shows?: string; // description of the slow motion in progress, for all views
+  over?: boolean; // the lab has ended, so no more events will come
+  foreign?: boolean; // the tape is of an attached NATS, not of a lab
+  recorded?: boolean; // a saved tape, or a part of one, that was never live here
 }
 
+/** A notable event, drawn as a glyph on the track. */
 export interface Sign {
   n: number;
   t: number;
   glyph: string;
   text?: string;
-  name?: string; // what is drawn beside the glyph
+  name?: string; // label beside the glyph
 }
 
-/** Who led from when to when; without an end: still. */
+/** A period in which one server was the leader; without `t1`, it still is. */
 export interface Band {
   n: number;
   t0: number;
@@ -122,13 +127,14 @@ export interface Band {
   text: string;
 }
 
+/** A summary of the tape for the scrubber: events `n0` to `head`, from `t0` to `t1` in tape seconds. */
 export interface Track {
   n0?: number;
   head: number;
   t0: number;
   t1: number;
   pubs: [n: number, t: number, count: number][];
-  beats?: [n: number, t: number][];
+  beats?: [n: number, t: number][]; // later events of existing messages
   signs: Sign[];
   bands?: Band[];
 }
@@ -137,21 +143,21 @@ export interface TableData {
   columns: string[];
   rows: string[][];
   keys: string[];
-  apart?: string[]; // keys of rows that keep their place when somebody sorts the others
+  apart?: string[]; // keys of the rows that sorting does not move
 }
 
-/** What changed since the frame before. */
+/** The changes since the previous frame. */
 export interface Delta {
   seq: number;
-  head?: Partial<Head>;
+  head?: Partial<SceneInfo>;
   set?: Mark[];
   del?: string[];
   order?: string[];
   flights?: Flight[];
-  gone?: string[];
+  gone?: string[]; // keys of removed flights
   legend?: Mark[];
-  hd?: Mark[];
-  controls?: Act[];
+  hd?: Mark[]; // the header's new marks
+  controls?: Action[];
   cursor?: Cursor;
 }
 
@@ -161,11 +167,11 @@ export type FromKernel =
   | ({ op: 'track' } & Track)
   | ({ op: 'table' } & TableData)
   | { op: 'said'; line: string; error: string; output?: string }
-  /** Somebody was led here from elsewhere on the page. */
+  /** Scroll this view into sight: the user was referred to it from elsewhere on the page. */
   | { op: 'look' };
 
 export type ToKernel =
-  /** `stage` names one of several that show a view; `narrow`: it has room for a narrow picture only. */
+  /** Requests a complete scene. `stage` tells the stages of one view apart; `narrow` asks for the narrow picture. */
   | { op: 'hello'; stage: string; narrow?: true }
   | { op: 'bye'; stage: string }
   | { op: 'seek'; n: number }
@@ -177,13 +183,17 @@ export type ToKernel =
   | { op: 'act'; key: string; i: number }
   | { op: 'select'; key: string }
   | { op: 'painted'; seq: number; at: number }
-  /** Frames come faster than they can be drawn here. */
+  /** Frames arrive faster than this browser can draw them. */
   | { op: 'behind' };
 
 /** The part of an anywidget model that the stage uses. */
 export interface Model {
+  /** Return the value of a widget attribute. */
   get(name: string): unknown;
+  /** Send a custom message to the kernel. */
   send(content: ToKernel): void;
-  on(event: string, heard: (content: unknown) => void): void;
-  off(event: string, heard: (content: unknown) => void): void;
+  /** Add a listener for a model event, such as 'msg:custom'. */
+  on(event: string, listener: (content: unknown) => void): void;
+  /** Remove a listener. */
+  off(event: string, listener: (content: unknown) => void): void;
 }

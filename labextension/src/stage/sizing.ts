@@ -1,0 +1,53 @@
+// Scales a stage to its available width, and decides whether it needs the narrow picture.
+
+export const WIDTH = 900; // of a wide picture
+const WRAP_WIDTH = 560; // the bars of a narrower stage take two lines
+const MIN_WIDE_WIDTH = 720; // below this a wide picture's text is too small: request a narrow one, or scroll sideways
+const HYSTERESIS = 24; // extra px needed to switch back to wide, so that a scroll bar cannot make it flip
+const MAX_WIDTH = 1400;
+const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
+const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
+
+/** Sets a stage's size variables and classes from its width. */
+export class Sizing {
+  narrow = false; // whether to request the narrow picture
+
+  constructor(
+    private el: HTMLElement,
+    fontScale: number
+  ) {
+    this.narrow = el.clientWidth > 0 && el.clientWidth < minWideWidth(fontScale);
+  }
+
+  /**
+   * Set the stage's CSS size variables and classes for a picture of this width, and update `narrow`. Return the pixels
+   * per unit, or 0 (changing nothing) if the stage is hidden.
+   */
+  fit(pictureWidth: number, fontScale: number): number {
+    const { el } = this;
+    const fullscreen = el.classList.contains('nl-full');
+    const width = fullscreen ? el.clientWidth : Math.min(MAX_WIDTH * Math.max(1, fontScale), el.clientWidth);
+    if (!width) {
+      return 0;
+    }
+    const wide = pictureWidth === WIDTH;
+    const pictureScale = Math.min(wide || fullscreen ? Infinity : MAX_NARROW_SCALE * Math.max(1, fontScale), width / pictureWidth);
+    // In full screen, limit the size of the bars so that the picture keeps its height.
+    const unit =
+      Math.max(fullscreen ? Math.min(pictureScale, el.clientHeight / BASE_SCREEN_HEIGHT) : pictureScale, 1, fontScale) * Math.min(1, fontScale);
+    el.style.setProperty('--widest', `${Math.round(MAX_WIDTH * Math.max(1, fontScale))}px`);
+    el.style.setProperty('--picture', wide || fullscreen ? 'none' : `${Math.round(MAX_NARROW_SCALE * Math.max(1, fontScale) * pictureWidth)}px`);
+    el.style.setProperty('--u', `${unit.toFixed(4)}px`);
+    // The bars use the same margin as the picture.
+    el.style.setProperty('--edge', `${(24 * Math.max(wide ? MIN_WIDE_WIDTH / WIDTH : 0, pictureScale)).toFixed(2)}px`);
+    el.classList.toggle('nl-narrow', width < WRAP_WIDTH * unit);
+    el.classList.toggle('nl-small', wide && width < MIN_WIDE_WIDTH);
+    this.narrow = width < minWideWidth(fontScale) + (this.narrow ? HYSTERESIS : 0);
+    return unit;
+  }
+}
+
+/** Return the width in px that a wide picture needs at this font scale. */
+function minWideWidth(fontScale: number): number {
+  return fontScale > 1 ? Math.max(MIN_WIDE_WIDTH, WIDTH * fontScale) : MIN_WIDE_WIDTH;
+}
