@@ -1,8 +1,8 @@
-// Small line drawings in the colour of their surroundings. Only shapes: no text, no foreign values.
+// Line icons in the surrounding text colour. They are only shapes, with no text or untrusted values.
 
 import { LabIcon } from '@jupyterlab/ui-components';
 
-/** Three subscribers of one subject: the sign of everything here. */
+/** The workbench's icon: one subject that branches to subscribers. */
 export const natsIcon = new LabIcon({
   name: 'natslab:nats',
   svgstr:
@@ -13,8 +13,8 @@ export const natsIcon = new LabIcon({
     '</g></svg>'
 });
 
-/** Paths in a field of 16 by 16. */
-export const PATHS = {
+/** The path data of the icons, on a 16 by 16 grid. */
+export const ICON_PATHS = {
   start: 'M5 3.5v9l7-4.5z',
   restart: 'M12.6 6.2A5 5 0 1 0 13 9M12.9 3v3.4H9.5',
   freeze: 'M5.5 3.5v9M10.5 3.5v9',
@@ -36,4 +36,4 @@ export const PATHS = {
   next: 'M3 8h8M8 4.5L11.5 8 8 11.5M13.5 4v8'
 } as const;
 
-export type Sign = keyof typeof PATHS;
+export type IconName = keyof typeof ICON_PATHS;

@@ -1,114 +1,118 @@
-// The lessons, and how far somebody has come in each: which of its cells ran as they should for them.
+// Finds the lessons, and tracks the learner's progress in each: the cells that ran successfully, and the exercises.
 
 import { NotebookActions, type INotebookTracker, type NotebookPanel } from '@jupyterlab/notebook';
 import type { INotebookContent } from '@jupyterlab/nbformat';
 import type { Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
-import { FOLDER } from '../bring';
-import { askedOf, FILE, keyOf, standingsOf, type Asked, type Standing } from './known';
-import { sectionsOf, type Timed } from './minutes';
-import { folderOf, isLesson, progressOf, ranWell, titleOf, type Progress } from './progress';
+import { LESSONS_FOLDER } from '../copy-lessons';
+import { exerciseKey, findExercises, parseMastery, PROGRESS_FILE, type Exercise, type Mastery } from './mastery';
+import { findSections, type TimedSection } from './minutes';
+import { folderOf, isLesson, lessonTitle, progressOf, ranAsExpected, type Progress } from './progress';
 
-const FOLDERS = ['notebooks/', `${FOLDER}/`]; // below where JupyterLab was started
-const COURSE = 'natslab-course.json'; // `natslab lessons` leaves it in its folder
-const FIRST = '00-meet-the-lab.ipynb';
-const KEY = 'natslab'; // in a notebook's metadata
+const DEFAULT_FOLDERS = ['notebooks/', `${LESSONS_FOLDER}/`]; // relative to JupyterLab's root
+const COURSE_FILE = 'natslab-course.json'; // `natslab lessons` writes it into its folder
+const FIRST_LESSON = '00-meet-the-lab.ipynb';
+const METADATA_KEY = 'natslab'; // in a notebook's metadata
 
 export interface Lesson {
   path: string;
   title: string;
-  progress: Progress | null; // null: not read yet
-  asked: Asked[];
+  progress: Progress | null; // null until the notebook has been read
+  exercises: Exercise[];
 }
 
-interface Measured {
+/** What was read from a lesson's notebook, as of its modification time. */
+interface LessonDetails {
   modified: string;
   progress: Progress;
-  asked: Asked[];
-  sections: Timed[];
+  exercises: Exercise[];
+  sections: TimedSection[];
 }
 
-const ASKS = /^%%natslab (answer|check)\b/;
+const GRADED_CELL = /^%%natslab (answer|check)\b/;
 
+/** The list of lessons in JupyterLab's file tree, with the learner's progress. */
 export class Lessons {
   folder: string | null = null;
   list: Lesson[] = [];
-  /** Whether it is known what there is. */
+  /** Whether a search for the lessons has finished. */
   ready = false;
-  private read = new Map<string, Measured>();
-  private known = new Map<string, Standing>();
-  private looking: Promise<void> | null = null;
-  private measuring: Promise<void>;
+  private detailsByPath = new Map<string, LessonDetails>();
+  private masteryByKey = new Map<string, Mastery>();
+  private refreshing: Promise<void> | null = null;
+  private readQueue: Promise<void>;
   private _changed = new Signal<this, void>(this);
 
-  /** What takes a while comes after `restored`: a page that is loaded has better things to do. */
+  /** Notebooks are read only after `restored` resolves, so as not to slow down the loading of the page. */
   constructor(
     private contents: Contents.IManager,
     private tracker: INotebookTracker,
     restored: Promise<void>
   ) {
-    this.measuring = restored;
+    this.readQueue = restored;
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
-      const panel = tracker.find(each => each.content === notebook);
-      if (panel && cell.model.type === 'code' && ranWell(success, cell.model.getMetadata('tags')) && isLesson(panel.context.path)) {
-        this.ran(panel, cell.model.id);
-        if (ASKS.test(cell.model.sharedModel.getSource())) {
-          void this.learn();
+      const panel = tracker.find(candidate => candidate.content === notebook);
+      if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isLesson(panel.context.path)) {
+        this.recordRun(panel, cell.model.id);
+        if (GRADED_CELL.test(cell.model.sharedModel.getSource())) {
+          void this.loadMastery();
         }
       }
     });
     contents.fileChanged.connect((_, { newValue, oldValue }) => {
       if (this.ready && [newValue, oldValue].some(file => file?.path && isLesson(file.path))) {
-        void this.look();
+        void this.refresh();
       }
     });
   }
 
+  /** Emitted when the list, the progress or the mastery has changed. */
   get changed(): ISignal<this, void> {
     return this._changed;
   }
 
-  /** Find out what there is. How far somebody is comes later, one lesson at a time. */
-  async look(): Promise<void> {
-    this.looking ??= this.search().finally(() => (this.looking = null));
-    return this.looking;
+  /** Find and list the lessons; concurrent calls share one search. Their progress is read later, one at a time. */
+  async refresh(): Promise<void> {
+    this.refreshing ??= this.listLessons().finally(() => (this.refreshing = null));
+    return this.refreshing;
   }
 
-  /** Where JupyterLab was started, a folder that was handed out just below it, or one of the usual ones. */
-  private async find(): Promise<string | null> {
+  /** Return the lessons' folder: '' for the root, or else a subfolder with a course file, a default folder, or null. */
+  private async findFolder(): Promise<string | null> {
     const root = await this.contents.get('', { content: true }).catch(() => null);
     const files = (root?.content ?? []) as Contents.IModel[];
-    if (files.some(({ name }) => name === FIRST || name === COURSE)) {
+    if (files.some(({ name }) => name === FIRST_LESSON || name === COURSE_FILE)) {
       return '';
     }
-    const below = files.filter(({ type }) => type === 'directory').map(({ name }) => `${name}/`);
-    const marks = [...below.sort().map(folder => folder + COURSE), ...FOLDERS.map(folder => folder + FIRST)];
-    for (const mark of marks) {
-      if (await this.contents.get(mark, { content: false }).catch(() => null)) {
-        return folderOf(mark);
+    const subfolders = files.filter(({ type }) => type === 'directory').map(({ name }) => `${name}/`);
+    const markers = [...subfolders.sort().map(folder => folder + COURSE_FILE), ...DEFAULT_FOLDERS.map(folder => folder + FIRST_LESSON)];
+    for (const marker of markers) {
+      if (await this.contents.get(marker, { content: false }).catch(() => null)) {
+        return folderOf(marker);
       }
     }
     return null;
   }
 
-  private async search(): Promise<void> {
-    this.folder = (await this.find()) ?? this.folder;
+  /** Update `folder`, `list` and the mastery, queue the notebooks for reading, and emit `changed`. */
+  private async listLessons(): Promise<void> {
+    this.folder = (await this.findFolder()) ?? this.folder;
     if (this.folder !== null) {
-      const listed = await this.contents.get(this.folder, { content: true }).catch(() => null);
-      if (!listed) {
-        return; // the server could not say: what was known stays
+      const listing = await this.contents.get(this.folder, { content: true }).catch(() => null);
+      if (!listing) {
+        return; // the request failed: keep the previous list
       }
-      const files = (listed.content as Contents.IModel[]).filter(({ path }) => isLesson(path));
+      const files = (listing.content as Contents.IModel[]).filter(({ path }) => isLesson(path));
       files.sort((a, b) => a.name.localeCompare(b.name));
       this.list = files.map(({ path, name, last_modified }) => {
-        const known = this.read.get(path);
-        const progress = known?.modified === last_modified ? known.progress : null;
-        return { path, title: titleOf(name), progress, asked: known?.asked ?? [] };
+        const details = this.detailsByPath.get(path);
+        const progress = details?.modified === last_modified ? details.progress : null;
+        return { path, title: lessonTitle(name), progress, exercises: details?.exercises ?? [] };
       });
-      await this.learn();
-      this.measuring = this.measuring.then(async () => {
+      await this.loadMastery();
+      this.readQueue = this.readQueue.then(async () => {
         for (const file of files) {
-          await this.measure(file);
+          await this.readLesson(file);
         }
       });
     }
@@ -116,58 +120,60 @@ export class Lessons {
     this._changed.emit();
   }
 
-  /** The sections of a lesson with their minutes; none until it is read. */
-  sections({ path }: Lesson): Timed[] {
-    return this.read.get(path)?.sections ?? [];
+  /** Return a lesson's sections with their durations; none until its notebook has been read. */
+  sections({ path }: Lesson): TimedSection[] {
+    return this.detailsByPath.get(path)?.sections ?? [];
   }
 
-  /** How a bet or a task of a lesson stands. */
-  standing(lesson: Lesson, { kind, id }: Asked): Standing {
-    return this.known.get(keyOf(lesson.title.slice(0, 2), kind, id)) ?? 'new';
+  /** Return the learner's mastery of an exercise; 'new' if it was never attempted. */
+  masteryOf(lesson: Lesson, { kind, id }: Exercise): Mastery {
+    return this.masteryByKey.get(exerciseKey(lesson.title.slice(0, 2), kind, id)) ?? 'new';
   }
 
-  /** Read what the kernel has noted; nobody has to have answered anything yet. */
-  private async learn(): Promise<void> {
-    const file = await this.contents.get(`${this.folder ?? ''}${FILE}`, { type: 'file', format: 'text', content: true }).catch(() => null);
-    this.known = standingsOf(String(file?.content ?? ''));
+  /** Reload the mastery from the progress file, which may not exist yet, and emit `changed`. */
+  private async loadMastery(): Promise<void> {
+    const file = await this.contents.get(`${this.folder ?? ''}${PROGRESS_FILE}`, { type: 'file', format: 'text', content: true }).catch(() => null);
+    this.masteryByKey = parseMastery(String(file?.content ?? ''));
     this._changed.emit();
   }
 
-  private async measure({ path, last_modified }: Contents.IModel): Promise<void> {
-    const open = this.tracker.find(panel => panel.context.path === path);
-    if (this.read.get(path)?.modified !== last_modified || open) {
-      const notebook = open?.context.isReady
-        ? (open.context.model.toJSON() as unknown)
+  /** Read a lesson's progress, exercises and sections, if it is open or its file has changed, and update the list. */
+  private async readLesson({ path, last_modified }: Contents.IModel): Promise<void> {
+    const openPanel = this.tracker.find(panel => panel.context.path === path);
+    if (this.detailsByPath.get(path)?.modified !== last_modified || openPanel) {
+      const notebook = openPanel?.context.isReady
+        ? (openPanel.context.model.toJSON() as unknown)
         : ((await this.contents.get(path, { content: true }).catch(() => null))?.content as unknown);
       if (notebook) {
         const content = notebook as INotebookContent;
         const progress = progressOf(content, path);
-        this.read.set(path, { modified: last_modified, progress, asked: askedOf(content), sections: sectionsOf(content) });
+        this.detailsByPath.set(path, { modified: last_modified, progress, exercises: findExercises(content), sections: findSections(content) });
       }
     }
-    const measured = this.read.get(path);
-    this.show(path, measured?.progress ?? null, measured?.asked);
+    const details = this.detailsByPath.get(path);
+    this.updateLesson(path, details?.progress ?? null, details?.exercises);
   }
 
-  private show(path: string, progress: Progress | null, asked?: Asked[]): void {
-    const lesson = this.list.find(each => each.path === path);
-    const now = { progress: progress ?? lesson?.progress, asked: asked ?? lesson?.asked };
-    if (lesson && JSON.stringify(now) !== JSON.stringify({ progress: lesson.progress, asked: lesson.asked })) {
-      Object.assign(lesson, now);
+  /** Store a listed lesson's progress and exercises, where given, and emit `changed` if they differ. */
+  private updateLesson(path: string, progress: Progress | null, exercises?: Exercise[]): void {
+    const lesson = this.list.find(candidate => candidate.path === path);
+    const updated = { progress: progress ?? lesson?.progress, exercises: exercises ?? lesson?.exercises };
+    if (lesson && JSON.stringify(updated) !== JSON.stringify({ progress: lesson.progress, exercises: lesson.exercises })) {
+      Object.assign(lesson, updated);
       this._changed.emit();
     }
   }
 
-  /** A cell ran well: that is kept in the notebook itself, which goes where the learner's copy goes. */
-  private ran(panel: NotebookPanel, id: string): void {
+  /** Record a cell's successful run in the notebook's metadata, which travels with the file, and update the progress. */
+  private recordRun(panel: NotebookPanel, id: string): void {
     const { model } = panel.context;
-    const kept = (model.getMetadata(KEY) ?? {}) as { ran?: string[] };
-    if (!kept.ran?.includes(id)) {
-      model.setMetadata(KEY, { ...kept, ran: [...(kept.ran ?? []), id] });
+    const metadata = (model.getMetadata(METADATA_KEY) ?? {}) as { ran?: string[] };
+    if (!metadata.ran?.includes(id)) {
+      model.setMetadata(METADATA_KEY, { ...metadata, ran: [...(metadata.ran ?? []), id] });
     }
     const folder = folderOf(panel.context.path);
     if (this.folder === null || folder === this.folder) {
-      this.show(panel.context.path, progressOf(model.toJSON() as unknown as INotebookContent, panel.context.path));
+      this.updateLesson(panel.context.path, progressOf(model.toJSON() as unknown as INotebookContent, panel.context.path));
     }
   }
 }

@@ -1,24 +1,26 @@
-// One kernel as the workbench sees it: whether natslab is there, its lab, and answers to questions.
+// The workbench's connection to one kernel: whether natslab is loaded, the latest snapshot of its lab, and requests to
+// it.
 
 import type { Kernel, KernelMessage } from '@jupyterlab/services';
 import type { JSONObject } from '@lumino/coreutils';
 import { Signal, type ISignal } from '@lumino/signaling';
-import { forget, open, passCells } from '../compat';
-import { snapshot, VERSION, type Acted, type Dock, type FromKernel, type Questions, type Snapshot } from './wire';
+import { closeComm, enableSubshell, openComm } from '../compat';
+import { parseSnapshot, VERSION, type ActionResult, type DockRequest, type FromKernel, type Requests, type Snapshot } from './wire';
 
-const TARGET = 'natslab';
-const HELLO = 'natslab.hello'; // the comm that a kernel says hello on: nobody opens it
-const LONG = 8000; // ms until an idle kernel that has said nothing is asked again
-const TRIES = 2;
+const COMM_TARGET = 'natslab';
+const HELLO_COMM_ID = 'natslab.hello'; // on which a kernel announces that natslab was loaded; this comm is never opened
+const REPLY_TIMEOUT_MS = 8000; // before an idle kernel that has not answered is tried again
+const MAX_TRIES = 2;
 
 /**
- * connecting: the kernel has not answered yet. absent: it has no natslab. live: it has. lost: it restarts.
- * foreign: it is not for Python. mute: it answers no comms, or another connection has them.
+ * connecting: the kernel has not answered yet. absent: natslab is not loaded. live: natslab is loaded.
+ * lost: the kernel is restarting or unreachable. dead: it has ended. foreign: it does not run Python.
+ * mute: it does not answer comms, or another connection handles them.
  */
 export type Phase = 'connecting' | 'absent' | 'live' | 'lost' | 'dead' | 'foreign' | 'mute';
 
-/** What a kernel could not do, in its words; without words it is gone. */
-export class Refusal extends Error {
+/** A failed request, with the kernel's error text and hint. An empty message means that the kernel is gone. */
+export class RequestError extends Error {
   constructor(
     message: string,
     readonly hint = ''
@@ -27,214 +29,225 @@ export class Refusal extends Error {
   }
 }
 
-interface Waiting {
+interface PendingRequest {
   resolve: (data: never) => void;
   reject: (error: Error) => void;
 }
 
+/** The comm to one kernel's natslab, which reconnects across restarts and lost connections. */
 export class KernelLink {
   phase: Phase = 'connecting';
   state: Snapshot | null = null;
-  /** This page, as the kernel knows it. */
-  name = '';
+  /** The id by which the kernel knows this page. */
+  pageId = '';
 
   private comm: Kernel.IComm | null = null;
-  private parted: Promise<unknown> = Promise.resolve(); // when what is left of the comm before is gone
-  private asked = 0;
-  private waiting = new Map<number, Waiting>();
-  private watched: { on: boolean; hz: number } = { on: false, hz: 2 };
-  private over = false;
-  private tries = 0; // comms that were opened and not answered
-  private unfit: 'foreign' | 'mute' | null = null; // for a workbench, also after a restart
-  private greeted = false; // natslab has been loaded, and has not told its state yet
+  private previousCommClosed: Promise<unknown> = Promise.resolve(); // resolves when the previous comm has been cleaned up
+  private lastRequestId = 0;
+  private pending = new Map<number, PendingRequest>();
+  private subscription: { on: boolean; hz: number } = { on: false, hz: 2 };
+  private disposed = false;
+  private tries = 0; // comms that were opened but not answered
+  private unsupported: 'foreign' | 'mute' | null = null; // why this kernel cannot be used; survives a restart
+  private justLoaded = false; // natslab was loaded, but has not sent its first snapshot
   private _changed = new Signal<this, void>(this);
-  private _docked = new Signal<this, Dock>(this);
-  private _acted = new Signal<this, Acted>(this);
+  private _docked = new Signal<this, DockRequest>(this);
+  private _acted = new Signal<this, ActionResult>(this);
   private _loaded = new Signal<this, void>(this);
 
-  /** `client` names this page; the same one after a reload takes the place of the former. */
+  /** `client` resolves to this page's id. A reloaded page has the same id, and replaces its predecessor. */
   constructor(
     readonly kernel: Kernel.IKernelConnection,
     private client: Promise<string>
   ) {
     kernel.statusChanged.connect(this.onStatus, this);
     kernel.connectionStatusChanged.connect(this.onConnection, this);
-    kernel.iopubMessage.connect(this.onNews, this);
+    kernel.iopubMessage.connect(this.onIopubMessage, this);
     void this.connect();
   }
 
-  /** Phase or state changed. */
+  /** Emitted when the phase, the snapshot or the kernel's status changes. */
   get changed(): ISignal<this, void> {
     return this._changed;
   }
 
-  /** A line of a cell asked for a view beside the notebook. */
-  get docked(): ISignal<this, Dock> {
+  /** Emitted when a command in a cell asks to dock a view. */
+  get docked(): ISignal<this, DockRequest> {
     return this._docked;
   }
 
-  /** A click in a view was done. */
-  get acted(): ISignal<this, Acted> {
+  /** Emitted when the kernel has run an action that was clicked in a view. */
+  get acted(): ISignal<this, ActionResult> {
     return this._acted;
   }
 
-  /** natslab was loaded in this kernel just now; not: it was there when the page came. */
+  /** Emitted when natslab has just been loaded in the kernel, but not if it was loaded before the page connected. */
   get loaded(): ISignal<this, void> {
     return this._loaded;
   }
 
-  /** Whether this kernel's news are wanted, and how many a second at most. */
+  /** Ask the kernel to start or stop sending snapshots, at most `hz` per second; does nothing if unchanged. */
   watch(on: boolean, hz: number): void {
-    if (this.watched.on !== on || this.watched.hz !== hz) {
-      this.watched = { on, hz };
+    if (this.subscription.on !== on || this.subscription.hz !== hz) {
+      this.subscription = { on, hz };
       this.send({ op: 'watch', on, hz });
     }
   }
 
-  /** Ask the kernel; rejected with a Refusal when it says no or goes away. */
-  async ask<K extends keyof Questions>(op: K, data: Questions[K]['needs']): Promise<Questions[K]['gets']> {
-    const id = ++this.asked;
+  /** Send a request and return the kernel's reply; reject with a RequestError if it fails or the kernel is gone. */
+  async request<K extends keyof Requests>(op: K, data: Requests[K]['needs']): Promise<Requests[K]['gets']> {
+    const id = ++this.lastRequestId;
     return new Promise((resolve, reject) => {
-      this.waiting.set(id, { resolve: resolve as Waiting['resolve'], reject });
+      this.pending.set(id, { resolve: resolve as PendingRequest['resolve'], reject });
       if (!this.send({ op, id, ...data } as unknown as JSONObject)) {
-        this.waiting.delete(id);
-        reject(new Refusal(''));
+        this.pending.delete(id);
+        reject(new RequestError(''));
       }
     });
   }
 
-  /** A view beside the notebook was closed. Its comm cannot be relied on: what it said last may go with its subshell. */
-  undock(client: string, view: string, of: string[]): void {
-    this.send({ op: 'undock', client, view, of });
+  /** Notify the kernel that a docked view was closed. The view's own comm may lose its last message with its subshell. */
+  undock(client: string, view: string, filters: string[]): void {
+    this.send({ op: 'undock', client, view, of: filters });
   }
 
+  /** Close the comm, reject the pending requests, set the phase to 'dead', and disconnect all signals. */
   dispose(): void {
-    if (this.over) {
+    if (this.disposed) {
       return;
     }
-    this.over = true;
-    this.drop('dead');
+    this.disposed = true;
+    this.disconnect('dead');
     Signal.clearData(this);
   }
 
   // --- the comm ---
 
-  private onNews(_: unknown, { header, content }: KernelMessage.IIOPubMessage): void {
-    if (header.msg_type === 'comm_msg' && (content as { comm_id?: string }).comm_id === HELLO && this.phase !== 'live') {
-      this.greeted = true;
-      this.unfit = null;
+  /** Connect when the kernel announces that natslab was loaded, unless the link is already live. */
+  private onIopubMessage(_: unknown, { header, content }: KernelMessage.IIOPubMessage): void {
+    if (header.msg_type === 'comm_msg' && (content as { comm_id?: string }).comm_id === HELLO_COMM_ID && this.phase !== 'live') {
+      this.justLoaded = true;
+      this.unsupported = null;
       this.tries = 0;
       void this.connect();
     }
   }
 
+  /** Wait for the kernel, then open the comm unless there is one, or mark the kernel as unsupported; never rejects. */
   private async connect(): Promise<void> {
     const { kernel } = this;
     try {
-      this.name = await this.client;
-      const { language_info } = await kernel.info; // before that the kernel may not be there yet
-      await this.parted;
-      if (this.over || this.comm || kernel.isDisposed) {
+      this.pageId = await this.client;
+      const { language_info } = await kernel.info; // until this resolves, the kernel may not be running
+      await this.previousCommClosed;
+      if (this.disposed || this.comm || kernel.isDisposed) {
         return;
       }
       if (language_info.name !== 'python') {
-        this.refuse('foreign');
+        this.markUnsupported('foreign');
       } else if (!kernel.handleComms) {
-        this.refuse('mute');
+        this.markUnsupported('mute');
       } else {
         await this.open();
       }
     } catch {
-      // It went away meanwhile, which its status says too.
+      // The kernel went away in the meantime; the status handler deals with that.
     }
   }
 
+  /** Open the comm, request a first snapshot, and start the reply timeout. */
   private async open(): Promise<void> {
     const { kernel } = this;
-    const comm = (this.comm = kernel.createComm(TARGET));
+    const comm = (this.comm = kernel.createComm(COMM_TARGET));
     comm.onMsg = message => {
       if (this.comm === comm) {
-        this.hear(message.content.data as unknown as FromKernel);
+        this.handleMessage(message.content.data as unknown as FromKernel);
       }
     };
     comm.onClose = () => {
       if (this.comm === comm) {
         this.comm = null;
-        // The next comm must not be given the subshell of this one, which is about to be deleted.
-        this.parted = new Promise(resolve => setTimeout(resolve, 0));
-        this.fail();
-        this.set('absent');
+        // The next comm must not get this one's subshell, which is about to be deleted.
+        this.previousCommClosed = new Promise(resolve => setTimeout(resolve, 0));
+        this.rejectPending();
+        this.setPhase('absent');
       }
     };
-    await open(comm, kernel, { version: VERSION, client: this.name });
-    // A kernel without natslab closes the comm; until then its first snapshot decides.
-    this.send({ op: 'watch', ...this.watched, on: true });
-    this.expect(comm);
+    await openComm(comm, kernel, { version: VERSION, client: this.pageId });
+    // A kernel without natslab closes the comm; one with natslab answers with a snapshot.
+    this.send({ op: 'watch', ...this.subscription, on: true });
+    this.startReplyTimeout(comm);
   }
 
-  /** One that is busy may not have come to it; one that lost the question is asked again. */
-  private expect(comm: Kernel.IComm): void {
+  /**
+   * If an idle kernel leaves `comm` unanswered, reconnect, and after MAX_TRIES mark it 'mute'; a busy one gets more
+   * time.
+   */
+  private startReplyTimeout(comm: Kernel.IComm): void {
     setTimeout(() => {
       if (this.comm !== comm || this.phase === 'live') {
         return;
       }
       if (this.kernel.status !== 'idle') {
-        this.expect(comm);
+        this.startReplyTimeout(comm);
         return;
       }
       this.comm = null;
-      forget(comm, this.kernel);
-      if (++this.tries < TRIES) {
+      closeComm(comm, this.kernel);
+      if (++this.tries < MAX_TRIES) {
         void this.connect();
       } else {
-        this.refuse('mute');
+        this.markUnsupported('mute');
       }
-    }, LONG);
+    }, REPLY_TIMEOUT_MS);
   }
 
-  private refuse(why: 'foreign' | 'mute'): void {
-    this.unfit = why;
-    this.set(why);
+  /** Set the phase to `reason`, and remember it across kernel restarts. */
+  private markUnsupported(reason: 'foreign' | 'mute'): void {
+    this.unsupported = reason;
+    this.setPhase(reason);
   }
 
+  /** Send data over the comm, and return whether that succeeded. */
   private send(data: JSONObject): boolean {
     const { comm } = this;
     if (!comm || comm.isDisposed) {
       return false;
     }
     try {
-      passCells(comm);
+      enableSubshell(comm);
       comm.send(data);
       return true;
     } catch {
-      return false; // the kernel is gone, which its status says too
+      return false; // the kernel is gone; the status handler deals with that
     }
   }
 
-  private hear(message: FromKernel): void {
+  /** Handle a kernel message: store a newer snapshot, settle a request, or emit `acted` or `docked`. */
+  private handleMessage(message: FromKernel): void {
     switch (message.op) {
       case 'state':
         if (!this.state || message.seq > this.state.seq) {
           const first = this.phase !== 'live';
-          this.state = snapshot(message);
-          this.set('live');
+          this.state = parseSnapshot(message);
+          this.setPhase('live');
           if (first) {
             this.tries = 0;
-            this.send({ op: 'watch', ...this.watched });
+            this.send({ op: 'watch', ...this.subscription });
           }
-          if (this.greeted) {
-            this.greeted = false;
+          if (this.justLoaded) {
+            this.justLoaded = false;
             this._loaded.emit();
           }
         }
         break;
       case 'answer': {
-        const asked = this.waiting.get(message.id);
-        this.waiting.delete(message.id);
+        const request = this.pending.get(message.id);
+        this.pending.delete(message.id);
         if (message.error !== undefined) {
-          asked?.reject(new Refusal(message.error, message.hint));
+          request?.reject(new RequestError(message.error, message.hint));
         } else {
-          asked?.resolve(message as never);
+          request?.resolve(message as never);
         }
         break;
       }
@@ -247,25 +260,27 @@ export class KernelLink {
     }
   }
 
-  /** Let go of the comm, without a word where nobody is left to hear it. */
-  private drop(phase: Phase): void {
+  /** Close the comm, clear the snapshot, reject the pending requests, and enter `phase`. */
+  private disconnect(phase: Phase): void {
     const { comm } = this;
     this.comm = null;
     this.state = null;
-    this.fail();
+    this.rejectPending();
     if (comm) {
-      forget(comm, this.kernel);
+      closeComm(comm, this.kernel);
     }
-    this.set(phase);
+    this.setPhase(phase);
   }
 
-  private fail(): void {
-    const waiting = [...this.waiting.values()];
-    this.waiting.clear();
-    waiting.forEach(({ reject }) => reject(new Refusal('')));
+  /** Reject all pending requests with an empty RequestError. */
+  private rejectPending(): void {
+    const requests = [...this.pending.values()];
+    this.pending.clear();
+    requests.forEach(({ reject }) => reject(new RequestError('')));
   }
 
-  private set(phase: Phase): void {
+  /** Set the phase, clear the snapshot unless it is 'live', and emit `changed`. */
+  private setPhase(phase: Phase): void {
     this.phase = phase;
     if (phase !== 'live') {
       this.state = null;
@@ -275,25 +290,26 @@ export class KernelLink {
 
   // --- the kernel ---
 
+  /** Follow the kernel's status: disconnect when it restarts or dies, and reset the phase when it is back. */
   private onStatus(_: unknown, status: Kernel.Status): void {
     if (status === 'restarting' || status === 'autorestarting') {
-      this.drop('lost');
+      this.disconnect('lost');
     } else if (status === 'dead') {
-      this.drop('dead');
+      this.disconnect('dead');
     } else if (status === 'starting' || status === 'idle' || status === 'busy') {
       if (this.phase === 'lost' || this.phase === 'dead') {
-        this.set(this.unfit ?? 'absent'); // a fresh kernel has nothing; its hello says when that changes
+        this.setPhase(this.unsupported ?? 'absent'); // a new kernel has no natslab; it sends a hello when that changes
       } else {
         this._changed.emit();
       }
     }
   }
 
-  /** After a connection that was lost for a while the comm of before may be gone: begin anew. */
+  /** Disconnect when the connection to the kernel is lost, and open a new comm when it is back: the old may be gone. */
   private onConnection(_: unknown, status: Kernel.ConnectionStatus): void {
     if (status === 'disconnected' || status === 'connecting') {
       if (this.phase === 'live') {
-        this.drop('lost');
+        this.disconnect('lost');
       }
     } else if (this.phase === 'lost' && !this.comm && this.kernel.status !== 'restarting') {
       void this.connect();

@@ -1,151 +1,155 @@
-// The kernels of the open notebooks, one link each however many notebooks share it, and which of them the workbench
-// shows: the active notebook's.
+// Keeps one link per kernel of the open notebooks, even if notebooks share it. The workbench shows the active
+// notebook's.
 
 import { NotebookActions, type INotebookTracker, type NotebookPanel } from '@jupyterlab/notebook';
 import type { Kernel } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { KernelLink } from './link';
-import type { Acted, Dock } from './wire';
+import type { ActionResult, DockRequest } from './wire';
 
-/** A view was asked for beside this notebook. */
-export interface DockFor extends Dock {
+/** A request to dock a view beside the notebook `panel`. */
+export interface NotebookDockRequest extends DockRequest {
   panel: NotebookPanel;
 }
 
-/** A click in a view was done in this kernel. */
-export interface ActedIn extends Acted {
+/** The result of an action clicked in a view, with the id of the kernel that ran it. */
+export interface KernelActionResult extends ActionResult {
   kernel: string;
 }
 
-export class Links {
+/** The kernel links of all open notebooks, and the combined signals of those links. */
+export class KernelLinks {
   hz = 2;
-  private links = new Map<string, KernelLink>(); // by the kernel's id
+  private links = new Map<string, KernelLink>(); // by kernel id
   private watched: KernelLink | null = null;
-  private running = new Map<object, number>(); // of each notebook: cells that have not ended
+  private runningCells = new Map<object, number>(); // per notebook, the number of unfinished cells
   private _activeChanged = new Signal<this, void>(this);
   private _kernelsChanged = new Signal<this, void>(this);
   private _phaseChanged = new Signal<this, void>(this);
-  private _docked = new Signal<this, DockFor>(this);
-  private _acted = new Signal<this, ActedIn>(this);
+  private _docked = new Signal<this, NotebookDockRequest>(this);
+  private _acted = new Signal<this, KernelActionResult>(this);
   private _loaded = new Signal<this, KernelLink>(this);
 
-  /** `page` names this page of the browser, as soon as it is known. */
+  /** `pageId` resolves to the id of this browser page. */
   constructor(
     private tracker: INotebookTracker,
-    private page: Promise<string>
+    private pageId: Promise<string>
   ) {
-    tracker.forEach(panel => this.add(panel));
-    tracker.widgetAdded.connect((_, panel) => this.add(panel));
-    tracker.currentChanged.connect(() => this.look());
-    document.addEventListener('visibilitychange', () => this.look());
-    // A page that goes says so; the kernel would go on drawing for it.
+    tracker.forEach(panel => this.trackNotebook(panel));
+    tracker.widgetAdded.connect((_, panel) => this.trackNotebook(panel));
+    tracker.currentChanged.connect(() => this.watchActive());
+    document.addEventListener('visibilitychange', () => this.watchActive());
+    // Close the comms when the page is left; otherwise the kernels would keep sending to it.
     window.addEventListener('pagehide', () => this.links.forEach(link => link.dispose()));
-    NotebookActions.executionScheduled.connect((_, { notebook }) => this.count(notebook, 1));
-    NotebookActions.executed.connect((_, { notebook }) => this.count(notebook, -1));
-    this.look();
+    NotebookActions.executionScheduled.connect((_, { notebook }) => this.countRunning(notebook, 1));
+    NotebookActions.executed.connect((_, { notebook }) => this.countRunning(notebook, -1));
+    this.watchActive();
   }
 
-  /** The active notebook's kernel changed, or another notebook is active. */
+  /** Emitted when the active kernel's state changes, or another notebook becomes active. */
   get activeChanged(): ISignal<this, void> {
     return this._activeChanged;
   }
 
-  /** Some notebook's kernel changed, or notebooks came or went. */
+  /** Emitted when any kernel's state changes, or a notebook is opened or closed. */
   get kernelsChanged(): ISignal<this, void> {
     return this._kernelsChanged;
   }
 
-  /** Some kernel came, went, or got its natslab. */
+  /** Emitted when the phase of any link changes. */
   get phaseChanged(): ISignal<this, void> {
     return this._phaseChanged;
   }
 
-  get docked(): ISignal<this, DockFor> {
+  /** Emitted when a command in any kernel asks to dock a view. */
+  get docked(): ISignal<this, NotebookDockRequest> {
     return this._docked;
   }
 
-  get acted(): ISignal<this, ActedIn> {
+  /** Emitted when any kernel has run an action that was clicked in a view. */
+  get acted(): ISignal<this, KernelActionResult> {
     return this._acted;
   }
 
-  /** natslab was loaded in this kernel just now. */
+  /** Emitted with the link of a kernel that has just loaded natslab. */
   get loaded(): ISignal<this, KernelLink> {
     return this._loaded;
   }
 
-  /** The active notebook. */
+  /** The active notebook, or null. */
   get panel(): NotebookPanel | null {
     return this.tracker.currentWidget;
   }
 
-  /** The active notebook's kernel; null where there is none. */
+  /** The link to the active notebook's kernel, or null. */
   get active(): KernelLink | null {
     const { panel } = this;
-    return panel ? this.of(panel) : null;
+    return panel ? this.linkFor(panel) : null;
   }
 
-  /** Whether cells run in the active notebook's kernel. Its own status is that of the last who talked to it. */
+  /** Whether cells are running in the active kernel. Its own status reflects only the latest message that it handled. */
   get busy(): boolean {
-    return !!this.active && this.runs(this.active);
+    return !!this.active && this.isBusy(this.active);
   }
 
-  /** Whether cells run in a kernel. */
-  runs(link: KernelLink): boolean {
-    return this.on(link).some(({ content }) => this.running.has(content));
+  /** Return whether cells are running in any notebook of a link's kernel. */
+  isBusy(link: KernelLink): boolean {
+    return this.notebooksOf(link).some(({ content }) => this.runningCells.has(content));
   }
 
-  /** The kernel of a notebook. */
-  of({ sessionContext }: Pick<NotebookPanel, 'sessionContext'>): KernelLink | null {
+  /** Return the link to a notebook's kernel, or null. */
+  linkFor({ sessionContext }: Pick<NotebookPanel, 'sessionContext'>): KernelLink | null {
     return this.links.get(sessionContext.session?.kernel?.id ?? '') ?? null;
   }
 
-  /** The notebook whose page shows this element. */
-  holding(el: Node): NotebookPanel | null {
+  /** Return the open notebook that contains a DOM node, or null. */
+  notebookContaining(el: Node): NotebookPanel | null {
     return this.tracker.find(panel => panel.node.contains(el)) ?? null;
   }
 
-  /** The open notebook of that path. */
-  at(path: string): NotebookPanel | null {
+  /** Return the open notebook with this path, or null. */
+  notebookAt(path: string): NotebookPanel | null {
     return this.tracker.find(panel => panel.context.path === path) ?? null;
   }
 
-  /** Snapshots a second, at most. */
-  pace(hz: number): void {
+  /** Set the maximum number of snapshots per second, and send it to the watched kernel. */
+  setUpdateRate(hz: number): void {
     this.hz = hz;
     this.watched?.watch(!document.hidden, hz);
   }
 
-  /** The open notebooks of a kernel, the active one first. */
-  private on(link: KernelLink): NotebookPanel[] {
-    const found: NotebookPanel[] = [];
+  /** Return the open notebooks that use a link's kernel, the active one first. */
+  private notebooksOf(link: KernelLink): NotebookPanel[] {
+    const panels: NotebookPanel[] = [];
     this.tracker.forEach(panel => {
-      if (this.of(panel) === link) {
-        found[panel === this.panel ? 'unshift' : 'push'](panel);
+      if (this.linkFor(panel) === link) {
+        panels[panel === this.panel ? 'unshift' : 'push'](panel);
       }
     });
-    return found;
+    return panels;
   }
 
-  private add(panel: NotebookPanel): void {
+  /** Update the links now, and whenever this notebook changes its kernel or is closed. */
+  private trackNotebook(panel: NotebookPanel): void {
     const { sessionContext, content } = panel;
-    const changed = (): void => this.follow();
+    const changed = (): void => this.syncLinks();
     sessionContext.kernelChanged.connect(changed);
     sessionContext.sessionChanged.connect(changed);
     panel.disposed.connect(() => {
       sessionContext.kernelChanged.disconnect(changed);
       sessionContext.sessionChanged.disconnect(changed);
-      this.running.delete(content);
-      this.follow();
+      this.runningCells.delete(content);
+      this.syncLinks();
     });
-    this.follow();
+    this.syncLinks();
   }
 
-  /** A link for each kernel that an open notebook has, and none for others. */
-  private follow(): void {
+  /** Create a link for each kernel of an open notebook, and dispose of all other links. */
+  private syncLinks(): void {
     const kernels = new Map<string, Kernel.IKernelConnection>();
     this.tracker.forEach(({ isDisposed, sessionContext }) => {
       const kernel = isDisposed ? null : sessionContext.session?.kernel;
-      // Notebooks that share a kernel have a connection each; JupyterLab lets only one of them use comms.
+      // Notebooks that share a kernel each have a connection; JupyterLab lets only one of them use comms.
       if (kernel && (kernel.handleComms || !kernels.has(kernel.id))) {
         kernels.set(kernel.id, kernel);
       }
@@ -158,14 +162,15 @@ export class Links {
     }
     for (const [id, kernel] of kernels) {
       if (!this.links.has(id)) {
-        this.links.set(id, this.linked(kernel));
+        this.links.set(id, this.createLink(kernel));
       }
     }
-    this.look();
+    this.watchActive();
   }
 
-  private linked(kernel: Kernel.IKernelConnection): KernelLink {
-    const link = new KernelLink(kernel, this.page);
+  /** Return a new link to a kernel, with its signals forwarded to this object's. */
+  private createLink(kernel: Kernel.IKernelConnection): KernelLink {
+    const link = new KernelLink(kernel, this.pageId);
     let phase = link.phase;
     link.changed.connect(() => {
       if (link.phase !== phase) {
@@ -173,17 +178,17 @@ export class Links {
         this._phaseChanged.emit();
       }
       if (phase === 'lost' || phase === 'dead') {
-        this.on(link).forEach(({ content }) => this.running.delete(content));
+        this.notebooksOf(link).forEach(({ content }) => this.runningCells.delete(content));
       }
       if (link === this.watched) {
         this._activeChanged.emit();
       }
       this._kernelsChanged.emit();
     });
-    link.acted.connect((_, acted) => this._acted.emit({ ...acted, kernel: kernel.id }));
+    link.acted.connect((_, result) => this._acted.emit({ ...result, kernel: kernel.id }));
     link.loaded.connect(() => this._loaded.emit(link));
     link.docked.connect((_, dock) => {
-      const [panel] = this.on(link);
+      const [panel] = this.notebooksOf(link);
       if (panel) {
         this._docked.emit({ ...dock, panel });
       }
@@ -191,20 +196,21 @@ export class Links {
     return link;
   }
 
-  private count(notebook: object, by: number): void {
-    const count = Math.max(0, (this.running.get(notebook) ?? 0) + by);
+  /** Add `change` to a notebook's count of running cells; emit `activeChanged` if at most one is left. */
+  private countRunning(notebook: object, change: number): void {
+    const count = Math.max(0, (this.runningCells.get(notebook) ?? 0) + change);
     if (count) {
-      this.running.set(notebook, count);
+      this.runningCells.set(notebook, count);
     } else {
-      this.running.delete(notebook);
+      this.runningCells.delete(notebook);
     }
     if (count <= 1) {
       this._activeChanged.emit();
     }
   }
 
-  /** Only the one that is looked at sends news. */
-  private look(): void {
+  /** Have only the active kernel send snapshots, and only while the page is visible; emit both change signals. */
+  private watchActive(): void {
     const { active } = this;
     if (this.watched !== active) {
       this.watched?.watch(false, this.hz);

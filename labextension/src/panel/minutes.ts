@@ -1,19 +1,19 @@
-// The minutes of a lesson's sections, as natslab/learning/sections.py writes them below the headings of a learner's copy.
+// Parses the durations that natslab/learning/sections.py writes below the headings in a learner's copy of a lesson.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
 
-export interface Timed {
+export interface TimedSection {
   title: string;
   minutes: number;
   skippable: boolean;
 }
 
-const LABELLED = /^#{1,2} +(.+)\n\n\*About (\d+) min( · can be skipped)?.*\*$/gm;
+const TIMED_HEADING = /^#{1,2} +(.+)\n\n\*About (\d+) min( · can be skipped)?.*\*$/gm;
 
-/** The sections that say their minutes, in order. */
-export function sectionsOf({ cells }: Pick<INotebookContent, 'cells'>): Timed[] {
+/** Return the sections of a lesson that state their duration, in order. */
+export function findSections({ cells }: Pick<INotebookContent, 'cells'>): TimedSection[] {
   return cells
     .filter(cell => cell.cell_type === 'markdown')
-    .flatMap(({ source }) => [...(Array.isArray(source) ? source.join('') : source).matchAll(LABELLED)])
+    .flatMap(({ source }) => [...(Array.isArray(source) ? source.join('') : source).matchAll(TIMED_HEADING)])
     .map(([, title, minutes, skippable]) => ({ title, minutes: Number(minutes), skippable: !!skippable }));
 }

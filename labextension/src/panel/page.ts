@@ -1,68 +1,76 @@
-// A name for this page of the browser: the same after a reload, another one in another tab.
+// The id of this browser page (stable across reloads, different in each tab), and the panel's saved state.
 
 import type { IStateDB } from '@jupyterlab/statedb';
 import { UUID } from '@lumino/coreutils';
-import { attempt } from '../attempt';
+import { runInBackground } from '../background';
 
-const KEY = 'natslab-page';
+const STORAGE_KEY = 'natslab-page';
 
-/** Another tab that was made as a copy of this one has its storage too; whoever has the lock keeps the name. */
-function mine(name: string): Promise<boolean> {
+/**
+ * Try to lock a page id for the life of this page. Resolve to false if another tab holds it, as happens in a duplicated
+ * tab, which inherits sessionStorage; to true otherwise, also if locks are unavailable.
+ */
+function claimId(id: string): Promise<boolean> {
   return new Promise(resolve => {
-    const until = new Promise(() => undefined); // the page is gone
-    const held = navigator.locks?.request(`${KEY}/${name}`, { ifAvailable: true }, lock => {
+    const forever = new Promise(() => undefined); // holds the lock until the page is closed
+    const request = navigator.locks?.request(`${STORAGE_KEY}/${id}`, { ifAvailable: true }, lock => {
       resolve(lock !== null);
-      return lock ? until : undefined;
+      return lock ? forever : undefined;
     });
-    // Without https there are no locks, and a browser may deny them as it may deny storage.
-    held ? held.catch(() => resolve(true)) : resolve(true);
+    // There are no locks without HTTPS, and a browser may deny them, as it may deny storage.
+    request ? request.catch(() => resolve(true)) : resolve(true);
   });
 }
 
-function stored(name?: string): string | null {
+/** Store `newId` in sessionStorage if given, and return the stored id; null if there is none or storage is denied. */
+function storedId(newId?: string): string | null {
   try {
-    if (name) {
-      sessionStorage.setItem(KEY, name);
+    if (newId) {
+      sessionStorage.setItem(STORAGE_KEY, newId);
     }
-    return sessionStorage.getItem(KEY);
+    return sessionStorage.getItem(STORAGE_KEY);
   } catch {
-    return null; // then a page that is loaded again is another one
+    return null; // a reloaded page then gets a new id
   }
 }
 
-export async function pageName(): Promise<string> {
-  const before = stored();
-  if (before && (await mine(before))) {
-    return before;
+/** Return this page's id: the stored one, unless another tab holds it; otherwise a new one, which is stored. */
+export async function getPageId(): Promise<string> {
+  const previous = storedId();
+  if (previous && (await claimId(previous))) {
+    return previous;
   }
-  const name = UUID.uuid4();
-  stored(name);
-  await mine(name);
-  return name;
+  const id = UUID.uuid4();
+  storedId(id);
+  await claimId(id);
+  return id;
 }
 
-/** What the panel remembers of how it was left. */
-export class Memory {
+/** Which sections of the panel are collapsed; saved in JupyterLab's state database. */
+export class PanelState {
   private closed = new Set<string>();
 
   constructor(private db: IStateDB | null) {}
 
+  /** Read the collapsed sections from the database; none if that fails. */
   async load(): Promise<void> {
     const saved = await this.db?.fetch('natslab:panel').catch(() => undefined);
     const closed = (saved as { closed?: string[] } | undefined)?.closed;
     this.closed = new Set(Array.isArray(closed) ? closed : []);
   }
 
+  /** Return whether a section is expanded, which is the default. */
   isOpen(section: string): boolean {
     return !this.closed.has(section);
   }
 
+  /** Collapse or expand a section, and save the state in the background. */
   toggle(section: string): void {
     if (!this.closed.delete(section)) {
       this.closed.add(section);
     }
     if (this.db) {
-      attempt(this.db.save('natslab:panel', { closed: [...this.closed] }));
+      runInBackground(this.db.save('natslab:panel', { closed: [...this.closed] }));
     }
   }
 }

@@ -1,4 +1,4 @@
-// Puts the panel at the left.
+// The plugin that adds the panel to the left sidebar.
 
 import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ICommandPalette } from '@jupyterlab/apputils';
@@ -7,7 +7,7 @@ import { IWorkbench } from '../tokens';
 import { natsIcon } from './icons';
 import { NatsPanel } from './panel';
 
-export const panel: JupyterFrontEndPlugin<void> = {
+export const panelPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:panel',
   description: 'The NATS panel: the lab of the active notebook.',
   autoStart: true,
@@ -16,28 +16,28 @@ export const panel: JupyterFrontEndPlugin<void> = {
   activate: (
     app: JupyterFrontEnd,
     workbench: IWorkbench,
-    lab: ILabShell | null,
+    labShell: ILabShell | null,
     restorer: ILayoutRestorer | null,
     palette: ICommandPalette | null
   ) => {
     const { commands, shell } = app;
     const { trans } = workbench;
-    const made = new NatsPanel({
+    const panel = new NatsPanel({
       ...workbench,
-      // Not before the layout of last time is there again: it would be put over what is opened now.
-      command: (id, args) => void app.restored.then(() => commands.execute(id, args)),
-      docks: true
+      // Wait until the previous layout is restored, which would otherwise cover what the command opens.
+      execute: (id, args) => void app.restored.then(() => commands.execute(id, args)),
+      canDock: true
     });
-    shell.add(made, 'left', { rank: 350 });
-    restorer?.add(made, made.id);
+    shell.add(panel, 'left', { rank: 350 });
+    restorer?.add(panel, panel.id);
     commands.addCommand(COMMANDS.panel, {
       label: trans.__('NATS panel'),
       caption: trans.__('Show the lab of the active notebook'),
       icon: natsIcon,
       describedBy: { args: null },
-      execute: () => (lab ?? shell).activateById(made.id)
+      execute: () => (labShell ?? shell).activateById(panel.id)
     });
     palette?.addItem({ command: COMMANDS.panel, category: CATEGORY });
-    void workbench.memory.load().then(() => made.update());
+    void workbench.panelState.load().then(() => panel.update());
   }
 };

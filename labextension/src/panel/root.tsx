@@ -1,66 +1,67 @@
-// The panel: whose lab it shows, the sections, and the lines of what was clicked.
+// The panel's layout: a header that names the lab, the sections, and the history of commands.
 
 import * as React from 'react';
 import { useEffect, useState, type ReactNode } from 'react';
-import { attempt } from '../attempt';
-import { useKit } from './kit';
+import { runInBackground } from '../background';
+import { usePanel } from './context';
 import type { Phase } from './link';
-import { DETACH, DOWN, LOAD, magic, UP, use } from './lines';
-import { Glyph, IconButton, LineButton, TextButton } from './parts';
+import { asMagic, DETACH, DOWN, LOAD, UP, useCommand } from './commands';
+import { CommandButton, Icon, IconButton, TextButton } from './components';
 import { AttachForm } from './sections/attach';
 import { Buckets } from './sections/buckets';
 import { Clients } from './sections/clients';
-import { DoneLines } from './sections/done';
+import { HistoryFooter } from './sections/history';
 import { LessonList } from './sections/lessons';
 import { Servers } from './sections/servers';
 import { Streams } from './sections/streams';
 import { Findings } from './sections/verdict';
 import { Views } from './sections/views';
-import { alarms, why, type Sorry } from './words';
-import { has, type Snapshot } from './wire';
+import { formatAlarms, placeholderFor, type Placeholder } from './format';
+import { hasTarget, type Snapshot } from './wire';
 
-function Offer({ sorry, onAttach }: { sorry: Sorry; onAttach?: () => void }) {
-  const { trans, acts, command } = useKit();
-  const offers: Record<NonNullable<Sorry['offer']>, ReactNode> = {
+/** Render why there is no lab to show, with a button for the remedy and, given `onAttach`, one to attach a NATS. */
+function PlaceholderView({ placeholder, onAttach }: { placeholder: Placeholder; onAttach?: () => void }) {
+  const { trans, runner, execute } = usePanel();
+  const buttons: Record<NonNullable<Placeholder['remedy']>, ReactNode> = {
     load: (
-      <TextButton strong title={LOAD} onClick={() => attempt(acts.load())}>
+      <TextButton strong title={LOAD} onClick={() => runInBackground(runner.loadExtension())}>
         {trans.__('Load natslab')}
       </TextButton>
     ),
     up: (
-      <TextButton strong title={`%${UP}`} onClick={() => attempt(acts.run(UP))}>
+      <TextButton strong title={`%${UP}`} onClick={() => runInBackground(runner.run(UP))}>
         {trans.__('Start a lab')}
       </TextButton>
     ),
     restart: (
-      <TextButton strong onClick={() => command('notebook:restart-kernel')}>
+      <TextButton strong onClick={() => execute('notebook:restart-kernel')}>
         {trans.__('Restart the kernel\u2026')}
       </TextButton>
     ),
     notebook: (
-      <TextButton strong onClick={() => command('natslab:new-lab')}>
+      <TextButton strong onClick={() => execute('natslab:new-lab')}>
         {trans.__('New lab notebook')}
       </TextButton>
     ),
     lessons: (
-      <TextButton strong onClick={() => command('natslab:open-lessons')}>
+      <TextButton strong onClick={() => execute('natslab:open-lessons')}>
         {trans.__('Open the lessons')}
       </TextButton>
     )
   };
   return (
-    <div className="nlp-sorry" data-testid="sorry" data-offer={sorry.offer} role="status">
-      <p className="nlp-what">{sorry.what}</p>
-      <p>{sorry.next}</p>
-      {sorry.offer && offers[sorry.offer]}{' '}
+    <div className="nlp-sorry" data-testid="sorry" data-offer={placeholder.remedy} role="status">
+      <p className="nlp-what">{placeholder.problem}</p>
+      <p>{placeholder.advice}</p>
+      {placeholder.remedy && buttons[placeholder.remedy]}{' '}
       {onAttach && <TextButton onClick={onAttach}>{trans.__('Attach\u2026')}</TextButton>}
     </div>
   );
 }
 
-/** Where lines go, if there is a choice. */
-function Switch({ state: { lab, places } }: { state: Snapshot }) {
-  const { trans, acts, links } = useKit();
+/** Render buttons that choose the target of commands; nothing if there is no target besides the current one. */
+function TargetSwitch({ state: { lab, places } }: { state: Snapshot }) {
+  const { trans, runner, links } = usePanel();
   if (places.every(({ started }) => started === lab?.started)) {
     return null;
   }
@@ -68,17 +69,17 @@ function Switch({ state: { lab, places } }: { state: Snapshot }) {
     <div className="nlp-switch" role="group" aria-label={trans.__('Where lines go')}>
       <span>{lab ? trans.__('Lines go to') : trans.__('Go on with')}</span>
       {places.map(({ name, started, foreign }) => {
-        const line = use(foreign ? name : 'lab');
-        const chosen = started === lab?.started;
-        const waits = foreign && !chosen && links.busy; // the rest of that cell would run there
+        const command = useCommand(foreign ? name : 'lab');
+        const isCurrent = started === lab?.started;
+        const blocked = foreign && !isCurrent && links.busy; // the rest of the running cell would go to the attached NATS
         return (
           <button
             key={started}
             type="button"
-            aria-pressed={chosen}
-            disabled={waits}
-            title={waits ? trans.__('Not while a cell runs: its next lines would go there.') : magic(line)}
-            onClick={() => attempt(acts.run(line))}
+            aria-pressed={isCurrent}
+            disabled={blocked}
+            title={blocked ? trans.__('Not while a cell runs: its next lines would go there.') : asMagic(command)}
+            onClick={() => runInBackground(runner.run(command))}
           >
             {name}
           </button>
@@ -88,8 +89,9 @@ function Switch({ state: { lab, places } }: { state: Snapshot }) {
   );
 }
 
+/** Render the panel's header: the target's name, its badges and buttons, the target switch, and the alarms. */
 function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () => void }) {
-  const { trans, links, acts } = useKit();
+  const { trans, links, runner } = usePanel();
   const name = links.panel?.title.label.replace(/\.ipynb$/, '') ?? '';
   return (
     <header className="nlp-header">
@@ -97,7 +99,7 @@ function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () =>
         <h1>{state?.lab?.name ?? trans.__('NATS')}</h1>
         {state?.lab?.foreign && (
           <span className="nlp-chip nlp-badge" title={trans.__('This NATS is attached: no click changes it, and a line that does needs -f.')}>
-            <Glyph sign="lock" />
+            <Icon name="lock" />
             {trans.__('not ours')}
           </span>
         )}
@@ -109,24 +111,24 @@ function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () =>
         )}
         {state?.lab && (
           <span className="nlp-tools" key={state.lab.started}>
-            {!has(state) && <IconButton sign="start" label={trans.__('Start a lab beside it')} line={UP} onClick={() => attempt(acts.run(UP))} />}
+            {!hasTarget(state) && <IconButton icon="start" label={trans.__('Start a lab beside it')} command={UP} onClick={() => runInBackground(runner.run(UP))} />}
             {state.lab.foreign ? (
-              <LineButton sign="detach" label={trans.__('Detach')} line={DETACH} />
+              <CommandButton icon="detach" label={trans.__('Detach')} command={DETACH} />
             ) : (
-              <LineButton sign="stop" label={trans.__('Stop the lab')} line={DOWN} />
+              <CommandButton icon="stop" label={trans.__('Stop the lab')} command={DOWN} />
             )}
-            {/* Last, so that a double click on Detach does not stop the lab. */}
-            {onAttach && <IconButton sign="attach" label={trans.__('Attach a NATS beside the lab')} onClick={onAttach} />}
+            {/* Comes last, so that a double click on Detach does not stop the lab. */}
+            {onAttach && <IconButton icon="attach" label={trans.__('Attach a NATS beside the lab')} onClick={onAttach} />}
           </span>
         )}
       </div>
       {name && <p className="nlp-of">{state?.lab ? trans.__('in %1', name) : name}</p>}
       {state?.every && <p className="nlp-of">{trans.__('reports every %1 s', state.every)}</p>}
-      {state && <Switch state={state} />}
+      {state && <TargetSwitch state={state} />}
       {state && state.alarms.length > 0 && (
         <div className="nlp-alarms" role="alert">
           <ul>
-            {alarms(state.alarms, trans).map(({ kind, text }) => (
+            {formatAlarms(state.alarms, trans).map(({ kind, text }) => (
               <li key={kind} data-kind={kind}>
                 {text}
               </li>
@@ -138,12 +140,13 @@ function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () =>
   );
 }
 
+/** Render the whole panel for the active notebook's kernel. */
 export function Root() {
-  const { trans, links } = useKit();
+  const { trans, links } = usePanel();
   const { active, panel } = links;
   const phase: Phase | 'no notebook' | 'no kernel' = active?.phase ?? (panel ? 'no kernel' : 'no notebook');
   const state = active?.phase === 'live' ? active.state : null;
-  const sorry = why(phase, !!state?.lab, links.busy, trans);
+  const placeholder = placeholderFor(phase, !!state?.lab, links.busy, trans);
   const [attaching, setAttaching] = useState(false);
   useEffect(() => setAttaching(false), [active, phase]);
   const onAttach = state && !state.places.some(({ foreign }) => foreign) ? () => setAttaching(true) : undefined;
@@ -151,12 +154,12 @@ export function Root() {
     <div className="nlp-root" data-phase={phase} data-lab={state?.lab ? 'up' : ''}>
       <Heading state={state} onAttach={onAttach} />
       <div className="nlp-scroll" tabIndex={-1}>
-        {state && attaching ? <AttachForm onClose={() => setAttaching(false)} /> : sorry && <Offer sorry={sorry} onAttach={onAttach} />}
+        {state && attaching ? <AttachForm onClose={() => setAttaching(false)} /> : placeholder && <PlaceholderView placeholder={placeholder} onAttach={onAttach} />}
         {state?.fault && <p className="nlp-rest">{trans.__('The lab could not be read: %1.', state.fault)}</p>}
         {state?.lab && (
           <React.Fragment key={state.lab.started}>
             {state.verdict && <Findings verdict={state.verdict} />}
-            {/* Its lists are long: the views stand above them. */}
+            {/* An attached NATS has long lists, so its views come first. */}
             {state.lab.foreign && <Views state={state} />}
             <Servers state={state} />
             <Streams state={state} />
@@ -167,7 +170,7 @@ export function Root() {
         )}
         <LessonList />
       </div>
-      <DoneLines />
+      <HistoryFooter />
     </div>
   );
 }

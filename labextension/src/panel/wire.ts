@@ -1,9 +1,9 @@
-// What travels between the kernel and the workbench: natslab/magics/panel/ as JSON.
+// The wire format between the kernel (natslab/magics/panel/) and the workbench.
 
 export const VERSION = 1;
 
-/** The first of so many. */
-export interface Cut<T> {
+/** The first rows of a list, and its full length. */
+export interface Truncated<T> {
   total: number;
   rows: T[];
 }
@@ -12,12 +12,12 @@ export interface ServerRow {
   name: string;
   state: string;
   version: string;
-  meta: boolean; // it runs, and leads JetStream's meta group
-  in: number; // messages a second
+  meta: boolean; // it is running, and leads the JetStream meta group
+  in: number; // messages per second
   out: number;
   mem?: number; // MB
   connections?: number;
-  slow?: number;
+  slow?: number; // slow consumers
 }
 
 export interface LinkRow {
@@ -29,17 +29,17 @@ export interface LinkRow {
   connected: boolean;
 }
 
-/** Who leads a thing, and with whom. */
-export interface Led {
+/** The leader and replicas of a stream, consumer or bucket. */
+export interface Replication {
   leader: string;
-  domain: string; // of JetStream; "" where there is one only
-  current: number; // replicas that are up to date, the leader's among them
-  reach: number; // replicas that the leader reaches, its own among them: inferred
-  mute: boolean; // its leader says nothing now
-  elsewhere?: boolean; // in an account or domain that lines do not go to
+  domain: string; // the JetStream domain; "" if there is only one
+  current: number; // replicas that are up to date, including the leader
+  reach: number; // replicas that the leader can reach, including itself (inferred)
+  mute: boolean; // the leader is not reporting
+  elsewhere?: boolean; // in an account or domain that commands do not go to
 }
 
-export interface ConsumerRow extends Led {
+export interface ConsumerRow extends Replication {
   name: string;
   push: boolean;
   pending: number;
@@ -49,23 +49,23 @@ export interface ConsumerRow extends Led {
   paused: boolean;
 }
 
-export interface StreamRow extends Led {
+export interface StreamRow extends Replication {
   name: string;
-  plain: string; // as its own domain calls it
+  plain: string; // the name within its own domain
   subjects: string[];
-  more: number;
+  more: number; // number of subjects omitted
   storage: string;
   retention: string;
   replicas: number;
   messages: number;
   bytes: number;
   origin: string;
-  consumers: Cut<ConsumerRow>;
+  consumers: Truncated<ConsumerRow>;
 }
 
-export interface BucketRow extends Led {
+export interface BucketRow extends Replication {
   name: string;
-  plain: string; // as its own domain calls it
+  plain: string; // the name within its own domain
   kind: string;
   revisions: number;
   bytes: number;
@@ -78,17 +78,17 @@ export interface ClientRow {
   name: string;
   cid: number;
   server: string;
-  own: boolean;
+  own: boolean; // one of the lab's own clients
   lang: string;
   subscriptions: number;
-  in: number; // messages into the server: those it sent
+  in: number; // messages that the client sent to the server
   out: number;
-  waiting: number;
+  waiting: number; // bytes pending for the client
 }
 
 export interface ViewRow {
   name: string;
-  of: string[];
+  of: string[]; // the view's filters
   title: string;
 }
 
@@ -96,94 +96,98 @@ export interface JobRow {
   id: number;
   verb: string;
   name: string;
-  what: string;
+  what: string; // description of the job
   count: number;
 }
 
 export interface Alarm {
   kind: string; // quorum, slow, down, frozen
-  of: string;
+  of: string; // the affected server or RAFT group
 }
 
-/** The lab, or the attached NATS. */
+/** A lab or an attached NATS. */
 export interface Target {
   name: string;
-  started: number; // unix seconds
-  foreign?: boolean;
+  started: number; // start time in Unix seconds, which also identifies it
+  foreign?: boolean; // true for an attached NATS
 }
 
-export interface Lab extends Target {
+/** The target that commands go to; `watched` is false if it has no sources, and `mode` is its playback mode. */
+export interface CurrentTarget extends Target {
   watched: boolean;
   mode: string;
 }
 
+/** The doctor's assessment of an attached NATS. */
 export interface Verdict {
   sentence: string;
   complete: boolean;
-  all_servers: boolean; // the system account tells of them
-  troubles: Cut<{ name: string; kind: string; sentence: string }>;
-  gaps: string[];
-  seen: string[]; // streams, connections: of what there are reports
+  all_servers: boolean; // the system account reports all servers
+  troubles: Truncated<{ name: string; kind: string; sentence: string }>; // the problems found
+  gaps: string[]; // what could not be checked
+  seen: string[]; // the available kinds of report: streams, connections
 }
 
+/** Everything that the panel shows of one kernel. */
 export interface Snapshot {
   seq: number;
   version: number;
-  lab: Lab | null; // where lines go
-  places: Target[]; // where they can go
-  verdict?: Verdict; // of an attached NATS
-  every?: number; // seconds between its reports
+  lab: CurrentTarget | null; // the target of commands
+  places: Target[]; // all possible targets
+  verdict?: Verdict; // only for an attached NATS
+  every?: number; // seconds between the reports of an attached NATS
   fault?: string;
-  views_there: { name: string; title: string }[];
-  servers: Cut<ServerRow>;
-  links: Cut<LinkRow>;
-  streams: Cut<StreamRow>;
-  buckets: Cut<BucketRow>;
-  clients: Cut<ClientRow>;
-  views: Cut<ViewRow>;
-  jobs: Cut<JobRow>;
-  /** Whether no server says what is there; whose words are old because it is frozen. */
+  views_there: { name: string; title: string }[]; // the views that can be opened
+  servers: Truncated<ServerRow>;
+  links: Truncated<LinkRow>;
+  streams: Truncated<StreamRow>;
+  buckets: Truncated<BucketRow>;
+  clients: Truncated<ClientRow>;
+  views: Truncated<ViewRow>;
+  jobs: Truncated<JobRow>;
+  /** `all`: no server is reporting. `since`: the frozen servers, whose reports are stale. */
   silent: { all: boolean; since: string[] };
   rate: { in: number; out: number };
   alarms: Alarm[];
 }
 
-const NONE = { total: 0, rows: [] };
-const EMPTY: Omit<Snapshot, 'seq' | 'version'> = {
+const NO_ROWS = { total: 0, rows: [] };
+const EMPTY_SNAPSHOT: Omit<Snapshot, 'seq' | 'version'> = {
   lab: null,
   places: [],
   views_there: [],
-  servers: NONE,
-  links: NONE,
-  streams: NONE,
-  buckets: NONE,
-  clients: NONE,
-  views: NONE,
-  jobs: NONE,
+  servers: NO_ROWS,
+  links: NO_ROWS,
+  streams: NO_ROWS,
+  buckets: NO_ROWS,
+  clients: NO_ROWS,
+  views: NO_ROWS,
+  jobs: NO_ROWS,
   silent: { all: false, since: [] },
   rate: { in: 0, out: 0 },
   alarms: []
 };
 
-/** A snapshot as it came; what is missing in it is empty. */
-export function snapshot(data: object): Snapshot {
-  const state = { seq: 0, version: 0, ...EMPTY, ...data };
-  return state.lab && !state.places.length ? { ...state, places: [state.lab] } : state; // an older kernel names none
+/** Return a snapshot from a kernel message, with empty defaults for missing fields. */
+export function parseSnapshot(data: object): Snapshot {
+  const state = { seq: 0, version: 0, ...EMPTY_SNAPSHOT, ...data };
+  return state.lab && !state.places.length ? { ...state, places: [state.lab] } : state; // older kernels send no `places`
 }
 
-/** Whether the kernel has a lab, or with `attached` the NATS of that name, wherever lines go. */
-export function has(state: Snapshot | null | undefined, attached = ''): boolean {
+/** Return whether the kernel has a lab or, given `attached`, the attached NATS of that name, current or not. */
+export function hasTarget(state: Snapshot | null | undefined, attached = ''): boolean {
   return !!state?.places.some(({ name, foreign }) => (foreign ? name : '') === attached);
 }
 
-/** Where in a cell something is asked: line and column, from 0. */
-export interface Place {
+/** A cell's source, and a 0-based line and column in it. */
+export interface CellPosition {
   cell: string;
   line: number;
   column: number;
 }
 
-export interface Complaint {
+/** An error in a command: its 0-based line, its columns, its message (`what`) and a hint. */
+export interface CommandProblem {
   line: number;
   from: number;
   to: number;
@@ -191,6 +195,7 @@ export interface Complaint {
   hint: string;
 }
 
+/** The help for the word between the columns `from` and `to`; `says` is the description. */
 export interface Help {
   from: number;
   to: number;
@@ -200,28 +205,29 @@ export interface Help {
   example: string;
 }
 
-/** What each question needs and gets. */
-export interface Questions {
+/** The parameters (`needs`) and the reply (`gets`) of each request. */
+export interface Requests {
   run: { needs: { line: string; on?: number }; gets: { said: string; lab: number } };
   inspect: { needs: { kind: string; name: string; of: string }; gets: { facts: [string, string][] } };
   still: { needs: { model: string }; gets: { svg: string } };
-  complete: { needs: Place; gets: { items: { text: string; says: string }[]; from: number } };
-  help: { needs: Place; gets: { help: Help | null } };
-  check: { needs: { cell: string }; gets: { found: Complaint[] } };
+  complete: { needs: CellPosition; gets: { items: { text: string; says: string }[]; from: number } };
+  help: { needs: CellPosition; gets: { help: Help | null } };
+  check: { needs: { cell: string }; gets: { found: CommandProblem[] } };
 }
 
-export interface Dock {
+/** A request to dock a view; `of` has its filters. */
+export interface DockRequest {
   view: string;
   of: string[];
   side: string;
   attached?: string;
 }
 
-/** A click in a view, as the line that it stands for, and what became of it. */
-export interface Acted {
+/** The command (`line`) that a click in a view ran, and its output (`said`) or error. */
+export interface ActionResult {
   act: number;
   line: string;
-  lab: number; // when the lab began; 0 when there is none
+  lab: number; // the lab's start time; 0 if there is none
   said: string;
   error: string;
   hint: string;
@@ -230,5 +236,5 @@ export interface Acted {
 export type FromKernel =
   | ({ op: 'state' } & Snapshot)
   | ({ op: 'answer'; id: number; error?: string; hint?: string } & Record<string, unknown>)
-  | ({ op: 'acted' } & Acted)
-  | ({ op: 'dock' } & Dock);
+  | ({ op: 'acted' } & ActionResult)
+  | ({ op: 'dock' } & DockRequest);

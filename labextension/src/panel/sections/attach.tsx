@@ -1,14 +1,15 @@
-// The form that attaches a NATS. Its fields are uncontrolled, so a password is in no state and no attribute.
+// The form for attaching a NATS. Its inputs are uncontrolled, so a password is never in React state or an attribute.
 
 import * as React from 'react';
 import { useEffect, useId, useState } from 'react';
-import { attempt } from '../../attempt';
-import { useKit, useLink } from '../kit';
-import { attach } from '../lines';
-import { TextButton } from '../parts';
+import { runInBackground } from '../../background';
+import { useLink, usePanel } from '../context';
+import { attachCommand } from '../commands';
+import { TextButton } from '../components';
 
-const TYPED = '%natslab attach ';
+const ATTACH_PREFIX = '%natslab attach ';
 
+/** Render a labelled input without autocompletion or spell checking. */
 function Field({ label, ...input }: { label: string } & React.InputHTMLAttributes<HTMLInputElement>) {
   return (
     <label>
@@ -18,29 +19,31 @@ function Field({ label, ...input }: { label: string } & React.InputHTMLAttribute
   );
 }
 
+/** Render the form that runs `natslab attach`; `onClose` is called on success and on cancellation. */
 export function AttachForm({ onClose }: { onClose: () => void }) {
-  const { trans, acts, links } = useKit();
+  const { trans, runner, links } = usePanel();
   const link = useLink();
-  const list = useId();
+  const listId = useId();
   const [contexts, setContexts] = useState<string[]>([]);
   const [running, setRunning] = useState(false);
-  const [refusal, setRefusal] = useState('');
+  const [error, setError] = useState('');
   useEffect(() => {
-    link.ask('complete', { cell: TYPED, line: 0, column: TYPED.length }).then(
+    link.request('complete', { cell: ATTACH_PREFIX, line: 0, column: ATTACH_PREFIX.length }).then(
       ({ items }) => setContexts(items.map(({ text }) => text)),
-      () => undefined // a name can still be typed
+      () => undefined // without suggestions, a context name can still be typed
     );
   }, [link]);
+  /** Run the attach command, recorded with masked passwords; then close the form, or show the error. */
   const submit = async (form: HTMLFormElement): Promise<void> => {
     const fields: Record<string, string> = {};
     new FormData(form).forEach((value, name) => (fields[name] = String(value)));
-    const shown = attach(fields, true);
+    const masked = attachCommand(fields, true);
     setRunning(true);
-    setRefusal('');
-    const { failed, said } = await acts.run(attach(fields), link, { shown });
+    setError('');
+    const { failed, output } = await runner.run(attachCommand(fields), link, { displayed: masked });
     setRunning(false);
     if (failed) {
-      setRefusal(said);
+      setError(output);
     } else {
       onClose();
     }
@@ -52,12 +55,12 @@ export function AttachForm({ onClose }: { onClose: () => void }) {
       onKeyDown={({ key }) => key === 'Escape' && onClose()}
       onSubmit={event => {
         event.preventDefault();
-        attempt(submit(event.currentTarget));
+        runInBackground(submit(event.currentTarget));
       }}
     >
       <p className="nlp-what">{trans.__('Attach a NATS')}</p>
       <p>{trans.__('natslab reads its reports and changes nothing. For a token, an nkey or certificates, use a context.')}</p>
-      <Field name="target" label={trans.__('URL or context')} placeholder="nats://HOST:4222" list={list} pattern=".*\S.*" required autoFocus />
+      <Field name="target" label={trans.__('URL or context')} placeholder="nats://HOST:4222" list={listId} pattern=".*\S.*" required autoFocus />
       <Field name="user" label={trans.__('User')} />
       <Field name="password" label={trans.__('Password')} type="password" />
       <Field name="creds" label={trans.__('Or a .creds file')} />
@@ -65,14 +68,14 @@ export function AttachForm({ onClose }: { onClose: () => void }) {
         <summary>{trans.__('System account (optional)')}</summary>
         <Field name="system-user" label={trans.__('System user')} />
         <Field name="system-password" label={trans.__('System password')} type="password" />
-        <Field name="system" label={trans.__('Or its context')} list={list} />
+        <Field name="system" label={trans.__('Or its context')} list={listId} />
       </details>
-      <datalist id={list}>
+      <datalist id={listId}>
         {contexts.map(name => (
           <option key={name} value={name} />
         ))}
       </datalist>
-      {refusal && <p className="nlp-failed">{refusal}</p>}
+      {error && <p className="nlp-failed">{error}</p>}
       <button type="submit" className="nlp-button nlp-strong" disabled={running || links.busy}>
         {running ? trans.__('Attaching\u2026') : trans.__('Attach')}
       </button>{' '}

@@ -1,50 +1,51 @@
-// Key-value and object buckets: streams that know keys.
+// The panel's section for key-value and object store buckets.
 
 import * as React from 'react';
-import { Empty, Old } from './empty';
-import { Facts, IconButton, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
-import { bucket as lines, magic, view } from '../lines';
-import { bytes, count, led, missing } from '../words';
+import { EmptySection, StaleNote } from './empty';
+import { Footnote, IconButton, InlineList, Row, Section } from '../components';
+import { usePanel } from '../context';
+import { asMagic, bucketCommands, viewCommand } from '../commands';
+import { describeReplication, formatBytes, formatCount, formatOmitted } from '../format';
 import type { BucketRow, Snapshot } from '../wire';
 
+/** Render a bucket's row, with buttons that dock its view and insert a cell that lists it. */
 function Bucket({ row }: { row: BucketRow }) {
-  const { trans, acts, command, docks } = useKit();
-  const kv = row.kind === 'kv';
-  const shows = kv ? 'kv' : 'objects';
-  const list = lines.list(row.kind, row);
+  const { trans, runner, execute, canDock } = usePanel();
+  const isKv = row.kind === 'kv';
+  const viewName = isKv ? 'kv' : 'objects';
+  const listCommand = bucketCommands.list(row.kind, row);
   return (
     <Row
       testid={`bucket-${row.name}`}
       name={row.name}
-      right={kv ? trans.__('%1 kept', count(row.revisions)) : bytes(row.bytes)}
-      under={
-        <Facts
-          of={[
-            kv ? trans.__('key-value') : trans.__('objects'),
-            kv && bytes(row.bytes),
-            kv && row.history > 1 && trans.__('history %1', row.history),
+      right={isKv ? trans.__('%1 kept', formatCount(row.revisions)) : formatBytes(row.bytes)}
+      details={
+        <InlineList
+          items={[
+            isKv ? trans.__('key-value') : trans.__('objects'),
+            isKv && formatBytes(row.bytes),
+            isKv && row.history > 1 && trans.__('history %1', row.history),
             row.storage === 'memory' && trans.__('in memory'),
-            ...led(row, trans)
+            ...describeReplication(row, trans)
           ]}
         />
       }
       actions={
         !row.elsewhere && (
           <>
-            {docks && (
+            {canDock && (
               <IconButton
-                sign="dock"
+                icon="dock"
                 label={trans.__('Show the view of bucket %1 beside the notebook', row.name)}
-                line={view(shows, [row.name], 'right')}
-                onClick={() => command('natslab:dock', { view: shows, of: [row.name], side: 'right' })}
+                command={viewCommand(viewName, [row.name], 'right')}
+                onClick={() => execute('natslab:dock', { view: viewName, of: [row.name], side: 'right' })}
               />
             )}
             <IconButton
-              sign="insert"
+              icon="insert"
               label={trans.__('Insert a cell that lists %1', row.name)}
-              line={list}
-              onClick={() => acts.insert(magic(list))}
+              command={listCommand}
+              onClick={() => runner.insertCell(asMagic(listCommand))}
             />
           </>
         )
@@ -53,27 +54,28 @@ function Bucket({ row }: { row: BucketRow }) {
   );
 }
 
+/** Render the section that lists the buckets. */
 export function Buckets({ state }: { state: Snapshot }) {
-  const { trans } = useKit();
+  const { trans } = usePanel();
   const { buckets } = state;
   return (
     <Section id="buckets" title={trans.__('Buckets')} total={buckets.total}>
       {buckets.total === 0 ? (
-        <Empty
+        <EmptySection
           state={state}
-          why={trans.__('No bucket yet: a key-value bucket is a stream that remembers the last values of each key.')}
-          line="%js kv add CONFIG --history 5"
-          offer={trans.__('Insert a line that makes one')}
+          reason={trans.__('No bucket yet: a key-value bucket is a stream that remembers the last values of each key.')}
+          command="%js kv add CONFIG --history 5"
+          linkText={trans.__('Insert a line that makes one')}
         />
       ) : (
-        <Old state={state} of={buckets.rows.map(({ leader }) => leader)} />
+        <StaleNote state={state} servers={buckets.rows.map(({ leader }) => leader)} />
       )}
       <ul className="nlp-list">
         {buckets.rows.map(row => (
           <Bucket key={`${row.kind} ${row.name}`} row={row} />
         ))}
       </ul>
-      <Rest text={missing(buckets, trans)} />
+      <Footnote text={formatOmitted(buckets, trans)} />
     </Section>
   );
 }

@@ -1,28 +1,29 @@
-// Who is connected to the learner's account, and the live verbs that go on in the background.
+// The panel's section for the clients of the learner's account, and for background jobs.
 
 import * as React from 'react';
-import { Empty, Old } from './empty';
-import { Facts, LineButton, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
-import { kill, stop } from '../lines';
-import { bytes, missing, traffic } from '../words';
+import { EmptySection, StaleNote } from './empty';
+import { CommandButton, Footnote, InlineList, Row, Section } from '../components';
+import { usePanel } from '../context';
+import { killCommand, stopCommand } from '../commands';
+import { formatBytes, formatOmitted, formatTraffic } from '../format';
 import type { Snapshot } from '../wire';
 
+/** Render the section that lists clients and background jobs, with buttons that disconnect or stop them. */
 export function Clients({ state }: { state: Snapshot }) {
-  const { trans } = useKit();
+  const { trans } = usePanel();
   const { clients, jobs, servers } = state;
   return (
     <Section id="clients" title={trans.__('Clients')} total={clients.total}>
       {clients.total === 0 ? (
-        <Empty
+        <EmptySection
           state={state}
           report="connections"
-          why={trans.__('Nobody is connected: the first line that publishes or subscribes brings a client.')}
-          line="inbox = %nats sub 'orders.>' --as billing"
-          offer={trans.__('Insert a line that subscribes')}
+          reason={trans.__('Nobody is connected: the first line that publishes or subscribes brings a client.')}
+          command="inbox = %nats sub 'orders.>' --as billing"
+          linkText={trans.__('Insert a line that subscribes')}
         />
       ) : (
-        <Old state={state} of={clients.rows.map(({ server }) => server)} />
+        <StaleNote state={state} servers={clients.rows.map(({ server }) => server)} />
       )}
       <ul className="nlp-list">
         {clients.rows.map(row => (
@@ -30,22 +31,22 @@ export function Clients({ state }: { state: Snapshot }) {
             key={`${row.server} ${row.cid}`}
             testid={`client-${row.name}`}
             name={row.name}
-            right={traffic(row, trans)}
-            under={
-              <Facts
-                of={[
+            right={formatTraffic(row, trans)}
+            details={
+              <InlineList
+                items={[
                   row.own ? trans.__('of this lab') : row.lang || trans.__('from outside'),
                   servers.total > 1 && trans.__('on %1', row.server),
                   trans._n('%1 subscription', '%1 subscriptions', row.subscriptions),
-                  row.waiting > 0 && trans.__('%1 wait for it', bytes(row.waiting))
+                  row.waiting > 0 && trans.__('%1 wait for it', formatBytes(row.waiting))
                 ]}
               />
             }
-            actions={row.own && <LineButton sign="kill" label={trans.__('Cut the connection of %1', row.name)} line={kill(row.name)} />}
+            actions={row.own && <CommandButton icon="kill" label={trans.__('Cut the connection of %1', row.name)} command={killCommand(row.name)} />}
           />
         ))}
       </ul>
-      <Rest text={missing(clients, trans)} />
+      <Footnote text={formatOmitted(clients, trans)} />
       {jobs.total > 0 && (
         <>
           <h3>{trans.__('In the background')}</h3>
@@ -57,12 +58,12 @@ export function Clients({ state }: { state: Snapshot }) {
                 name={job.what}
                 title={job.what}
                 right={trans._n('%1 message', '%1 messages', job.count)}
-                under={<Facts of={[trans.__('job %1', job.id), job.name && trans.__('as %1', job.name)]} />}
-                actions={<LineButton sign="stop" label={trans.__('Stop job %1', job.id)} line={stop(job.id)} />}
+                details={<InlineList items={[trans.__('job %1', job.id), job.name && trans.__('as %1', job.name)]} />}
+                actions={<CommandButton icon="stop" label={trans.__('Stop job %1', job.id)} command={stopCommand(job.id)} />}
               />
             ))}
           </ul>
-          <Rest text={missing(jobs, trans)} />
+          <Footnote text={formatOmitted(jobs, trans)} />
         </>
       )}
     </Section>

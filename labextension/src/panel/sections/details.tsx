@@ -1,38 +1,39 @@
-// One thing in detail, asked of the kernel when it is opened and whenever the lab changed since.
+// The details of a stream or consumer, requested from the kernel when they are opened and after every new snapshot.
 
 import * as React from 'react';
 import { useEffect, useState } from 'react';
-import { useKit } from '../kit';
+import { usePanel } from '../context';
 
 interface DetailsProps {
   kind: string;
   name: string;
-  of?: string;
+  stream?: string; // of a consumer
 }
 
-export function Details({ kind, name, of = '' }: DetailsProps) {
-  const { trans, links } = useKit();
-  const [facts, setFacts] = useState<[string, string][] | null>(null);
+/** Request and render the fields of a stream or consumer; nothing while loading, and a note if it is gone. */
+export function Details({ kind, name, stream = '' }: DetailsProps) {
+  const { trans, links } = usePanel();
+  const [fields, setFields] = useState<[string, string][] | null>(null);
   const seq = links.active?.state?.seq;
   useEffect(() => {
     let current = true;
     links.active
-      ?.ask('inspect', { kind, name, of })
-      .then(answer => current && setFacts(answer.facts))
-      .catch(() => current && setFacts([]));
+      ?.request('inspect', { kind, name, of: stream })
+      .then(reply => current && setFields(reply.facts))
+      .catch(() => current && setFields([]));
     return () => {
       current = false;
     };
-  }, [links, kind, name, of, seq]);
-  if (!facts) {
+  }, [links, kind, name, stream, seq]);
+  if (!fields) {
     return null;
   }
-  if (!facts.length) {
+  if (!fields.length) {
     return <p className="nlp-rest">{trans.__('It is not there any more.')}</p>;
   }
   return (
     <dl className="nlp-details">
-      {facts.map(([key, value], i) => (
+      {fields.map(([key, value], i) => (
         <div key={i}>
           <dt>{key}</dt>
           <dd>{value}</dd>

@@ -1,45 +1,46 @@
-// A section without anything in it: why that is so, and the line that changes it.
+// Notes for sections that are empty, or whose data is stale.
 
 import * as React from 'react';
-import { Nothing, Rest } from '../parts';
-import { useKit } from '../kit';
-import { old } from '../words';
+import { EmptyNote, Footnote } from '../components';
+import { usePanel } from '../context';
+import { formatStaleNote } from '../format';
 import type { Snapshot } from '../wire';
 
 interface EmptyProps {
   state: Snapshot;
-  /** What an attached NATS has to report for it. */
+  /** The kind of report that an attached NATS must provide for this section. */
   report?: string;
-  /** Why there is none although the servers could tell. */
-  why: string;
-  /** A line that makes one, and what the link to it says. */
-  line: string;
-  offer: string;
+  /** The explanation to show if the servers are reporting, and there really are no items. */
+  reason: string;
+  /** A command that creates an item; the link labelled `linkText` inserts it into the notebook. */
+  command: string;
+  linkText: string;
 }
 
-export function Empty({ state: { lab, silent, verdict }, report = 'streams', why, line, offer }: EmptyProps) {
-  const { trans, acts } = useKit();
+/** Render why a section is empty; in a lab whose servers are reporting, add a link that inserts `command`. */
+export function EmptySection({ state: { lab, silent, verdict }, report = 'streams', reason, command, linkText }: EmptyProps) {
+  const { trans, runner } = usePanel();
   if (verdict) {
-    return <Nothing>{verdict.seen.includes(report) ? trans.__('The reports name none.') : trans.__('There is no report of them.')}</Nothing>;
+    return <EmptyNote>{verdict.seen.includes(report) ? trans.__('The reports name none.') : trans.__('There is no report of them.')}</EmptyNote>;
   }
   if (lab?.watched === false) {
-    return <Nothing>{trans.__('This lab runs without sources (--no-watch), so nobody has looked.')}</Nothing>;
+    return <EmptyNote>{trans.__('This lab runs without sources (--no-watch), so nobody has looked.')}</EmptyNote>;
   }
   if (silent.all) {
-    return <Nothing>{trans.__('No server answers, so nobody can say. Start one above.')}</Nothing>;
+    return <EmptyNote>{trans.__('No server answers, so nobody can say. Start one above.')}</EmptyNote>;
   }
   return (
-    <Nothing>
-      {why}{' '}
-      <button type="button" className="nlp-link" title={line} onClick={() => acts.insert(line)}>
-        {offer}
+    <EmptyNote>
+      {reason}{' '}
+      <button type="button" className="nlp-link" title={command} onClick={() => runner.insertCell(command)}>
+        {linkText}
       </button>
-    </Nothing>
+    </EmptyNote>
   );
 }
 
-/** That what is shown is not of now; `of` are the servers whose words it is. */
-export function Old({ state: { silent }, of }: { state: Snapshot; of: string[] }) {
-  const { trans } = useKit();
-  return <Rest text={old(silent, of, trans)} />;
+/** Render a warning if no server is reporting or any of `servers` is frozen; otherwise nothing. */
+export function StaleNote({ state: { silent }, servers }: { state: Snapshot; servers: string[] }) {
+  const { trans } = usePanel();
+  return <Footnote text={formatStaleNote(silent, servers, trans)} />;
 }

@@ -1,32 +1,33 @@
-// The servers of the lab, what they carry, and what can be done to them; the wires between them.
+// The panel's section for the servers and the links between them, with their load and their fault commands.
 
 import * as React from 'react';
-import { IconButton, Facts, Light, LineButton, Rest, Row, Section } from '../parts';
-import { useKit, useShown } from '../kit';
-import { server as lines, wire } from '../lines';
-import { count, missing, state, tone } from '../words';
+import { CommandButton, Footnote, IconButton, InlineList, Row, Section, StatusIcon } from '../components';
+import { usePanel, useTarget } from '../context';
+import { linkCommands, serverCommands } from '../commands';
+import { formatCount, formatOmitted, formatServerState, serverTone } from '../format';
 import type { LinkRow, ServerRow, Snapshot } from '../wire';
 
+/** Render a server's row: its state, its load and, in a lab, buttons that control it. */
 function Server({ row }: { row: ServerRow }) {
-  const { trans, acts } = useKit();
+  const { trans, runner } = usePanel();
   const { name } = row;
-  const ours = !useShown()?.foreign;
+  const managed = !useTarget()?.foreign;
   const running = row.state === 'up' || row.state === 'lame duck';
   const frozen = row.state === 'frozen';
   return (
     <Row
       testid={`server-${name}`}
-      sign={<Light tone={tone(row.state)} title={state(row.state, trans)} />}
+      icon={<StatusIcon tone={serverTone(row.state)} title={formatServerState(row.state, trans)} />}
       name={name}
-      right={running ? undefined : ours ? state(row.state, trans) : trans.__('does not answer')}
-      under={
+      right={running ? undefined : managed ? formatServerState(row.state, trans) : trans.__('does not answer')}
+      details={
         <>
-          <Facts
-            of={[
+          <InlineList
+            items={[
               row.version,
               row.mem !== undefined && `${row.mem} MB`,
               row.connections !== undefined && trans._n('%1 client', '%1 clients', row.connections),
-              ours && running && (row.in || row.out ? trans.__('%1/s in, %2/s out', count(row.in), count(row.out)) : trans.__('idle')),
+              managed && running && (row.in || row.out ? trans.__('%1/s in, %2/s out', formatCount(row.in), formatCount(row.out)) : trans.__('idle')),
               !!row.slow && trans._n('%1 slow consumer', '%1 slow consumers', row.slow)
             ]}
           />
@@ -41,18 +42,18 @@ function Server({ row }: { row: ServerRow }) {
         </>
       }
       actions={
-        ours && (
+        managed && (
           <>
-            {running && <LineButton sign="freeze" label={trans.__('Freeze %1', name)} line={lines.freeze(name)} />}
-            {frozen && <LineButton sign="thaw" label={trans.__('Let %1 go on', name)} line={lines.thaw(name)} />}
-            {(running || frozen) && <LineButton sign="kill" label={trans.__('Kill %1', name)} line={lines.kill(name)} />}
-            {running && <LineButton sign="restart" label={trans.__('Restart %1', name)} line={lines.restart(name)} />}
-            {row.state === 'down' && <LineButton sign="start" label={trans.__('Start %1', name)} line={lines.start(name)} />}
+            {running && <CommandButton icon="freeze" label={trans.__('Freeze %1', name)} command={serverCommands.freeze(name)} />}
+            {frozen && <CommandButton icon="thaw" label={trans.__('Let %1 go on', name)} command={serverCommands.thaw(name)} />}
+            {(running || frozen) && <CommandButton icon="kill" label={trans.__('Kill %1', name)} command={serverCommands.kill(name)} />}
+            {running && <CommandButton icon="restart" label={trans.__('Restart %1', name)} command={serverCommands.restart(name)} />}
+            {row.state === 'down' && <CommandButton icon="start" label={trans.__('Start %1', name)} command={serverCommands.start(name)} />}
             <IconButton
-              sign="log"
+              icon="log"
               label={trans.__('Insert a cell that shows the log of %1', name)}
-              line={lines.log(name)}
-              onClick={() => acts.insert(`%${lines.log(name)}`)}
+              command={serverCommands.log(name)}
+              onClick={() => runner.insertCell(`%${serverCommands.log(name)}`)}
             />
           </>
         )
@@ -61,32 +62,33 @@ function Server({ row }: { row: ServerRow }) {
   );
 }
 
-function Wire({ row }: { row: LinkRow }) {
-  const { trans } = useKit();
+/** Render the row of a link between two servers, with buttons to cut, hold and heal it. */
+function ServerLink({ row }: { row: LinkRow }) {
+  const { trans } = usePanel();
   const { a, b } = row;
-  const whole = row.state === 'open' || row.state === 'delayed';
-  const words: Record<string, string> = {
+  const passing = row.state === 'open' || row.state === 'delayed';
+  const labels: Record<string, string> = {
     open: row.connected ? trans.__('open') : trans.__('not connected'),
     cut: trans.__('cut'),
     held: trans.__('held'),
     delayed: trans.__('delayed by %1 ms', Math.round(row.delay * 1000))
   };
-  const looks = row.state === 'cut' ? 'bad' : row.state === 'open' && row.connected ? 'good' : row.state === 'open' ? 'off' : 'warn';
+  const tone = row.state === 'cut' ? 'bad' : row.state === 'open' && row.connected ? 'good' : row.state === 'open' ? 'off' : 'warn';
   return (
     <Row
       testid={`wire-${a}-${b}`}
-      sign={<Light tone={looks} title={words[row.state] ?? row.state} />}
+      icon={<StatusIcon tone={tone} title={labels[row.state] ?? row.state} />}
       name={`${a} \u2013 ${b}`}
       title={row.type}
-      right={row.state === 'open' && row.connected ? undefined : (words[row.state] ?? row.state)}
+      right={row.state === 'open' && row.connected ? undefined : (labels[row.state] ?? row.state)}
       actions={
         <>
-          {whole && <LineButton sign="cut" label={trans.__('Cut the wire between %1 and %2', a, b)} line={wire.cut(a, b)} />}
+          {passing && <CommandButton icon="cut" label={trans.__('Cut the wire between %1 and %2', a, b)} command={linkCommands.cut(a, b)} />}
           {row.state === 'open' && (
-            <LineButton sign="freeze" label={trans.__('Hold what travels between %1 and %2', a, b)} line={wire.hold(a, b)} />
+            <CommandButton icon="freeze" label={trans.__('Hold what travels between %1 and %2', a, b)} command={linkCommands.hold(a, b)} />
           )}
           {row.state !== 'open' && (
-            <LineButton sign="heal" label={trans.__('Heal the wire between %1 and %2', a, b)} line={wire.heal(a, b)} />
+            <CommandButton icon="heal" label={trans.__('Heal the wire between %1 and %2', a, b)} command={linkCommands.heal(a, b)} />
           )}
         </>
       }
@@ -94,8 +96,9 @@ function Wire({ row }: { row: LinkRow }) {
   );
 }
 
+/** Render the section that lists the servers and their links. */
 export function Servers({ state: { servers, links, verdict } }: { state: Snapshot }) {
-  const { trans } = useKit();
+  const { trans } = usePanel();
   return (
     <Section id="servers" title={trans.__('Servers')} total={servers.total}>
       <ul className="nlp-list">
@@ -103,17 +106,17 @@ export function Servers({ state: { servers, links, verdict } }: { state: Snapsho
           <Server key={row.name} row={row} />
         ))}
       </ul>
-      <Rest text={missing(servers, trans)} />
-      {verdict?.complete && !verdict.all_servers && <Rest text={trans.__('Without the system account, servers may be missing.')} />}
+      <Footnote text={formatOmitted(servers, trans)} />
+      {verdict?.complete && !verdict.all_servers && <Footnote text={trans.__('Without the system account, servers may be missing.')} />}
       {links.total > 0 && (
         <>
           <h3>{trans.__('Wires')}</h3>
           <ul className="nlp-list">
             {links.rows.map(row => (
-              <Wire key={`${row.a} ${row.b}`} row={row} />
+              <ServerLink key={`${row.a} ${row.b}`} row={row} />
             ))}
           </ul>
-          <Rest text={missing(links, trans)} />
+          <Footnote text={formatOmitted(links, trans)} />
         </>
       )}
     </Section>

@@ -1,30 +1,31 @@
-// What JetStream keeps, and who reads it how far.
+// The panel's section for JetStream streams and their consumers.
 
 import * as React from 'react';
 import { useState } from 'react';
 import { Details } from './details';
-import { Empty, Old } from './empty';
-import { Facts, Glyph, IconButton, LineButton, Rest, Row, Section } from '../parts';
-import { useKit, useShown } from '../kit';
-import { consumer as ofConsumer, magic, stream as ofStream, view } from '../lines';
-import { bytes, count, led, missing } from '../words';
+import { EmptySection, StaleNote } from './empty';
+import { CommandButton, Footnote, Icon, IconButton, InlineList, Row, Section } from '../components';
+import { usePanel, useTarget } from '../context';
+import { asMagic, consumerCommands, streamCommands, viewCommand } from '../commands';
+import { describeReplication, formatBytes, formatCount, formatOmitted } from '../format';
 import type { ConsumerRow, Snapshot, StreamRow } from '../wire';
 
+/** Render a consumer's row: its counters, its buttons, and expandable details. */
 function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
-  const { trans, acts } = useKit();
-  const ours = !useShown()?.foreign;
+  const { trans, runner } = usePanel();
+  const managed = !useTarget()?.foreign;
   const [open, setOpen] = useState(false);
   return (
     <Row
       testid={`consumer-${row.name}`}
-      name={<Opener open={open} onToggle={() => setOpen(!open)} text={row.name} />}
-      right={trans.__('%1 pending', count(row.pending))}
-      under={
-        <Facts
-          of={[
+      name={<Disclosure open={open} onToggle={() => setOpen(!open)} text={row.name} />}
+      right={trans.__('%1 pending', formatCount(row.pending))}
+      details={
+        <InlineList
+          items={[
             row.push ? trans.__('push') : trans.__('pull'),
-            row.ack_pending > 0 && trans.__('%1 not acked', count(row.ack_pending)),
-            row.redelivered > 0 && trans.__('%1 again', count(row.redelivered)),
+            row.ack_pending > 0 && trans.__('%1 not acked', formatCount(row.ack_pending)),
+            row.redelivered > 0 && trans.__('%1 again', formatCount(row.redelivered)),
             row.waiting > 0 && trans._n('%1 waiting pull', '%1 waiting pulls', row.waiting),
             row.paused && trans.__('paused'),
             row.mute && trans.__('%1 is silent', row.leader)
@@ -34,58 +35,59 @@ function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
       actions={
         !row.elsewhere && (
           <>
-            {ours && !row.push && (
-              <LineButton
-                sign="next"
+            {managed && !row.push && (
+              <CommandButton
+                icon="next"
                 label={trans.__('Take the next message for %1 and hold it', row.name)}
-                line={ofConsumer.next(stream, row.name)}
+                command={consumerCommands.next(stream, row.name)}
               />
             )}
             <IconButton
-              sign="insert"
+              icon="insert"
               label={trans.__('Insert a cell that shows %1', row.name)}
-              line={ofConsumer.info(stream, row.name)}
-              onClick={() => acts.insert(magic(ofConsumer.info(stream, row.name)))}
+              command={consumerCommands.info(stream, row.name)}
+              onClick={() => runner.insertCell(asMagic(consumerCommands.info(stream, row.name)))}
             />
           </>
         )
       }
     >
-      {open && <Details kind="consumer" name={row.name} of={stream.name} />}
+      {open && <Details kind="consumer" name={row.name} stream={stream.name} />}
     </Row>
   );
 }
 
-/** A name that opens what is known of it. */
-export function Opener({ open, text, onToggle }: { open: boolean; text: string; onToggle: () => void }) {
+/** Render a name as a button that expands or collapses its details. */
+export function Disclosure({ open, text, onToggle }: { open: boolean; text: string; onToggle: () => void }) {
   return (
     <button type="button" className="nlp-opener" aria-expanded={open} onClick={onToggle}>
-      <Glyph sign="more" />
+      <Icon name="more" />
       {text}
     </button>
   );
 }
 
+/** Render a stream's row: its subjects, size, replication, buttons, expandable details and consumers. */
 function Stream({ row }: { row: StreamRow }) {
-  const { trans, acts, command, docks } = useKit();
+  const { trans, runner, execute, canDock } = usePanel();
   const [open, setOpen] = useState(false);
   return (
     <Row
       testid={`stream-${row.name}`}
-      name={<Opener open={open} onToggle={() => setOpen(!open)} text={row.name} />}
-      right={trans._n('%1 message', '%1 messages', row.messages).replace(String(row.messages), count(row.messages))}
-      under={
+      name={<Disclosure open={open} onToggle={() => setOpen(!open)} text={row.name} />}
+      right={trans._n('%1 message', '%1 messages', row.messages).replace(String(row.messages), formatCount(row.messages))}
+      details={
         <>
           <span className="nlp-subjects">
             {row.subjects.join(' ') || row.origin}
             {row.more > 0 && ` +${row.more}`}
           </span>
-          <Facts
-            of={[
-              bytes(row.bytes),
+          <InlineList
+            items={[
+              formatBytes(row.bytes),
               row.storage === 'memory' && trans.__('in memory'),
               row.retention !== 'limits' && row.retention,
-              ...led(row, trans)
+              ...describeReplication(row, trans)
             ]}
           />
         </>
@@ -93,19 +95,19 @@ function Stream({ row }: { row: StreamRow }) {
       actions={
         !row.elsewhere && (
           <>
-            {docks && (
+            {canDock && (
               <IconButton
-                sign="dock"
+                icon="dock"
                 label={trans.__('Show the stream view of %1 beside the notebook', row.name)}
-                line={view('stream', [row.name], 'right')}
-                onClick={() => command('natslab:dock', { view: 'stream', of: [row.name], side: 'right' })}
+                command={viewCommand('stream', [row.name], 'right')}
+                onClick={() => execute('natslab:dock', { view: 'stream', of: [row.name], side: 'right' })}
               />
             )}
             <IconButton
-              sign="insert"
+              icon="insert"
               label={trans.__('Insert a cell that shows %1', row.name)}
-              line={ofStream.info(row)}
-              onClick={() => acts.insert(magic(ofStream.info(row)))}
+              command={streamCommands.info(row)}
+              onClick={() => runner.insertCell(asMagic(streamCommands.info(row)))}
             />
           </>
         )
@@ -114,37 +116,38 @@ function Stream({ row }: { row: StreamRow }) {
       {open && <Details kind="stream" name={row.name} />}
       {row.consumers.total > 0 && (
         <ul className="nlp-list nlp-inner">
-          {row.consumers.rows.map(each => (
-            <Consumer key={each.name} row={each} stream={row} />
+          {row.consumers.rows.map(consumer => (
+            <Consumer key={consumer.name} row={consumer} stream={row} />
           ))}
         </ul>
       )}
-      <Rest text={missing(row.consumers, trans)} />
+      <Footnote text={formatOmitted(row.consumers, trans)} />
     </Row>
   );
 }
 
+/** Render the section that lists the streams and their consumers. */
 export function Streams({ state }: { state: Snapshot }) {
-  const { trans } = useKit();
+  const { trans } = usePanel();
   const { streams } = state;
   return (
     <Section id="streams" title={trans.__('Streams and consumers')} total={streams.total}>
       {streams.total === 0 ? (
-        <Empty
+        <EmptySection
           state={state}
-          why={trans.__('Nothing is stored yet: a stream keeps what is published to its subjects.')}
-          line="%js stream add ORDERS --subjects 'orders.>' --defaults"
-          offer={trans.__('Insert a line that makes one')}
+          reason={trans.__('Nothing is stored yet: a stream keeps what is published to its subjects.')}
+          command="%js stream add ORDERS --subjects 'orders.>' --defaults"
+          linkText={trans.__('Insert a line that makes one')}
         />
       ) : (
-        <Old state={state} of={streams.rows.flatMap(({ leader, consumers }) => [leader, ...consumers.rows.map(each => each.leader)])} />
+        <StaleNote state={state} servers={streams.rows.flatMap(({ leader, consumers }) => [leader, ...consumers.rows.map(consumer => consumer.leader)])} />
       )}
       <ul className="nlp-list">
         {streams.rows.map(row => (
           <Stream key={row.name} row={row} />
         ))}
       </ul>
-      <Rest text={missing(streams, trans)} />
+      <Footnote text={formatOmitted(streams, trans)} />
     </Section>
   );
 }

@@ -1,25 +1,26 @@
-// What needs attention in an attached NATS, and what cannot be seen of it.
+// The panel's section for the problems of an attached NATS, and for what could not be checked.
 
 import * as React from 'react';
-import { IconButton, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
-import { view } from '../lines';
-import { missing } from '../words';
+import { Footnote, IconButton, Row, Section } from '../components';
+import { usePanel } from '../context';
+import { viewCommand } from '../commands';
+import { formatOmitted } from '../format';
 import type { Verdict } from '../wire';
 
-export function Findings({ verdict: { sentence, troubles, gaps } }: { verdict: Verdict }) {
-  const { trans, command, docks } = useKit();
+/** Render the verdict's summary, its problems and its gaps, with a button that docks the overview. */
+export function Findings({ verdict: { sentence, troubles: problems, gaps } }: { verdict: Verdict }) {
+  const { trans, execute, canDock } = usePanel();
   return (
     <Section
       id="verdict"
       title={trans.__('Verdict')}
       actions={
-        docks && (
+        canDock && (
           <IconButton
-            sign="dock"
+            icon="dock"
             label={trans.__('Show the overview beside the notebook')}
-            line={view('overview', [], 'right')}
-            onClick={() => command('natslab:dock', { view: 'overview', side: 'right' })}
+            command={viewCommand('overview', [], 'right')}
+            onClick={() => execute('natslab:dock', { view: 'overview', side: 'right' })}
           />
         )
       }
@@ -28,12 +29,12 @@ export function Findings({ verdict: { sentence, troubles, gaps } }: { verdict: V
         {sentence}
       </p>
       <ul className="nlp-list">
-        {troubles.rows.map((row, i) => (
-          <Row key={i} testid={`finding-${row.name}`} name={row.name} title={row.name} under={`${row.kind}: ${row.sentence}`} />
+        {problems.rows.map((row, i) => (
+          <Row key={i} testid={`finding-${row.name}`} name={row.name} title={row.name} details={`${row.kind}: ${row.sentence}`} />
         ))}
       </ul>
-      {[missing(troubles, trans), ...gaps].map(text => (
-        <Rest key={text} text={text} />
+      {[formatOmitted(problems, trans), ...gaps].map(text => (
+        <Footnote key={text} text={text} />
       ))}
     </Section>
   );

@@ -1,44 +1,45 @@
-// The live views: those that are open, and those that could be.
+// The panel's section for the open views, and for those that can be opened.
 
 import * as React from 'react';
 import { useState } from 'react';
-import { IconButton, Nothing, Rest, Row, Section } from '../parts';
-import { useKit } from '../kit';
-import { magic, view } from '../lines';
-import { missing } from '../words';
+import { EmptyNote, Footnote, IconButton, Row, Section } from '../components';
+import { usePanel } from '../context';
+import { asMagic, viewCommand } from '../commands';
+import { formatOmitted } from '../format';
 import type { Snapshot } from '../wire';
 
-interface EntryProps {
+interface ViewItemProps {
   name: string;
   of: string[];
   title: string;
   open: boolean;
 }
 
-function Entry({ name, of, title, open }: EntryProps) {
-  const { trans, acts, command, docks } = useKit();
-  const whole = [title, ...of].join(' ');
+/** Render a view's row, with buttons that dock it, or insert and run a cell that shows it. */
+function ViewItem({ name, of: filters, title, open }: ViewItemProps) {
+  const { trans, runner, execute, canDock } = usePanel();
+  const fullTitle = [title, ...filters].join(' ');
   return (
     <Row
-      testid={`${open ? 'view' : 'offer'}-${[name, ...of].join('-')}`}
+      testid={`${open ? 'view' : 'offer'}-${[name, ...filters].join('-')}`}
       name={title}
-      title={magic(view(name, of))}
-      right={of.join(' ') || (open ? trans.__('open') : '')}
+      title={asMagic(viewCommand(name, filters))}
+      right={filters.join(' ') || (open ? trans.__('open') : '')}
       actions={
         <>
-          {docks && (
+          {canDock && (
             <IconButton
-              sign="dock"
-              label={trans.__('Show %1 beside the notebook', whole)}
-              line={view(name, of, 'right')}
-              onClick={() => command('natslab:dock', { view: name, of, side: 'right' })}
+              icon="dock"
+              label={trans.__('Show %1 beside the notebook', fullTitle)}
+              command={viewCommand(name, filters, 'right')}
+              onClick={() => execute('natslab:dock', { view: name, of: filters, side: 'right' })}
             />
           )}
           <IconButton
-            sign="insert"
-            label={trans.__('Insert a cell that shows %1, and run it', whole)}
-            line={view(name, of)}
-            onClick={() => acts.insert(magic(view(name, of)), true)}
+            icon="insert"
+            label={trans.__('Insert a cell that shows %1, and run it', fullTitle)}
+            command={viewCommand(name, filters)}
+            onClick={() => runner.insertCell(asMagic(viewCommand(name, filters)), true)}
           />
         </>
       }
@@ -46,9 +47,10 @@ function Entry({ name, of, title, open }: EntryProps) {
   );
 }
 
-export function Views({ state: { views, views_there } }: { state: Snapshot }) {
-  const { trans } = useKit();
-  const [more, setMore] = useState(false);
+/** Render the section that lists the open views and, on request, all available ones. */
+export function Views({ state: { views, views_there: available } }: { state: Snapshot }) {
+  const { trans } = usePanel();
+  const [showAll, setShowAll] = useState(false);
   return (
     <Section
       id="views"
@@ -58,37 +60,37 @@ export function Views({ state: { views, views_there } }: { state: Snapshot }) {
         <button
           type="button"
           className="nlp-icon"
-          aria-expanded={more}
+          aria-expanded={showAll}
           aria-label={trans.__('All views')}
           title={trans.__('All views')}
-          onClick={() => setMore(!more)}
+          onClick={() => setShowAll(!showAll)}
         >
           <svg className="nlp-glyph" viewBox="0 0 16 16" aria-hidden="true" focusable="false">
-            <path d={more ? 'M3 8h10' : 'M8 3v10M3 8h10'} />
+            <path d={showAll ? 'M3 8h10' : 'M8 3v10M3 8h10'} />
           </svg>
         </button>
       }
     >
-      {views.total === 0 && !more && (
-        <Nothing>
+      {views.total === 0 && !showAll && (
+        <EmptyNote>
           {trans.__('No view is open: a view draws what the servers do, as they do it.')}{' '}
-          <button type="button" className="nlp-link" onClick={() => setMore(true)}>
+          <button type="button" className="nlp-link" onClick={() => setShowAll(true)}>
             {trans.__('Choose one')}
           </button>
-        </Nothing>
+        </EmptyNote>
       )}
       <ul className="nlp-list">
         {views.rows.map(row => (
-          <Entry key={[row.name, ...row.of].join(' ')} {...row} open={true} />
+          <ViewItem key={[row.name, ...row.of].join(' ')} {...row} open={true} />
         ))}
       </ul>
-      <Rest text={missing(views, trans)} />
-      {more && (
+      <Footnote text={formatOmitted(views, trans)} />
+      {showAll && (
         <>
           <h3>{trans.__('All views')}</h3>
           <ul className="nlp-list">
-            {views_there.map(row => (
-              <Entry key={row.name} {...row} of={[]} open={false} />
+            {available.map(row => (
+              <ViewItem key={row.name} {...row} of={[]} open={false} />
             ))}
           </ul>
         </>
