@@ -1,46 +1,51 @@
-// What a stage takes for its widget's model: here it is a comm of the workbench's own.
+// The widget model of a docked stage, backed by a comm of the workbench instead of a widget.
 
 import type { Kernel } from '@jupyterlab/services';
 import type { JSONObject } from '@lumino/coreutils';
-import { passCells } from '../compat';
+import { enableSubshell } from '../compat';
 import type { Model, ToKernel } from '../stage/wire';
 
-export class Channel implements Model {
-  private heard = new Set<(content: unknown) => void>();
+/** Adapts a comm to the model interface that a stage expects. */
+export class CommModel implements Model {
+  private listeners = new Set<(content: unknown) => void>();
 
   constructor(
     private comm: Kernel.IComm,
-    private facts: Record<string, unknown>
+    private attributes: Record<string, unknown>
   ) {}
 
+  /** Return one of the fixed attributes passed to the constructor. */
   get(name: string): unknown {
-    return this.facts[name];
+    return this.attributes[name];
   }
 
+  /** Send a stage's message over the comm; throw if the comm is disposed. */
   send(content: ToKernel): void {
     if (this.comm.isDisposed) {
       throw new Error('The kernel is gone.');
     }
-    passCells(this.comm);
+    enableSubshell(this.comm);
     this.comm.send(content as unknown as JSONObject);
   }
 
-  on(event: string, heard: (content: unknown) => void): void {
+  /** Add a listener for 'msg:custom'; other events are ignored. */
+  on(event: string, listener: (content: unknown) => void): void {
     if (event === 'msg:custom') {
-      this.heard.add(heard);
+      this.listeners.add(listener);
     }
   }
 
-  off(event: string, heard: (content: unknown) => void): void {
+  /** Remove a listener for 'msg:custom'. */
+  off(event: string, listener: (content: unknown) => void): void {
     if (event === 'msg:custom') {
-      this.heard.delete(heard);
+      this.listeners.delete(listener);
     }
   }
 
-  /** The kernel said something to the stage. */
-  take(content: unknown): void {
-    for (const heard of [...this.heard]) {
-      heard(content);
+  /** Pass a kernel message to the stage's listeners. */
+  deliver(content: unknown): void {
+    for (const listener of [...this.listeners]) {
+      listener(content);
     }
   }
 }

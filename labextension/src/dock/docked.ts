@@ -1,42 +1,44 @@
-// One view beside its notebook: it follows the notebook's kernel, and says why when there is no picture.
+// A view docked beside its notebook. It follows the notebook's kernel, and explains why when there is no picture.
 
 import type { DocumentRegistry } from '@jupyterlab/docregistry';
 import type { Kernel } from '@jupyterlab/services';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { Widget } from '@lumino/widgets';
-import { attempt } from '../attempt';
-import { forget, open } from '../compat';
+import { runInBackground } from '../background';
+import { closeComm, openComm } from '../compat';
 import { h } from '../stage/dom';
-import type { Acts } from '../panel/acts';
-import { UP } from '../panel/lines';
+import type { CommandRunner } from '../panel/runner';
+import { UP } from '../panel/commands';
 import type { KernelLink } from '../panel/link';
-import type { Links } from '../panel/links';
-import { has } from '../panel/wire';
-import { why, type Sorry } from '../panel/words';
-import { Channel } from './channel';
-import { stageModule } from './module';
-import type { Side } from './places';
+import type { KernelLinks } from '../panel/links';
+import { hasTarget } from '../panel/wire';
+import { placeholderFor, type Placeholder } from '../panel/format';
+import { CommModel } from './channel';
+import { importStage } from './stage-module';
+import type { Side } from './placement';
 
-const TARGET = 'natslab.view';
+const COMM_TARGET = 'natslab.view';
 
-/** What is kept over a reload of the page. */
+/** The description of a docked view; it is saved in the workspace and restored after a reload. */
 export interface Docking {
   id: string;
   path: string; // of the notebook
   view: string;
-  of: string[];
-  attached: string; // the name of its NATS; "" for the lab
+  of: string[]; // the view's filters
+  attached: string; // the name of its attached NATS; "" for the lab
   side: Side;
   title: string;
 }
 
-export interface Surroundings {
+/** What a docked view needs from the workbench. */
+export interface DockServices {
   trans: TranslationBundle;
-  links: Links;
-  acts: Acts;
-  command(id: string, args?: Record<string, string>): void;
-  /** Bring it before the tabs that hide it. */
+  links: KernelLinks;
+  runner: CommandRunner;
+  /** Execute a JupyterLab command. */
+  execute(id: string, args?: Record<string, string>): void;
+  /** Bring the view's tab to the front. */
   reveal(view: DockedView): void;
 }
 
@@ -46,16 +48,17 @@ type Message =
   | { op: 'fresh' }
   | { op: string };
 
+/** A widget that shows one view of its notebook's kernel over its own comm, or a placeholder. */
 export class DockedView extends Widget {
-  /** The notebook, however many places show it; null while it is not open. */
+  /** The notebook's context, shared by all panels that show it; null while it is not open. */
   notebook: DocumentRegistry.Context | null = null;
 
   private kernel: Kernel.IKernelConnection | null = null;
   private comm: Kernel.IComm | null = null;
-  private stage: AbortController | null = null; // ends the stage that is shown
-  private channel: Channel | null = null;
-  private esm = '';
-  private refused: Sorry | null = null; // by the kernel, or the browser
+  private stageLifetime: AbortController | null = null; // aborting it removes the current stage
+  private model: CommModel | null = null;
+  private esm = ''; // the stage's JavaScript, as sent by the kernel
+  private failure: Placeholder | null = null; // why the kernel or the browser cannot show the view
   private host = h('div', { class: 'natslab-docked-stage' });
   private note = h('div', { class: 'natslab-docked-sorry', role: 'status' });
   private noteContent = '';
@@ -64,197 +67,206 @@ export class DockedView extends Widget {
 
   constructor(
     readonly docking: Docking,
-    private around: Surroundings
+    private services: DockServices
   ) {
     super();
     this.addClass('natslab-docked');
     this.node.append(this.style, this.note, this.host);
-    around.links.kernelsChanged.connect(this.follow, this);
-    window.addEventListener('pagehide', this.onLeaving);
-    this.follow();
+    services.links.kernelsChanged.connect(this.syncKernel, this);
+    window.addEventListener('pagehide', this.onPageHide);
+    this.syncKernel();
   }
 
-  /** Its notebook has another path. */
+  /** Emitted when the notebook's path has changed. */
   get renamed(): ISignal<this, void> {
     return this._renamed;
   }
 
+  /** Disconnect from the notebook and the kernel, notify the kernel that the view is closed, and dispose. */
   dispose(): void {
     if (!this.isDisposed) {
-      this.around.links.kernelsChanged.disconnect(this.follow, this);
-      this.notebook?.pathChanged.disconnect(this.onPath, this);
+      this.services.links.kernelsChanged.disconnect(this.syncKernel, this);
+      this.notebook?.pathChanged.disconnect(this.onPathChanged, this);
       this.notebook?.disposed.disconnect(this.dispose, this);
-      window.removeEventListener('pagehide', this.onLeaving);
+      window.removeEventListener('pagehide', this.onPageHide);
       const { link } = this;
-      this.leave();
-      link?.undock(this.client(link), this.docking.view, this.docking.of);
+      this.disconnect();
+      link?.undock(this.clientId(link), this.docking.view, this.docking.of);
       super.dispose();
     }
   }
 
-  private onLeaving = (): void => this.leave();
+  private onPageHide = (): void => this.disconnect();
 
+  /** The link to the notebook's kernel; null if the notebook is closed or has no kernel. */
   private get link(): KernelLink | null {
-    return this.notebook && this.around.links.of(this.notebook);
+    return this.notebook && this.services.links.linkFor(this.notebook);
   }
 
-  /** This place, as the kernel knows it: the same after a reload of the page. */
-  private client({ name }: KernelLink): string {
-    return `${name}/${this.docking.id}`;
+  /** Return the id by which the kernel knows this docked view; it stays the same across reloads. */
+  private clientId({ pageId }: KernelLink): string {
+    return `${pageId}/${this.docking.id}`;
   }
 
-  /** A notebook takes its views along when it goes; after a reload it may come after them. */
-  private find(): void {
-    const found = this.notebook ? null : this.around.links.at(this.docking.path);
-    if (found) {
-      this.notebook = found.context;
-      this.notebook.pathChanged.connect(this.onPath, this);
+  /** Bind to the notebook once it is open, which after a reload may be later. Closing it then closes this view. */
+  private bindNotebook(): void {
+    const panel = this.notebook ? null : this.services.links.notebookAt(this.docking.path);
+    if (panel) {
+      this.notebook = panel.context;
+      this.notebook.pathChanged.connect(this.onPathChanged, this);
       this.notebook.disposed.connect(this.dispose, this);
     }
   }
 
-  private onPath(_: unknown, path: string): void {
+  /** Store the notebook's new path and emit `renamed`. */
+  private onPathChanged(_: unknown, path: string): void {
     this.docking.path = path;
     this._renamed.emit();
   }
 
-  /** Be where the notebook's kernel is. */
-  private follow(): void {
-    this.find();
+  /** Connect to the notebook's current kernel, or disconnect if none is live, and update the placeholder. */
+  private syncKernel(): void {
+    this.bindNotebook();
     const { link } = this;
     const kernel = link?.phase === 'live' ? link.kernel : null;
     if (kernel !== this.kernel || (kernel && !this.comm)) {
-      this.leave();
+      this.disconnect();
       this.kernel = kernel;
       if (kernel && link) {
-        this.open(kernel, this.client(link));
+        this.connect(kernel, this.clientId(link));
       }
     }
-    this.explain();
+    this.updatePlaceholder();
   }
 
-  private open(kernel: Kernel.IKernelConnection, client: string): void {
-    const { view, of, attached } = this.docking;
-    const comm = (this.comm = kernel.createComm(TARGET));
+  /** Open the view's comm to a kernel, and handle its messages and its closing. */
+  private connect(kernel: Kernel.IKernelConnection, client: string): void {
+    const { view, of: filters, attached } = this.docking;
+    const comm = (this.comm = kernel.createComm(COMM_TARGET));
     comm.onMsg = ({ content }) => {
       if (this.comm === comm) {
-        this.hear(content.data as unknown as Message, comm);
+        this.handleMessage(content.data as unknown as Message, comm);
       }
     };
     comm.onClose = () => {
       if (this.comm === comm) {
         this.comm = null;
-        this.leave();
-        this.explain();
+        this.disconnect();
+        this.updatePlaceholder();
       }
     };
-    attempt(open(comm, kernel, { view, of, attached, client }));
+    runInBackground(openComm(comm, kernel, { view, of: filters, attached, client }));
   }
 
-  private hear(message: Message, comm: Kernel.IComm): void {
+  /** Handle a kernel message: store the stage's code, show a refusal, start a new stage, or pass it to the stage. */
+  private handleMessage(message: Message, comm: Kernel.IComm): void {
     if (message.op === 'stage' && 'esm' in message) {
       this.esm = message.esm;
       this.style.textContent = message.css;
     } else if (message.op === 'sorry' && 'what' in message) {
-      this.refused = { what: message.what, next: message.hint };
-      this.explain();
+      this.failure = { problem: message.what, advice: message.hint };
+      this.updatePlaceholder();
     } else if (message.op === 'fresh') {
-      this.refused = null;
-      attempt(this.draw(comm));
+      this.failure = null;
+      runInBackground(this.startStage(comm));
     } else {
       if (message.op === 'look' && !this.isVisible) {
-        this.around.reveal(this);
+        this.services.reveal(this);
       }
-      this.channel?.take(message);
+      this.model?.deliver(message);
     }
   }
 
-  /** A new stage; the one of the lab before is gone. */
-  private async draw(comm: Kernel.IComm): Promise<void> {
-    this.stage?.abort();
-    const end = (this.stage = new AbortController());
+  /** Replace the current stage with a new one on `comm`. If that fails, show a placeholder and rethrow. */
+  private async startStage(comm: Kernel.IComm): Promise<void> {
+    this.stageLifetime?.abort();
+    const lifetime = (this.stageLifetime = new AbortController());
     try {
-      const { default: stage } = await stageModule(this.esm);
-      if (!end.signal.aborted && this.comm === comm) {
-        const { view, of } = this.docking;
-        this.channel = new Channel(comm, { view, of, docked: true, measure: false });
-        stage.render({ model: this.channel, el: this.host, signal: end.signal });
+      const { default: stage } = await importStage(this.esm);
+      if (!lifetime.signal.aborted && this.comm === comm) {
+        const { view, of: filters } = this.docking;
+        this.model = new CommModel(comm, { view, of: filters, docked: true, measure: false });
+        stage.render({ model: this.model, el: this.host, signal: lifetime.signal });
       }
     } catch (error) {
-      const { trans } = this.around;
-      this.refused = {
-        what: trans.__('The browser does not run the picture.'),
-        next: trans.__('A rule of this page may forbid it (Content-Security-Policy: script-src without blob:).')
+      const { trans } = this.services;
+      this.failure = {
+        problem: trans.__('The browser does not run the picture.'),
+        advice: trans.__('A rule of this page may forbid it (Content-Security-Policy: script-src without blob:).')
       };
       throw error;
     } finally {
-      this.explain();
+      this.updatePlaceholder();
     }
   }
 
-  private leave(): void {
+  /** Remove the stage, close the comm, and clear any failure. */
+  private disconnect(): void {
     const { comm, kernel } = this;
-    this.stage?.abort();
-    this.stage = this.channel = this.comm = this.refused = null;
+    this.stageLifetime?.abort();
+    this.stageLifetime = this.model = this.comm = this.failure = null;
     if (comm && kernel) {
-      forget(comm, kernel);
+      closeComm(comm, kernel);
     }
   }
 
-  // --- why there is no picture ---
+  // --- the placeholder ---
 
-  private explain(): void {
-    const sorry = this.channel ? null : this.sorry();
-    this.note.hidden = !sorry;
-    if (!sorry) {
+  /** Show why there is no picture, with a button for the remedy if there is one; hide that while a stage exists. */
+  private updatePlaceholder(): void {
+    const placeholder = this.model ? null : this.currentPlaceholder();
+    this.note.hidden = !placeholder;
+    if (!placeholder) {
       return;
     }
-    const offer = this.offer(sorry);
+    const button = this.remedyButton(placeholder);
     // Replacing the button between press and release would lose the click, and the focus.
-    const content = JSON.stringify([sorry, offer?.label]);
+    const content = JSON.stringify([placeholder, button?.label]);
     if (content === this.noteContent) {
       return;
     }
     this.noteContent = content;
-    this.note.dataset.offer = sorry.offer ?? '';
-    const parts: HTMLElement[] = [h('p', { class: 'natslab-docked-what' }, sorry.what), h('p', {}, sorry.next)];
-    if (offer) {
-      const button = h('button', { type: 'button', class: 'jp-mod-styled jp-mod-accept' }, offer.label);
-      button.addEventListener('click', () => this.offer(sorry)?.does());
-      parts.push(button);
+    this.note.dataset.offer = placeholder.remedy ?? '';
+    const parts: HTMLElement[] = [h('p', { class: 'natslab-docked-what' }, placeholder.problem), h('p', {}, placeholder.advice)];
+    if (button) {
+      const buttonEl = h('button', { type: 'button', class: 'jp-mod-styled jp-mod-accept' }, button.label);
+      buttonEl.addEventListener('click', () => this.remedyButton(placeholder)?.run());
+      parts.push(buttonEl);
     }
     this.note.replaceChildren(...parts);
   }
 
-  private sorry(): Sorry {
-    const { trans, links } = this.around;
+  /** Return the reason why there is no picture, and what to do about it. */
+  private currentPlaceholder(): Placeholder {
+    const { trans, links } = this.services;
     if (!this.notebook) {
       return {
-        what: trans.__('Its notebook is closed.'),
-        next: trans.__('This view shows the lab of %1.', this.docking.path),
-        offer: 'notebook'
+        problem: trans.__('Its notebook is closed.'),
+        advice: trans.__('This view shows the lab of %1.', this.docking.path),
+        remedy: 'notebook'
       };
     }
     const { link } = this;
     return (
-      why(link?.phase ?? 'no kernel', !!this.docking.attached || has(link?.state), !!link && links.runs(link), trans) ??
-      this.refused ?? { what: trans.__('The picture is on its way.'), next: '' }
+      placeholderFor(link?.phase ?? 'no kernel', !!this.docking.attached || hasTarget(link?.state), !!link && links.isBusy(link), trans) ??
+      this.failure ?? { problem: trans.__('The picture is on its way.'), advice: '' }
     );
   }
 
-  private offer(sorry: Sorry): { label: string; does: () => void } | null {
-    const { trans, acts, command } = this.around;
+  /** Return the label and the handler of a placeholder's button, or null if it has none. */
+  private remedyButton(placeholder: Placeholder): { label: string; run: () => void } | null {
+    const { trans, runner, execute } = this.services;
     const { notebook, link } = this;
-    switch (sorry.offer) {
+    switch (placeholder.remedy) {
       case 'notebook':
-        return notebook ? null : { label: trans.__('Open it'), does: () => command('docmanager:open', { path: this.docking.path }) };
+        return notebook ? null : { label: trans.__('Open it'), run: () => execute('docmanager:open', { path: this.docking.path }) };
       case 'load':
-        return { label: trans.__('Load natslab'), does: () => attempt(acts.load(notebook)) };
+        return { label: trans.__('Load natslab'), run: () => runInBackground(runner.loadExtension(notebook)) };
       case 'up':
-        return { label: trans.__('Start a lab'), does: () => attempt(acts.run(UP, link)) };
+        return { label: trans.__('Start a lab'), run: () => runInBackground(runner.run(UP, link)) };
       case 'restart': {
         const label = trans.__('Restart the kernel');
-        return notebook && { label, does: () => attempt(notebook.sessionContext.restartKernel(), label) };
+        return notebook && { label, run: () => runInBackground(notebook.sessionContext.restartKernel(), label) };
       }
       default:
         return null;

@@ -1,4 +1,5 @@
-// Views beside the notebook: from a line, from the button of a view, from palette and panel; there again after a reload.
+// Docks views beside the notebook, on request from a command, a view's button, the palette or the panel, and restores
+// them after a reload.
 
 import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ICommandPalette, InputDialog, MainAreaWidget, WidgetTracker } from '@jupyterlab/apputils';
@@ -6,18 +7,18 @@ import type { NotebookPanel } from '@jupyterlab/notebook';
 import { PathExt } from '@jupyterlab/coreutils';
 import { UUID } from '@lumino/coreutils';
 import type { IDisposable } from '@lumino/disposable';
-import { attempt } from '../attempt';
+import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
 import { natsIcon } from '../panel/icons';
-import { view as viewLine } from '../panel/lines';
-import { has } from '../panel/wire';
+import { viewCommand } from '../panel/commands';
+import { hasTarget } from '../panel/wire';
 import { IWorkbench } from '../tokens';
 import { DockedView, type Docking } from './docked';
-import { isSide, place, sameView, type Side } from './places';
+import { choosePlacement, isSameView, isSide, type Side } from './placement';
 
-type Shown = MainAreaWidget<DockedView>;
+type DockWidget = MainAreaWidget<DockedView>;
 
-export const dock: JupyterFrontEndPlugin<void> = {
+export const dockPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:dock',
   description: 'Puts live views beside the notebook.',
   autoStart: true,
@@ -26,81 +27,87 @@ export const dock: JupyterFrontEndPlugin<void> = {
   activate: (
     app: JupyterFrontEnd,
     workbench: IWorkbench,
-    lab: ILabShell | null,
+    labShell: ILabShell | null,
     restorer: ILayoutRestorer | null,
     palette: ICommandPalette | null
   ) => {
     const { commands, shell } = app;
-    const { trans, links, acts } = workbench;
-    const tracker = new WidgetTracker<Shown>({ namespace: 'natslab-dock' });
+    const { trans, links, runner } = workbench;
+    const tracker = new WidgetTracker<DockWidget>({ namespace: 'natslab-dock' });
     const titles = new Map<string, string>();
-    const command = (id: string, args?: Record<string, string>): void => attempt(commands.execute(id, args));
+    const execute = (id: string, args?: Record<string, string>): void => runInBackground(commands.execute(id, args));
 
-    const titled = (view: string): string => titles.get(view) ?? view;
+    const viewTitle = (view: string): string => titles.get(view) ?? view;
 
-    const titleOf = ({ title }: Shown, { docking }: DockedView): void => {
+    /** Set a widget's tab label and caption from its view and notebook. */
+    const updateTitle = ({ title }: DockWidget, { docking }: DockedView): void => {
       const name = [docking.title, ...docking.of].join(' ');
       title.label = `${name} \u00b7 ${docking.attached || PathExt.basename(docking.path, '.ipynb')}`;
       title.caption = `${name}\n${docking.path}`;
     };
 
-    const made = (docking: Docking): Shown => {
+    /** Return a new main-area widget for a docked view; its title and saved state follow renames of the notebook. */
+    const createWidget = (docking: Docking): DockWidget => {
       const reveal = ({ parent }: DockedView): void => shell.activateById(parent?.id ?? '');
-      const content = new DockedView(docking, { trans, links, acts, command, reveal });
+      const content = new DockedView(docking, { trans, links, runner, execute, reveal });
       const widget = new MainAreaWidget({ content });
       widget.id = `natslab-dock:${docking.id}`;
       widget.title.icon = natsIcon;
       widget.title.closable = true;
       widget.toolbar.hide();
-      titleOf(widget, content);
+      updateTitle(widget, content);
       content.renamed.connect(() => {
-        titleOf(widget, content);
-        attempt(tracker.save(widget));
+        updateTitle(widget, content);
+        runInBackground(tracker.save(widget));
       });
       return widget;
     };
 
-    /** `notebook`: where there is one already; after a reload it may come later. */
-    const show = (docking: Docking, notebook: NotebookPanel | null): Shown | null => {
-      const others: string[] = [];
-      let there = '';
-      tracker.forEach(({ id, content: { docking: other } }) => {
-        if (other.path === docking.path) {
-          there ||= sameView(other, docking) ? id : '';
-          others.push(...(other.side === docking.side ? [id] : []));
+    /**
+     * Add a docked view to the shell and return its widget; if the same view is already docked, activate that and
+     * return null. `notebook` is null if it is not open yet, as after a reload.
+     */
+    const addView = (docking: Docking, notebook: NotebookPanel | null): DockWidget | null => {
+      const dockedIds: string[] = [];
+      let existingId = '';
+      tracker.forEach(({ id, content: { docking: docked } }) => {
+        if (docked.path === docking.path) {
+          existingId ||= isSameView(docked, docking) ? id : '';
+          dockedIds.push(...(docked.side === docking.side ? [id] : []));
         }
       });
-      if (there) {
-        shell.activateById(there);
+      if (existingId) {
+        shell.activateById(existingId);
         return null;
       }
-      const widget = made(docking);
-      if (lab) {
-        const { mode, ref } = place(docking.side, notebook?.id ?? '', others);
-        shell.add(widget, 'main', notebook || others.length ? { mode, ref, activate: false } : { activate: false });
+      const widget = createWidget(docking);
+      if (labShell) {
+        const { mode, ref } = choosePlacement(docking.side, notebook?.id ?? '', dockedIds);
+        shell.add(widget, 'main', notebook || dockedIds.length ? { mode, ref, activate: false } : { activate: false });
         if (mode === 'tab-after' && notebook) {
-          shell.activateById(widget.id); // a tab behind others would not be seen
+          shell.activateById(widget.id); // a background tab would not be noticed
           shell.activateById(notebook.id);
         }
       } else {
-        // Notebook 7 has one notebook, and room at its sides and below.
+        // Notebook 7 has a single notebook, with areas at its sides and below it.
         shell.add(widget, docking.side === 'left' ? 'left' : docking.side === 'bottom' ? 'down' : 'right');
         shell.activateById(widget.id);
       }
-      attempt(tracker.add(widget));
+      runInBackground(tracker.add(widget));
       return widget;
     };
 
-    /** What comes back with the page stays where a lab still runs; else it would only take the notebook's room. */
-    const stay = async (widget: Shown): Promise<void> => {
+    /** Once its kernel has answered, close a restored view whose lab or attached NATS no longer exists. */
+    const closeIfStale = async (widget: DockWidget): Promise<void> => {
       await app.restored;
-      await links.at(widget.content.docking.path)?.sessionContext.ready;
+      await links.notebookAt(widget.content.docking.path)?.sessionContext.ready;
+      /** Unless the link is still connecting, stop listening and close the view if its target is gone. */
       const decide = (): void => {
-        const panel = links.at(widget.content.docking.path);
-        const link = panel && links.of(panel);
+        const panel = links.notebookAt(widget.content.docking.path);
+        const link = panel && links.linkFor(panel);
         if (link?.phase !== 'connecting') {
           links.kernelsChanged.disconnect(decide);
-          if (!has(link?.state, widget.content.docking.attached)) {
+          if (!hasTarget(link?.state, widget.content.docking.attached)) {
             widget.dispose();
           }
         }
@@ -109,18 +116,18 @@ export const dock: JupyterFrontEndPlugin<void> = {
       decide();
     };
 
-    /** Beside an open notebook. */
-    const beside = (panel: NotebookPanel, view: string, of: string[], attached = '', side: Side = 'right'): Docking => {
-      const docking = { id: UUID.uuid4(), path: panel.context.path, view, of, attached, side, title: titled(view) };
-      show(docking, panel);
+    /** Dock a view beside an open notebook, and return its description. */
+    const dockBeside = (panel: NotebookPanel, view: string, filters: string[], attached = '', side: Side = 'right'): Docking => {
+      const docking = { id: UUID.uuid4(), path: panel.context.path, view, of: filters, attached, side, title: viewTitle(view) };
+      addView(docking, panel);
       return docking;
     };
 
-    const tell = ({ view, of, side }: Docking): void => acts.tell(viewLine(view, of, side));
+    const recordCommand = ({ view, of: filters, side }: Docking): void => runner.record(viewCommand(view, filters, side));
 
     commands.addCommand(COMMANDS.dock, {
       label: args => {
-        const name = typeof args.view === 'string' ? titled(args.view) : '';
+        const name = typeof args.view === 'string' ? viewTitle(args.view) : '';
         return name ? trans.__('Show the view %1 beside the notebook', name) : trans.__('Show a view beside the notebook\u2026');
       },
       icon: natsIcon,
@@ -139,64 +146,65 @@ export const dock: JupyterFrontEndPlugin<void> = {
         }
       },
       execute: async args => {
-        const of = Array.isArray(args.of) ? args.of.map(String) : [];
+        const filters = Array.isArray(args.of) ? args.of.map(String) : [];
         const side = isSide(args.side) ? args.side : 'right';
         if (typeof args.path === 'string' && typeof args.view === 'string') {
-          // As it was before a reload.
-          const title = typeof args.title === 'string' ? args.title : titled(args.view);
+          // Restore a view after a reload.
+          const title = typeof args.title === 'string' ? args.title : viewTitle(args.view);
           const id = typeof args.id === 'string' ? args.id : UUID.uuid4();
           const attached = typeof args.attached === 'string' ? args.attached : '';
-          const widget = show({ id, path: args.path, view: args.view, of, attached, side, title }, links.at(args.path));
+          const widget = addView({ id, path: args.path, view: args.view, of: filters, attached, side, title }, links.notebookAt(args.path));
           if (widget) {
-            attempt(stay(widget));
+            runInBackground(closeIfStale(widget));
           }
           return;
         }
         const { panel } = links;
-        const shown = links.active?.state?.lab;
-        const view = typeof args.view === 'string' ? args.view : await chosen();
+        const target = links.active?.state?.lab;
+        const view = typeof args.view === 'string' ? args.view : await promptForView();
         if (panel && view) {
-          tell(beside(panel, view, of, shown?.foreign ? shown.name : '', side));
+          recordCommand(dockBeside(panel, view, filters, target?.foreign ? target.name : '', side));
         }
       }
     });
 
-    const chosen = async (): Promise<string | null> => {
-      const offered = links.active?.state?.views_there ?? [];
+    /** Ask the user to pick a view in a dialog; return its name, or null if cancelled. */
+    const promptForView = async (): Promise<string | null> => {
+      const available = links.active?.state?.views_there ?? [];
       const { value } = await InputDialog.getItem({
         title: trans.__('Which view?'),
-        items: offered.map(({ title }) => title),
+        items: available.map(({ title }) => title),
         okLabel: trans.__('Show')
       });
-      return offered.find(({ title }) => title === value)?.name ?? null;
+      return available.find(({ title }) => title === value)?.name ?? null;
     };
 
-    links.docked.connect((_, { panel, view, of, attached, side }) => void beside(panel, view, of, attached, isSide(side) ? side : 'right'));
+    links.docked.connect((_, { panel, view, of: filters, attached, side }) => void dockBeside(panel, view, filters, attached, isSide(side) ? side : 'right'));
 
-    // A view in a cell has a button where there is somebody who listens; it says so with an event.
+    // Views in cells show their dock button only if this attribute is set; the button dispatches `natslab:dock`.
     document.body.dataset.natslabDock = '';
     document.addEventListener('natslab:dock', event => {
-      const { view, of, attached } = (event as CustomEvent<{ view: string; of: string[]; attached?: string }>).detail;
-      const panel = links.holding(event.target as Node);
+      const { view, of: filters, attached } = (event as CustomEvent<{ view: string; of: string[]; attached?: string }>).detail;
+      const panel = links.notebookContaining(event.target as Node);
       if (panel) {
-        tell(beside(panel, view, of, attached));
+        recordCommand(dockBeside(panel, view, filters, attached));
       }
     });
 
     palette?.addItem({ command: COMMANDS.dock, category: CATEGORY });
-    let offered: IDisposable[] = [];
+    let paletteItems: IDisposable[] = [];
     links.activeChanged.connect(() => {
-      const there = links.active?.state?.views_there ?? [];
-      if (there.length && there.some(({ name, title }) => titles.get(name) !== title)) {
-        there.forEach(({ name, title }) => titles.set(name, title));
-        offered.forEach(item => item.dispose());
-        offered = there.flatMap(({ name }) => palette?.addItem({ command: COMMANDS.dock, category: CATEGORY, args: { view: name } }) ?? []);
+      const available = links.active?.state?.views_there ?? [];
+      if (available.length && available.some(({ name, title }) => titles.get(name) !== title)) {
+        available.forEach(({ name, title }) => titles.set(name, title));
+        paletteItems.forEach(item => item.dispose());
+        paletteItems = available.flatMap(({ name }) => palette?.addItem({ command: COMMANDS.dock, category: CATEGORY, args: { view: name } }) ?? []);
       }
     });
 
     if (restorer) {
-      const args = ({ content: { docking } }: Shown) => ({ ...docking });
-      attempt(restorer.restore(tracker, { command: COMMANDS.dock, args, name: ({ content }) => content.docking.id }));
+      const args = ({ content: { docking } }: DockWidget) => ({ ...docking });
+      runInBackground(restorer.restore(tracker, { command: COMMANDS.dock, args, name: ({ content }) => content.docking.id }));
     }
   }
 };
