@@ -1,20 +1,23 @@
-// The body of a cell magic: what language it is in, and its tokens.
+// Detects the language of a cell magic's body, and tokenizes it.
 
-import { tokens, words, type Magic, type Token, type Tree } from './words';
+import { splitWords, tokenizeCommand, type Magic, type MagicName, type Token } from './tokenizer';
 
-/** python: left to JupyterLab. payload: no colours, or those of JSON. script: a line of ours each. */
-export type Language = 'python' | 'config' | 'conf' | 'payload' | 'script';
+/**
+ * python: left to JupyterLab. config: YAML or JSON. conf: nats-server syntax. payload: plain text or JSON. script: one
+ * command per line.
+ */
+export type BodyLanguage = 'python' | 'config' | 'conf' | 'payload' | 'script';
 
-const NAMES: Record<string, string> = { str: 'stream', st: 'stream', con: 'consumer', obj: 'object', srv: 'server', publish: 'pub' };
-const CONFIGURED = new Set(['stream', 'consumer', 'kv', 'object', 'counter']);
+const ALIASES: Record<string, string> = { str: 'stream', st: 'stream', con: 'consumer', obj: 'object', srv: 'server', publish: 'pub' };
+const CONFIG_GROUPS = new Set(['stream', 'consumer', 'kv', 'object', 'counter']);
 
-/** What follows a first line like this one; null where it is not ours. */
-export function languageOf(line: string, { tree, cell, start }: Magic): Language | null {
+/** Return the language of the body under a magic line; null for a line magic, or one without a subcommand. */
+export function bodyLanguage(line: string, { tree, cell, start }: Magic): BodyLanguage | null {
   if (!cell) {
     return null;
   }
-  const said = words(line, start).words.filter(({ text }) => !text.startsWith('-'));
-  const [first = '', second = ''] = said.map(({ text }) => NAMES[text] ?? text);
+  const args = splitWords(line, start).words.filter(({ text }) => !text.startsWith('-'));
+  const [first = '', second = ''] = args.map(({ text }) => ALIASES[text] ?? text);
   if (!first) {
     return null; // %%js alone is JavaScript
   }
@@ -30,7 +33,7 @@ export function languageOf(line: string, { tree, cell, start }: Magic): Language
   if (first === 'server' && second === 'config') {
     return 'conf';
   }
-  if (CONFIGURED.has(first) && !['put', 'create', 'update'].includes(second)) {
+  if (CONFIG_GROUPS.has(first) && !['put', 'create', 'update'].includes(second)) {
     return 'config';
   }
   return 'payload';
@@ -39,22 +42,23 @@ export function languageOf(line: string, { tree, cell, start }: Magic): Language
 const ATOM = /^(true|false|null|yes|no|on|off|~)$/;
 const NUMBER = /^-?\d+(\.\d+)?([eE][+-]?\d+)?(ns|us|ms|s|m|h|d|[KMGT]i?B?)?$/;
 
-/** JSON: also where it is not closed yet. */
-export function json(line: string): Token[] {
-  const found: Token[] = [];
+/** Return the tokens of one line of JSON, which may be incomplete. */
+export function tokenizeJson(line: string): Token[] {
+  const tokens: Token[] = [];
   const pattern = /"(?:[^"\\]|\\.)*"?|'[^']*'|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|\b(?:true|false|null)\b|[{}[\],:]/g;
   for (const { index: from, 0: text } of line.matchAll(pattern)) {
     const to = from + text.length;
     if (text[0] === '"' || text[0] === "'") {
-      found.push({ from, to, kind: /^\s*:/.test(line.slice(to)) ? 'key' : 'string' });
+      tokens.push({ from, to, kind: /^\s*:/.test(line.slice(to)) ? 'key' : 'string' });
     } else {
-      found.push({ from, to, kind: /[\d-]/.test(text[0]) ? 'number' : /[a-z]/.test(text[0]) ? 'atom' : 'punctuation' });
+      tokens.push({ from, to, kind: /[\d-]/.test(text[0]) ? 'number' : /[a-z]/.test(text[0]) ? 'atom' : 'punctuation' });
     }
   }
-  return found;
+  return tokens;
 }
 
-function scalar(line: string, from: number, end: number): Token[] {
+/** Return the tokens of the YAML value between `from` and `end`; none for unquoted text. */
+function tokenizeYamlValue(line: string, from: number, end: number): Token[] {
   const text = line.slice(from, end).trimEnd();
   const to = from + text.length;
   if (!text) {
@@ -64,13 +68,13 @@ function scalar(line: string, from: number, end: number): Token[] {
     return [{ from, to, kind: 'string' }];
   }
   if (/^[[{]/.test(text)) {
-    return json(line.slice(0, to)).filter(token => token.from >= from);
+    return tokenizeJson(line.slice(0, to)).filter(token => token.from >= from);
   }
   return ATOM.test(text) ? [{ from, to, kind: 'atom' }] : NUMBER.test(text) ? [{ from, to, kind: 'number' }] : [];
 }
 
-/** Where a comment begins, outside of quotes; -1 without one. */
-function comment(line: string, sign: RegExp): number {
+/** Return the index at which a comment starts, outside quotes and at the start of a word; -1 if there is none. */
+function findComment(line: string, marker: RegExp): number {
   let quote = '';
   for (let i = 0; i < line.length; i++) {
     const c = line[i];
@@ -78,90 +82,92 @@ function comment(line: string, sign: RegExp): number {
       quote = c === quote ? '' : quote;
     } else if (c === '"' || c === "'") {
       quote = c;
-    } else if ((i === 0 || /\s/.test(line[i - 1])) && sign.test(line.slice(i))) {
+    } else if ((i === 0 || /\s/.test(line[i - 1])) && marker.test(line.slice(i))) {
       return i;
     }
   }
   return -1;
 }
 
-export function yaml(line: string): Token[] {
-  const at = comment(line, /^#/);
-  const end = at < 0 ? line.length : at;
-  const found: Token[] = [];
+/** Return the tokens of one line of YAML. */
+export function tokenizeYaml(line: string): Token[] {
+  const commentStart = findComment(line, /^#/);
+  const end = commentStart < 0 ? line.length : commentStart;
+  const tokens: Token[] = [];
   let from = 0;
   const dash = /^(\s*)((?:- +)+|-$)/.exec(line);
   if (dash) {
     from = dash[0].length;
-    found.push({ from: dash[1].length, to: dash[1].length + 1, kind: 'punctuation' });
+    tokens.push({ from: dash[1].length, to: dash[1].length + 1, kind: 'punctuation' });
   }
   const key = /^(\s*)([\w$.-]+|"[^"]*"|'[^']*')(\s*)(:)(?=\s|$)/.exec(line.slice(from, end));
   if (key) {
     const begin = from + key[1].length;
-    found.push({ from: begin, to: begin + key[2].length, kind: 'key' });
+    tokens.push({ from: begin, to: begin + key[2].length, kind: 'key' });
     const colon = begin + key[2].length + key[3].length;
-    found.push({ from: colon, to: colon + 1, kind: 'punctuation' });
+    tokens.push({ from: colon, to: colon + 1, kind: 'punctuation' });
     from = colon + 1;
   }
   from += /^\s*/.exec(line.slice(from, end))?.[0].length ?? 0;
-  found.push(...scalar(line, from, end));
-  if (at >= 0) {
-    found.push({ from: at, to: line.length, kind: 'comment' });
+  tokens.push(...tokenizeYamlValue(line, from, end));
+  if (commentStart >= 0) {
+    tokens.push({ from: commentStart, to: line.length, kind: 'comment' });
   }
-  return found;
+  return tokens;
 }
 
-/** nats-server's own syntax: key value, key: value, key = value, blocks in braces. */
-export function conf(line: string): Token[] {
-  const at = comment(line, /^(#|\/\/)/);
-  const end = at < 0 ? line.length : at;
-  const found: Token[] = [];
+/** Return the tokens of one line of nats-server configuration: `key value`, `key: value`, `key = value`, braces. */
+export function tokenizeConf(line: string): Token[] {
+  const commentStart = findComment(line, /^(#|\/\/)/);
+  const end = commentStart < 0 ? line.length : commentStart;
+  const tokens: Token[] = [];
   const pattern = /"[^"]*"?|'[^']*'?|[{}[\],]|[:=]|\$\w+|[^\s{}[\],:="']+(?::[^\s{}[\],:="']+)*/g;
-  let fresh = true; // whether a key may stand here
+  let expectKey = true;
   for (const { index: from, 0: text } of line.slice(0, end).matchAll(pattern)) {
     const to = from + text.length;
     if (/^[{}[\],:=]$/.test(text)) {
-      found.push({ from, to, kind: 'punctuation' });
-      fresh = text === '{' || text === ',' || text === '}';
-    } else if (fresh && /^["']?[A-Za-z_$]/.test(text)) {
-      found.push({ from, to, kind: text.startsWith('$') ? 'template' : 'key' });
-      fresh = false;
+      tokens.push({ from, to, kind: 'punctuation' });
+      expectKey = text === '{' || text === ',' || text === '}';
+    } else if (expectKey && /^["']?[A-Za-z_$]/.test(text)) {
+      tokens.push({ from, to, kind: text.startsWith('$') ? 'template' : 'key' });
+      expectKey = false;
     } else if (/^["']/.test(text)) {
-      found.push({ from, to, kind: 'string' });
+      tokens.push({ from, to, kind: 'string' });
     } else if (ATOM.test(text)) {
-      found.push({ from, to, kind: 'atom' });
+      tokens.push({ from, to, kind: 'atom' });
     } else if (NUMBER.test(text)) {
-      found.push({ from, to, kind: 'number' });
+      tokens.push({ from, to, kind: 'number' });
     } else if (text.startsWith('$')) {
-      found.push({ from, to, kind: 'template' });
+      tokens.push({ from, to, kind: 'template' });
     }
   }
-  if (at >= 0) {
-    found.push({ from: at, to: line.length, kind: 'comment' });
+  if (commentStart >= 0) {
+    tokens.push({ from: commentStart, to: line.length, kind: 'comment' });
   }
-  return found;
+  return tokens;
 }
 
-function scripted(line: string): Token[] {
-  const found = /^(\s*)(natslab|nats|js)(?=\s)/.exec(line);
-  const tree = (found?.[2] ?? 'nats') as Tree;
-  const start = found?.[0].length ?? 0;
-  const sign: Token[] = found ? [{ from: found[1].length, to: start, kind: 'magic' }] : [];
-  return [...sign, ...tokens(line, tree, start)];
+/** Return the tokens of one command in `%%nats script`, which may start with nats, js or natslab. */
+function tokenizeScriptLine(line: string): Token[] {
+  const match = /^(\s*)(natslab|nats|js)(?=\s)/.exec(line);
+  const tree = (match?.[2] ?? 'nats') as MagicName;
+  const start = match?.[0].length ?? 0;
+  const prefix: Token[] = match ? [{ from: match[1].length, to: start, kind: 'magic' }] : [];
+  return [...prefix, ...tokenizeCommand(line, tree, start)];
 }
 
-/** How the lines of a body are read; `first` is its first line that is not empty. */
-export function reader(language: Language, first: string): (line: string) => Token[] {
-  const braced = /^\s*[[{]/.test(first);
+/** Return the line tokenizer for a body language; `firstLine`, the first non-empty line, decides whether it is JSON. */
+export function tokenizerFor(language: BodyLanguage, firstLine: string): (line: string) => Token[] {
+  const isJson = /^\s*[[{]/.test(firstLine);
   switch (language) {
     case 'script':
-      return scripted;
+      return tokenizeScriptLine;
     case 'conf':
-      return conf;
+      return tokenizeConf;
     case 'config':
-      return braced ? json : yaml;
+      return isJson ? tokenizeJson : tokenizeYaml;
     case 'payload':
-      return braced ? json : () => [];
+      return isJson ? tokenizeJson : () => [];
     default:
       return () => [];
   }

@@ -1,126 +1,135 @@
-// A wrong verb, flag or value is underlined before it is run: the kernel's tree of verbs says so, a moment after the
-// last key. The word at the cursor is not finished and is left alone.
+// Underlines a wrong subcommand, flag or value before it is run. The kernel checks the cell against its command tree
+// shortly after the last keystroke. The word at the cursor is unfinished, so it is not underlined.
 
 import { StateEffect, StateField, type EditorState, type Extension } from '@codemirror/state';
 import { Decoration, EditorView, ViewPlugin, type ViewUpdate } from '@codemirror/view';
 import type { KernelLink } from '../panel/link';
-import type { Complaint } from '../panel/wire';
-import { concerns } from './marks';
+import type { CommandProblem } from '../panel/wire';
+import { hasMagic } from './highlight';
 
-const PAUSE = 400; // ms after the last key
-const wrong = Decoration.mark({ class: 'cm-nats-wrong' });
+const DEBOUNCE_MS = 400; // after the last keystroke
+const underline = Decoration.mark({ class: 'cm-nats-wrong' });
 
-/** What is complained of, at its place in the document. */
-export interface Found {
+/** A problem in a command, with its document offsets. */
+export interface Diagnostic {
   from: number;
   to: number;
-  what: string;
+  message: string;
   hint: string;
 }
 
-const setFound = StateEffect.define<Found[]>();
+const setDiagnostics = StateEffect.define<Diagnostic[]>();
 
-export const complaints = StateField.define<Found[]>({
+/** The editor's diagnostics. An edit drops those that it touches, and shifts the others. */
+export const diagnosticsField = StateField.define<Diagnostic[]>({
   create: () => [],
-  update(found, transaction) {
+  update(diagnostics, transaction) {
     for (const effect of transaction.effects) {
-      if (effect.is(setFound)) {
+      if (effect.is(setDiagnostics)) {
         return effect.value;
       }
     }
-    if (!transaction.docChanged || !found.length) {
-      return found;
+    if (!transaction.docChanged || !diagnostics.length) {
+      return diagnostics;
     }
     const { changes } = transaction;
-    return found
+    return diagnostics
       .filter(({ from, to }) => !changes.touchesRange(from, to))
-      .map(one => ({ ...one, from: changes.mapPos(one.from), to: changes.mapPos(one.to) }));
+      .map(diagnostic => ({ ...diagnostic, from: changes.mapPos(diagnostic.from), to: changes.mapPos(diagnostic.to) }));
   },
   provide: field =>
-    EditorView.decorations.compute([field, 'selection'], state => Decoration.set(shown(state).map(({ from, to }) => wrong.range(from, to))))
+    EditorView.decorations.compute([field, 'selection'], state => Decoration.set(visibleDiagnostics(state).map(({ from, to }) => underline.range(from, to))))
 });
 
-/** Those that are underlined now. */
-export function shown(state: EditorState): Found[] {
+/** Return the diagnostics to underline: all except empty ones and the one at the cursor. */
+export function visibleDiagnostics(state: EditorState): Diagnostic[] {
   const { head } = state.selection.main;
-  return state.field(complaints).filter(({ from, to }) => from < to && !(head > from && head <= to));
+  return state.field(diagnosticsField).filter(({ from, to }) => from < to && !(head > from && head <= to));
 }
 
-/** A kernel's complaints as places of the document that they are about; what does not fit is left out. */
-export function placed(state: EditorState, found: Complaint[]): Found[] {
+/** Convert the kernel's problems from lines and columns to document offsets, dropping those out of range. */
+export function toDiagnostics(state: EditorState, problems: CommandProblem[]): Diagnostic[] {
   const { doc } = state;
-  return found.flatMap(({ line, from, to, what, hint }) => {
+  return problems.flatMap(({ line, from, to, what: message, hint }) => {
     if (line + 1 > doc.lines) {
       return [];
     }
     const { from: start, length } = doc.line(line + 1);
-    return to <= length && from < to ? [{ from: start + from, to: start + to, what, hint }] : [];
+    return to <= length && from < to ? [{ from: start + from, to: start + to, message, hint }] : [];
   });
 }
 
-/** `kernel` says who answers for an editor; `news` calls when that may have changed. */
-export function checking(kernel: (view: EditorView) => KernelLink | null, news: (heard: () => void) => () => void): Extension {
+/**
+ * Return the editor extension that checks commands. `linkFor` returns an editor's kernel link; `onPhaseChange`
+ * subscribes to changes of the links, and returns a function that unsubscribes.
+ */
+export function checkExtension(linkFor: (view: EditorView) => KernelLink | null, onPhaseChange: (listener: () => void) => () => void): Extension {
   const plugin = ViewPlugin.fromClass(
     class {
       private timer = 0;
-      private asked: KernelLink | null = null; // who has been asked about this text
-      private end: () => void;
+      private checkedBy: KernelLink | null = null; // the link that was asked about the current text
+      private unsubscribe: () => void;
 
       constructor(private view: EditorView) {
-        this.end = news(() => this.ask());
-        this.later();
+        this.unsubscribe = onPhaseChange(() => this.check());
+        this.scheduleCheck();
       }
 
+      /** Schedule a new check if the text has changed. */
       update(update: ViewUpdate): void {
         if (update.docChanged) {
-          this.asked = null;
-          this.later();
+          this.checkedBy = null;
+          this.scheduleCheck();
         }
       }
 
+      /** Cancel the scheduled check and unsubscribe. */
       destroy(): void {
         clearTimeout(this.timer);
-        this.end();
+        this.unsubscribe();
       }
 
-      private later(): void {
+      /** Restart the timer for the next check. */
+      private scheduleCheck(): void {
         clearTimeout(this.timer);
-        this.timer = window.setTimeout(() => this.ask(), PAUSE);
+        this.timer = window.setTimeout(() => this.check(), DEBOUNCE_MS);
       }
 
-      private ask(): void {
+      /** Have a live kernel check the current text once, and show the result; clear it if there is nothing to check. */
+      private check(): void {
         const { view } = this;
         const { doc } = view.state;
-        const link = doc.length && concerns(doc) ? kernel(view) : null;
-        if (!link || link === this.asked) {
-          if (!link && view.state.field(complaints).length) {
-            this.put([]);
+        const link = doc.length && hasMagic(doc) ? linkFor(view) : null;
+        if (!link || link === this.checkedBy) {
+          if (!link && view.state.field(diagnosticsField).length) {
+            this.showDiagnostics([]);
           }
           return;
         }
         if (link.phase !== 'live') {
           return;
         }
-        this.asked = link;
+        this.checkedBy = link;
         link
-          .ask('check', { cell: doc.toString() })
-          .then(({ found }) => {
-            // What was typed meanwhile is asked about by itself.
+          .request('check', { cell: doc.toString() })
+          .then(({ found: problems }) => {
+            // Text that has changed in the meantime gets a check of its own.
             if (view.state.doc.eq(doc)) {
-              this.put(placed(view.state, found));
+              this.showDiagnostics(toDiagnostics(view.state, problems));
             }
           })
           .catch(() => {
-            this.asked = null; // it went away, or will be asked again
+            this.checkedBy = null; // the kernel is gone, or will be asked again
           });
       }
 
-      private put(found: Found[]): void {
-        if (found.length || this.view.state.field(complaints).length) {
-          this.view.dispatch({ effects: setFound.of(found) });
+      /** Replace the editor's diagnostics. */
+      private showDiagnostics(diagnostics: Diagnostic[]): void {
+        if (diagnostics.length || this.view.state.field(diagnosticsField).length) {
+          this.view.dispatch({ effects: setDiagnostics.of(diagnostics) });
         }
       }
     }
   );
-  return [complaints, plugin];
+  return [diagnosticsField, plugin];
 }

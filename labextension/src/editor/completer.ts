@@ -1,73 +1,80 @@
-// Completions of lines of ours, from the kernel's tree of verbs and from what its lab knows; also while a cell runs.
+// Completes natslab commands from the kernel's command tree and the state of its lab, even while a cell runs.
 
 import { ContextCompleterProvider, KernelCompleterProvider, type CompletionHandler, type ICompletionContext, type ICompletionProvider } from '@jupyterlab/completer';
 import { NotebookPanel } from '@jupyterlab/notebook';
 import { natsIcon } from '../panel/icons';
 import type { KernelLink } from '../panel/link';
-import type { Links } from '../panel/links';
-import { magicOf } from './words';
+import type { KernelLinks } from '../panel/links';
+import { parseMagic } from './tokenizer';
 
-const SCRIPT = /^\s*%%nats\s+script\b/;
+const SCRIPT_CELL = /^\s*%%nats\s+script\b/;
 
-/** Whether the words before the cursor are of a line of ours. */
-export function ours(text: string, before: string): boolean {
-  const magic = magicOf(before);
-  return magic ? before.length > magic.start : SCRIPT.test(text) && !before.trimStart().startsWith('%');
+/** Return whether the cursor is in a natslab command: after the name of a magic, or in the body of `%%nats script`. */
+export function isInCommand(cellText: string, beforeCursor: string): boolean {
+  const magic = parseMagic(beforeCursor);
+  return magic ? beforeCursor.length > magic.start : SCRIPT_CELL.test(cellText) && !beforeCursor.trimStart().startsWith('%');
 }
 
 type Reply = CompletionHandler.ICompletionItemsReply;
 
-export class Completions implements ICompletionProvider {
+/** The JupyterLab completion provider for natslab commands. */
+export class CommandCompleter implements ICompletionProvider {
   readonly identifier = 'natslab';
-  readonly rank = 700; // before the kernel's own, which says the same with fewer words
+  readonly rank = 700; // above the kernel's provider, which has the same items without descriptions
   readonly renderer = null;
   private replies = new WeakMap<CompletionHandler.IRequest, Promise<Reply>>();
 
-  constructor(private links: Links) {
-    this.goFirst();
+  constructor(private links: KernelLinks) {
+    this.patchBuiltinProviders();
   }
 
+  /** Return whether the editor is in a notebook whose kernel has natslab loaded. */
   async isApplicable({ widget, editor }: ICompletionContext): Promise<boolean> {
-    return !!editor && widget instanceof NotebookPanel && this.links.of(widget)?.phase === 'live';
+    return !!editor && widget instanceof NotebookPanel && this.links.linkFor(widget)?.phase === 'live';
   }
 
-  /** What one question, which all providers are asked, gets from us. */
+  /** Return the completions for a request. The reply is cached, because the patched built-in providers read it too. */
   fetch(request: CompletionHandler.IRequest, { widget, editor }: ICompletionContext): Promise<Reply> {
-    const known = this.replies.get(request);
-    const reply = known ?? this.find(request, editor, widget instanceof NotebookPanel ? this.links.of(widget) : null);
+    const cached = this.replies.get(request);
+    const reply = cached ?? this.requestCompletions(request, editor, widget instanceof NotebookPanel ? this.links.linkFor(widget) : null);
     this.replies.set(request, reply);
     return reply;
   }
 
-  private async find({ text, offset }: CompletionHandler.IRequest, editor: ICompletionContext['editor'], link: KernelLink | null): Promise<Reply> {
-    const nothing = { start: offset, end: offset, items: [] };
-    // Some versions count the offset in characters, others in units of UTF-16; the cursor's place is the same in all.
+  /** Ask the kernel for completions at the cursor; return no items outside a command or without a live link. */
+  private async requestCompletions(
+    { text, offset }: CompletionHandler.IRequest,
+    editor: ICompletionContext['editor'],
+    link: KernelLink | null
+  ): Promise<Reply> {
+    const emptyReply = { start: offset, end: offset, items: [] };
+    // Some versions count the offset in code points, others in UTF-16 units; the cursor position is the same in all.
     const { line, column } = editor?.getCursorPosition() ?? { line: 0, column: 0 };
-    const before = editor?.getLine(line)?.slice(0, column) ?? '';
-    if (link?.phase !== 'live' || !ours(text, before)) {
-      return nothing;
+    const beforeCursor = editor?.getLine(line)?.slice(0, column) ?? '';
+    if (link?.phase !== 'live' || !isInCommand(text, beforeCursor)) {
+      return emptyReply;
     }
-    const { items, from } = await link.ask('complete', { cell: text, line, column });
+    const { items, from } = await link.request('complete', { cell: text, line, column });
     return {
       start: offset - column + from,
       end: offset,
-      items: items.map(({ text: label, says }) => ({ label, type: says, documentation: says, icon: natsIcon }))
+      items: items.map(({ text: label, says: description }) => ({ label, type: description, documentation: description, icon: natsIcon }))
     };
   }
 
   /**
-   * JupyterLab shows nothing before every provider has answered, and a kernel whose cell runs does not. What we
-   * know, the kernel need not be asked; and words that merely stand in the notebook are not meant then. Where a
-   * person has switched us off, or JupyterLab asks us later, we were not asked yet, and nobody is held up.
+   * Patch JupyterLab's kernel and context providers to return nothing when this provider has items. JupyterLab waits
+   * for every provider, and a busy kernel does not answer; words that merely occur in the notebook are irrelevant then
+   * too. If this provider is disabled or called later, there is no cached reply, and they run as usual.
    */
-  private goFirst(): void {
+  private patchBuiltinProviders(): void {
     const { replies } = this;
-    for (const other of [KernelCompleterProvider.prototype, ContextCompleterProvider.prototype]) {
-      const fetch = other.fetch;
-      other.fetch = async function (request: CompletionHandler.IRequest, context: ICompletionContext) {
-        await null; // all are asked in one turn, in any order
-        const known = await replies.get(request)?.catch(() => null);
-        return known?.items.length ? { ...known, items: [] } : fetch.call(this as never, request, context);
+    for (const provider of [KernelCompleterProvider.prototype, ContextCompleterProvider.prototype]) {
+      const fetch = provider.fetch;
+      provider.fetch = async function (request: CompletionHandler.IRequest, context: ICompletionContext) {
+        await null; // all providers are called in the same tick, in any order
+        const reply = await replies.get(request)?.catch(() => null);
+        return reply?.items.length ? { ...reply, items: [] } : fetch.call(this as never, request, context);
       };
     }
   }

@@ -1,4 +1,4 @@
-// Help about the word under the pointer, or what is wrong with it.
+// Hover tooltips: help for the word under the pointer, or its diagnostic.
 
 import type { Extension } from '@codemirror/state';
 import { hoverTooltip, type EditorView, type Tooltip } from '@codemirror/view';
@@ -6,23 +6,25 @@ import type { TranslationBundle } from '@jupyterlab/translation';
 import type { KernelLink } from '../panel/link';
 import type { Help } from '../panel/wire';
 import { h } from '../stage/dom';
-import { shown } from './check';
-import { cellMagic, concerns } from './marks';
-import { magicOf } from './words';
+import { visibleDiagnostics } from './check';
+import { findCellMagic, hasMagic } from './highlight';
+import { parseMagic } from './tokenizer';
 
-const PATIENCE = 1000; // ms for an answer
-const MOST = 600; // characters of an explanation
+const HELP_TIMEOUT_MS = 1000;
+const MAX_HELP_LENGTH = 600; // characters after the summary
 
-function box(...children: HTMLElement[]): HTMLElement {
+/** Return a tooltip element with these children. */
+function createBox(...children: HTMLElement[]): HTMLElement {
   return h('div', { class: 'cm-nats-help', role: 'tooltip' }, ...children);
 }
 
-function helpBox({ title, says, usage, example }: Help): HTMLElement {
-  const [summary, ...rest] = says.split('\n\n');
+/** Return a tooltip element with a help entry's title, summary, truncated description, usage and example. */
+function renderHelp({ title, says: description, usage, example }: Help): HTMLElement {
+  const [summary, ...rest] = description.split('\n\n');
   const text = rest.join('\n\n');
   const parts: HTMLElement[] = [h('p', { class: 'cm-nats-help-title' }, title), h('p', {}, summary)];
   if (text) {
-    parts.push(h('p', { class: 'cm-nats-help-more' }, text.length > MOST ? `${text.slice(0, MOST)}\u2026` : text));
+    parts.push(h('p', { class: 'cm-nats-help-more' }, text.length > MAX_HELP_LENGTH ? `${text.slice(0, MAX_HELP_LENGTH)}\u2026` : text));
   }
   if (usage) {
     parts.push(h('code', {}, usage));
@@ -30,40 +32,42 @@ function helpBox({ title, says, usage, example }: Help): HTMLElement {
   if (example) {
     parts.push(h('code', {}, example));
   }
-  return box(...parts);
+  return createBox(...parts);
 }
 
-function at(from: number, to: number, dom: HTMLElement): Tooltip {
+/** Return a tooltip that shows `dom` above a range of the document. */
+function tooltipAt(from: number, to: number, dom: HTMLElement): Tooltip {
   return { pos: from, end: to, above: true, create: () => ({ dom }) };
 }
 
-export function help(kernel: (view: EditorView) => KernelLink | null, trans: TranslationBundle): Extension {
+/** Return the editor extension for hover tooltips; `linkFor` returns an editor's kernel link. */
+export function hoverExtension(linkFor: (view: EditorView) => KernelLink | null, trans: TranslationBundle): Extension {
   return hoverTooltip(
     async (view, pos) => {
       const { state } = view;
       const { doc } = state;
-      const complaint = shown(state).find(({ from, to }) => pos >= from && pos <= to);
-      if (complaint) {
-        const { from, to, what, hint } = complaint;
-        return at(from, to, box(h('p', { class: 'cm-nats-help-title' }, what), h('p', {}, hint)));
+      const diagnostic = visibleDiagnostics(state).find(({ from, to }) => pos >= from && pos <= to);
+      if (diagnostic) {
+        const { from, to, message, hint } = diagnostic;
+        return tooltipAt(from, to, createBox(h('p', { class: 'cm-nats-help-title' }, message), h('p', {}, hint)));
       }
       const line = doc.lineAt(pos);
-      if (!concerns(doc) || (!magicOf(line.text) && cellMagic(doc)?.language !== 'script')) {
+      if (!hasMagic(doc) || (!parseMagic(line.text) && findCellMagic(doc)?.language !== 'script')) {
         return null;
       }
-      const link = kernel(view);
+      const link = linkFor(view);
       if (link?.phase !== 'live') {
         return null;
       }
-      const asked = link.ask('help', { cell: doc.toString(), line: line.number - 1, column: pos - line.from });
-      const slow = new Promise<'slow'>(resolve => setTimeout(() => resolve('slow'), PATIENCE));
+      const request = link.request('help', { cell: doc.toString(), line: line.number - 1, column: pos - line.from });
+      const timeout = new Promise<'slow'>(resolve => setTimeout(() => resolve('slow'), HELP_TIMEOUT_MS));
       try {
-        const answer = await Promise.race([asked, slow]);
-        if (answer === 'slow') {
-          asked.catch(() => undefined);
-          return at(pos, pos, box(h('p', {}, trans.__('The kernel is busy and does not answer now.'))));
+        const reply = await Promise.race([request, timeout]);
+        if (reply === 'slow') {
+          request.catch(() => undefined);
+          return tooltipAt(pos, pos, createBox(h('p', {}, trans.__('The kernel is busy and does not answer now.'))));
         }
-        return answer.help ? at(line.from + answer.help.from, line.from + answer.help.to, helpBox(answer.help)) : null;
+        return reply.help ? tooltipAt(line.from + reply.help.from, line.from + reply.help.to, renderHelp(reply.help)) : null;
       } catch {
         return null;
       }

@@ -1,32 +1,36 @@
-// Where the next line begins in a cell with lines of ours: Python's grammar takes `%a b` and `%c d` for something
-// unfinished, and knows nothing of the bodies of cell magics.
+// Indentation of new lines in cells with natslab magics. Python's grammar reads `%a b` followed by `%c d` as an
+// unfinished expression, and knows nothing about the bodies of cell magics.
 
 import { ensureSyntaxTree, getIndentation, IndentContext, indentService, indentUnit, language } from '@codemirror/language';
 import { EditorState, type Extension } from '@codemirror/state';
-import { cellMagic, concerns } from './marks';
+import { findCellMagic, hasMagic } from './highlight';
 
-/** A magic of anybody's: `%load_ext natslab` stands before ours. */
-const MAGIC = /^(\s*(?:[\w.,\s()[\]]+=\s*)?)(%{1,2}[A-Za-z].*)$/gm;
+/** Matches any magic, not only natslab's: `%load_ext natslab` usually comes first. */
+const ANY_MAGIC = /^(\s*(?:[\w.,\s()[\]]+=\s*)?)(%{1,2}[A-Za-z].*)$/gm;
 
-const PATIENCE = 100; // ms for reading a cell
+const PARSE_TIMEOUT_MS = 100;
 
-/** The state with its text read to the end: a busy browser puts that off, and then nobody knows where a line begins. */
-export function parsed(state: EditorState, patience: number): EditorState {
-  return ensureSyntaxTree(state, state.doc.length, patience) ? state.update({}).state : state;
+/**
+ * Return the state with a complete syntax tree, or unchanged on timeout. A busy browser defers parsing, and the
+ * indentation cannot be computed without the tree.
+ */
+export function fullyParsed(state: EditorState, timeoutMs: number): EditorState {
+  return ensureSyntaxTree(state, state.doc.length, timeoutMs) ? state.update({}).state : state;
 }
 
-export const indentation: Extension = indentService.of((context, pos) => {
+/** Indents a cell with natslab magics as if each magic were a plain Python name. */
+export const indentExtension: Extension = indentService.of((context, pos) => {
   const { state } = context;
   const { doc } = state;
-  const spoken = state.facet(language);
-  if (spoken?.name !== 'python' || !concerns(doc)) {
-    return undefined; // others may know
+  const activeLanguage = state.facet(language);
+  if (activeLanguage?.name !== 'python' || !hasMagic(doc)) {
+    return undefined; // leave it to other indent services
   }
-  const cell = cellMagic(doc);
+  const cell = findCellMagic(doc);
   if (cell && cell.language !== 'python') {
-    return null; // as the line before
+    return null; // keep the previous line's indentation
   }
-  const python = doc.toString().replace(MAGIC, (_, before: string, magic: string) => `${before}x`.padEnd(before.length + magic.length));
-  const copy = EditorState.create({ doc: python, extensions: [spoken, indentUnit.of(state.facet(indentUnit)), EditorState.tabSize.of(state.tabSize)] });
-  return getIndentation(new IndentContext(parsed(copy, PATIENCE), { simulateBreak: context.simulatedBreak ?? undefined }), pos);
+  const masked = doc.toString().replace(ANY_MAGIC, (_, before: string, magic: string) => `${before}x`.padEnd(before.length + magic.length));
+  const copy = EditorState.create({ doc: masked, extensions: [activeLanguage, indentUnit.of(state.facet(indentUnit)), EditorState.tabSize.of(state.tabSize)] });
+  return getIndentation(new IndentContext(fullyParsed(copy, PARSE_TIMEOUT_MS), { simulateBreak: context.simulatedBreak ?? undefined }), pos);
 });

@@ -1,46 +1,55 @@
-// Editing lines of ours: colours, completion, help, and what is wrong before it is run.
+// Editor support for natslab commands: highlighting, indentation, completion, hover help and diagnostics.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { EditorExtensionRegistry, IEditorExtensionRegistry } from '@jupyterlab/codemirror';
 import { ICompletionProviderManager } from '@jupyterlab/completer';
 import type { EditorView } from '@codemirror/view';
 import { IWorkbench } from '../tokens';
-import { checking } from './check';
-import { Completions } from './completer';
-import { help } from './hover';
-import { indentation } from './indent';
-import { colours } from './marks';
+import { checkExtension } from './check';
+import { CommandCompleter } from './completer';
+import { hoverExtension } from './hover';
+import { indentExtension } from './indent';
+import { highlightExtension } from './highlight';
 
-export const editor: JupyterFrontEndPlugin<void> = {
+export const editorPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:editor',
   description: 'Colours, help and checks for the lines of %nats, %js and %natslab.',
   autoStart: true,
   requires: [IWorkbench],
   optional: [IEditorExtensionRegistry],
   activate: (_: JupyterFrontEnd, { links, trans }: IWorkbench, registry: IEditorExtensionRegistry | null) => {
-    const kernel = (view: EditorView) => {
-      const panel = links.holding(view.dom);
-      return panel && links.of(panel);
+    /** Return the kernel link of the notebook that contains an editor, or null. */
+    const linkFor = (view: EditorView) => {
+      const panel = links.notebookContaining(view.dom);
+      return panel && links.linkFor(panel);
     };
-    const news = (heard: () => void) => {
-      links.phaseChanged.connect(heard);
-      return () => void links.phaseChanged.disconnect(heard);
+    /** Call `listener` whenever a link's phase changes; return a function that unsubscribes it. */
+    const onPhaseChange = (listener: () => void) => {
+      links.phaseChanged.connect(listener);
+      return () => void links.phaseChanged.disconnect(listener);
     };
     registry?.addExtension({
       name: 'natslab',
       factory: ({ inline }) =>
-        inline === false ? null : EditorExtensionRegistry.createImmutableExtension([indentation, colours, checking(kernel, news), help(kernel, trans)])
+        inline === false
+          ? null
+          : EditorExtensionRegistry.createImmutableExtension([
+              indentExtension,
+              highlightExtension,
+              checkExtension(linkFor, onPhaseChange),
+              hoverExtension(linkFor, trans)
+            ])
     });
   }
 };
 
-export const completer: JupyterFrontEndPlugin<void> = {
+export const completerPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:completer',
   description: 'Completion of the lines of %nats, %js and %natslab.',
   autoStart: true,
   requires: [IWorkbench],
   optional: [ICompletionProviderManager],
   activate: (_: JupyterFrontEnd, { links }: IWorkbench, manager: ICompletionProviderManager | null) => {
-    manager?.registerProvider(new Completions(links));
+    manager?.registerProvider(new CommandCompleter(links));
   }
 };
