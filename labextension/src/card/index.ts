@@ -1,47 +1,55 @@
-// A card as an anywidget module: HTML that the kernel writes, whose buttons and keys speak to it.
+// A card as an anywidget module: it shows HTML from the kernel, and sends back button clicks and key presses.
 
 import { followTheme } from '../stage/theme';
 
+/** The part of an anywidget model that a card uses. */
 interface CardModel {
+  /** Return the card's HTML. */
   get(name: 'html'): string;
-  on(name: 'change:html' | 'comm_live_update', heard: () => void): void;
-  off(name: string, heard: () => void): void;
+  /** Add a listener for a change of the HTML or of the connection. */
+  on(name: 'change:html' | 'comm_live_update', listener: () => void): void;
+  /** Remove a listener. */
+  off(name: string, listener: () => void): void;
+  /** Send the kernel an answer (`say`) or a command (`line`). */
   send(message: Record<string, string>): void;
 }
 
-const TOGETHER = 600; // ms within which two digits are one number
+const MULTI_DIGIT_MS = 600; // two digits typed within this time form one number
 
-/** The cell of JupyterLab or Notebook 7 behind the one that this stands in: what is to be run next. */
-const next = (card: Element): HTMLElement | null => {
+/** Return the JupyterLab or Notebook 7 cell after the one that contains the card, or null. */
+const nextCell = (card: Element): HTMLElement | null => {
   const cell = card.closest('.jp-Cell')?.nextElementSibling;
   return cell instanceof HTMLElement && cell.classList.contains('jp-Cell') ? cell : null;
 };
 
+/** Show the card inside `el`, forward its input to the kernel, and return a function that removes it. */
 function render({ model, el }: { model: CardModel; el: HTMLElement }): () => void {
-  const end = new AbortController();
+  const lifetime = new AbortController();
   const card = document.createElement('div');
   card.className = 'natslab nl-card';
   card.tabIndex = 0;
   card.setAttribute('role', 'group');
   card.setAttribute('aria-live', 'polite');
   el.append(card);
-  followTheme(card, end.signal);
+  followTheme(card, lifetime.signal);
 
-  const show = (): void => {
-    const held = card.contains(document.activeElement) ? (document.activeElement as HTMLElement).dataset : null;
+  /** Replace the card's HTML and re-enable it, keeping the focus on the equivalent control. */
+  const update = (): void => {
+    const focused = card.contains(document.activeElement) ? (document.activeElement as HTMLElement).dataset : null;
     card.innerHTML = model.get('html');
     card.inert = false;
     card.classList.remove('nl-ended');
-    if (held) {
-      const again = [...card.querySelectorAll<HTMLElement>('[data-say], [data-line]')].find(
-        ({ dataset }) => dataset.say === held.say && dataset.line === held.line
+    if (focused) {
+      const refocus = [...card.querySelectorAll<HTMLElement>('[data-say], [data-line]')].find(
+        ({ dataset }) => dataset.say === focused.say && dataset.line === focused.line
       );
-      (again ?? card).focus({ preventScroll: true });
+      (refocus ?? card).focus({ preventScroll: true });
     }
   };
 
-  const press = (pressed: HTMLElement): void => {
-    const { say, line } = pressed.dataset;
+  /** Send the kernel a button's command (`data-line`) or answer (`data-say`). */
+  const sendChoice = (button: HTMLElement): void => {
+    const { say, line } = button.dataset;
     if (line !== undefined) {
       model.send({ line });
     } else if (say !== undefined) {
@@ -50,53 +58,54 @@ function render({ model, el }: { model: CardModel; el: HTMLElement }): () => voi
   };
 
   let typed = '';
-  let at = 0;
-  const key = (event: KeyboardEvent): void => {
-    const on = event.target as HTMLElement;
-    if (on instanceof HTMLInputElement) {
+  let typedAt = 0;
+  /** Submit the input field on Enter, press the button whose shortcut was typed, or direct a digit to the field. */
+  const handleKey = (event: KeyboardEvent): void => {
+    const target = event.target as HTMLElement;
+    if (target instanceof HTMLInputElement) {
       event.stopPropagation();
       if (event.key === 'Enter') {
-        model.send({ say: on.value });
-        next(card)?.focus({ preventScroll: true });
+        model.send({ say: target.value });
+        nextCell(card)?.focus({ preventScroll: true });
       }
       return;
     }
-    const named = event.key === 'Escape' ? 'esc' : event.key;
-    if (event.ctrlKey || event.metaKey || event.altKey || (event.key.length !== 1 && named === event.key)) {
+    const keyName = event.key === 'Escape' ? 'esc' : event.key;
+    if (event.ctrlKey || event.metaKey || event.altKey || (event.key.length !== 1 && keyName === event.key)) {
       return;
     }
-    typed = event.timeStamp - at < TOGETHER ? typed + named : named;
-    at = event.timeStamp;
-    const keyed = (key: string): HTMLElement | null =>
+    typed = event.timeStamp - typedAt < MULTI_DIGIT_MS ? typed + keyName : keyName;
+    typedAt = event.timeStamp;
+    const findButton = (key: string): HTMLElement | null =>
       card.querySelector<HTMLElement>(`[data-key="${CSS.escape(key.toLowerCase())}"]:not(:disabled)`);
-    const meant = keyed(typed) ?? keyed(named);
+    const button = findButton(typed) ?? findButton(keyName);
     const field = card.querySelector<HTMLInputElement>('input[data-say]:not(:disabled)');
-    if (meant) {
+    if (button) {
       event.preventDefault();
-      event.stopPropagation(); // a notebook has keys of its own
-      press(meant);
+      event.stopPropagation(); // keep the notebook's shortcuts from firing
+      sendChoice(button);
     } else if (field && /\d/.test(event.key)) {
       event.stopPropagation();
-      field.focus(); // and the digit goes there
+      field.focus(); // the browser then types the digit there
       if (!event.isTrusted) {
-        field.value += event.key; // but for one that was kept: see early.ts
+        field.value += event.key; // except a replayed digit: see early-digits.ts
       }
     }
   };
-  /** Somebody has run the cell and is at the next one, where a digit would make a heading of it. */
-  const beside = (event: KeyboardEvent): void => {
+  /** Handle keys typed on the card's cell or the next one, where a digit would turn the cell into a heading. */
+  const handleCellKey = (event: KeyboardEvent): void => {
     const cell = card.closest('.jp-Cell');
-    if (cell && !card.inert && (event.target === cell || event.target === next(card))) {
-      key(event);
+    if (cell && !card.inert && (event.target === cell || event.target === nextCell(card))) {
+      handleKey(event);
     }
   };
 
   card.addEventListener('click', event => {
-    const pressed = (event.target as Element).closest<HTMLElement>('button[data-say], button[data-line]');
-    if (pressed) {
-      press(pressed);
-      if (pressed.dataset.key && event.detail > 0) {
-        next(card)?.focus({ preventScroll: true }); // a click had made this cell the one that runs next
+    const button = (event.target as Element).closest<HTMLElement>('button[data-say], button[data-line]');
+    if (button) {
+      sendChoice(button);
+      if (button.dataset.key && event.detail > 0) {
+        nextCell(card)?.focus({ preventScroll: true }); // the click made this cell the one that runs next
       }
     }
   });
@@ -106,25 +115,26 @@ function render({ model, el }: { model: CardModel; el: HTMLElement }): () => voi
       model.send({ say: field.value });
     }
   });
-  card.addEventListener('keydown', key);
-  window.addEventListener('keydown', beside, { capture: true, signal: end.signal });
-  const parted = (): void => {
+  card.addEventListener('keydown', handleKey);
+  window.addEventListener('keydown', handleCellKey, { capture: true, signal: lifetime.signal });
+  /** Make the card inert and mark it as ended, because its connection has changed. */
+  const disable = (): void => {
     card.inert = true;
     card.classList.add('nl-ended');
   };
-  model.on('comm_live_update', parted);
-  model.on('change:html', show);
-  show();
-  const there = new ResizeObserver(() => {
-    there.disconnect();
+  model.on('comm_live_update', disable);
+  model.on('change:html', update);
+  update();
+  const sizeObserver = new ResizeObserver(() => {
+    sizeObserver.disconnect();
     card.dispatchEvent(new Event('natslab:card', { bubbles: true }));
   });
-  there.observe(card);
+  sizeObserver.observe(card);
   return () => {
-    there.disconnect();
-    model.off('change:html', show);
-    model.off('comm_live_update', parted);
-    end.abort();
+    sizeObserver.disconnect();
+    model.off('change:html', update);
+    model.off('comm_live_update', disable);
+    lifetime.abort();
     card.remove();
   };
 }

@@ -1,27 +1,27 @@
-// A card as it was when its notebook was saved: what it says, and nothing to press.
+// A card as saved with its notebook: the text, without working controls.
 
 import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
 import { h } from '../stage/dom';
-import { dark } from '../stage/theme';
+import { isDarkTheme } from '../stage/theme';
 
-/** What a card may be made of, whoever wrote the notebook. */
-const TAGS = ['p', 'strong', 'em', 'code', 'pre', 'small', 'kbd', 'ul', 'li', 'button', 'input', 'svg', 'path', 'circle'];
-const ATTRIBUTES = {
+/** The only markup allowed in a saved card, because the notebook may be untrusted. */
+const ALLOWED_TAGS = ['p', 'strong', 'em', 'code', 'pre', 'small', 'kbd', 'ul', 'li', 'button', 'input', 'svg', 'path', 'circle'];
+const ALLOWED_ATTRIBUTES = {
   '*': ['class', 'disabled', 'value', 'viewbox', 'viewBox', 'd', 'cx', 'cy', 'r', 'stroke-width']
 };
 
-/** The HTML to be saved of a card that is live; "" when there is none. */
-export function toSave(node: Element): string {
+/** Return the HTML of the card inside `node`, without its control rows and proofs; '' if there is no card. */
+export function serializeCard(node: Element): string {
   const card = node.querySelector('.nl-card')?.cloneNode(true) as Element | undefined;
   card?.querySelectorAll('.nl-row, .nl-proof').forEach(part => part.remove());
   return card?.innerHTML ?? '';
 }
 
-/** The card again, from what was saved; `ended`: no kernel knows it any more. */
-export function savedCard(html: string, ended: boolean, sanitizer: IRenderMime.ISanitizer): HTMLElement {
-  const card = h('div', { class: `natslab nl-card ${dark() ? 'dark' : 'light'}` });
+/** Return an inert card built from sanitised saved HTML; `ended` styles it as having no kernel any more. */
+export function renderSavedCard(html: string, ended: boolean, sanitizer: IRenderMime.ISanitizer): HTMLElement {
+  const card = h('div', { class: `natslab nl-card ${isDarkTheme() ? 'dark' : 'light'}` });
   card.classList.toggle('nl-ended', ended);
   card.inert = true;
-  card.innerHTML = sanitizer.sanitize(html, { allowedTags: TAGS, allowedAttributes: ATTRIBUTES });
+  card.innerHTML = sanitizer.sanitize(html, { allowedTags: ALLOWED_TAGS, allowedAttributes: ALLOWED_ATTRIBUTES });
   return card;
 }

@@ -1,21 +1,23 @@
-// A chat as an anywidget module: the page itself is the NATS client.
+// A chat as an anywidget module, in which the browser itself is the NATS client.
 
 import { h } from '../stage/dom';
 import { followTheme } from '../stage/theme';
-import { Connection, type Kernel } from './connection';
-import { pub } from './protocol';
+import { Connection, type KernelChannel } from './connection';
+import { formatPub } from './protocol';
 
-interface ChatModel extends Kernel {
+interface ChatModel extends KernelChannel {
+  /** Return the subject that the chat publishes or subscribes to. */
   get(name: 'publishes' | 'subscribes'): string;
 }
 
-const LINES = 200;
-const LETTERS = 2000;
-const DIRECT = 'Connected by a WebSocket of its own.';
-const RELAYED = 'Connected through the kernel: this browser cannot reach the server, or does not trust its certificate.';
+const MAX_MESSAGES = 200;
+const MAX_MESSAGE_LENGTH = 2000;
+const DIRECT_STATUS = 'Connected by a WebSocket of its own.';
+const RELAYED_STATUS = 'Connected through the kernel: this browser cannot reach the server, or does not trust its certificate.';
 
+/** Show the chat inside `el`, connect to the server, and return a function that disconnects and removes it. */
 function render({ model, el }: { model: ChatModel; el: HTMLElement }): () => void {
-  const end = new AbortController();
+  const lifetime = new AbortController();
   const [publishes, subscribes] = [model.get('publishes'), model.get('subscribes')];
   const status = h('p', { class: 'nl-soft', role: 'status' });
   const log = h('div', { class: 'nl-log', role: 'log', 'aria-label': 'Messages', tabindex: 0 });
@@ -25,49 +27,53 @@ function render({ model, el }: { model: ChatModel; el: HTMLElement }): () => voi
   const title = h('p', { class: 'nl-what' }, 'This browser', h('em', {}, `subscribes to ${subscribes}`));
   const card = h('div', { class: 'natslab nl-card nl-chat' }, title, status, log, form);
   el.append(card);
-  followTheme(card, end.signal);
+  followTheme(card, lifetime.signal);
 
-  const show = (text: string, connected: boolean): void => {
+  /** Show a status text, and switch the form between publishing and connecting. */
+  const setStatus = (text: string, connected: boolean): void => {
     status.textContent = text;
     field.disabled = !connected;
     button.textContent = connected ? 'Publish' : 'Connect';
   };
-  const add = (subject: string, text: string): void => {
-    log.append(h('p', {}, h('code', {}, subject), text.length > LETTERS ? `${text.slice(0, LETTERS)}…` : text));
-    if (log.childElementCount > LINES) {
+  /** Append a message to the log, truncating long text and dropping the oldest entry if the log is full. */
+  const appendMessage = (subject: string, text: string): void => {
+    log.append(h('p', {}, h('code', {}, subject), text.length > MAX_MESSAGE_LENGTH ? `${text.slice(0, MAX_MESSAGE_LENGTH)}…` : text));
+    if (log.childElementCount > MAX_MESSAGES) {
       log.firstElementChild?.remove();
     }
     requestAnimationFrame(() => (log.scrollTop = log.scrollHeight));
   };
+  /** Start and return a new connection that reports to this chat. */
   const connect = (): Connection => {
-    show('Connecting…', false);
+    setStatus('Connecting…', false);
     return new Connection(model, subscribes, {
-      subscribed: direct => show(direct ? DIRECT : RELAYED, true),
-      message: add,
-      error: text => add('-ERR', text),
-      closed: why => show(why || 'The server has closed the connection.', false)
+      onSubscribed: direct => setStatus(direct ? DIRECT_STATUS : RELAYED_STATUS, true),
+      onMessage: appendMessage,
+      onError: text => appendMessage('-ERR', text),
+      onClosed: reason => setStatus(reason || 'The server has closed the connection.', false)
     });
   };
 
   let connection = connect();
-  field.addEventListener('keydown', event => event.stopPropagation()); // a notebook has keys of its own
+  field.addEventListener('keydown', event => event.stopPropagation()); // keep the notebook's shortcuts from firing
   form.addEventListener('submit', event => {
     event.preventDefault();
     if (field.disabled) {
       connection.close();
       connection = connect();
     } else if (field.value) {
-      connection.write(pub(publishes, field.value));
+      connection.write(formatPub(publishes, field.value));
       field.value = '';
     }
   });
-  const leave = (): void => {
-    end.abort();
+  /** Remove the chat and close its connection. */
+  const dispose = (): void => {
+    lifetime.abort();
     card.remove();
     connection.close();
   };
-  window.addEventListener('pagehide', () => connection.close(), { signal: end.signal });
-  return leave;
+  window.addEventListener('pagehide', () => connection.close(), { signal: lifetime.signal });
+  return dispose;
 }
 
 export default { render };

@@ -1,39 +1,40 @@
-// The NATS protocol, as far as a client without headers needs it.
+// The part of the NATS protocol that a client without headers needs.
 
-/** One operation of the server: its first word, the rest of its line, and the payload of a MSG. */
+/** A server operation: its name, the rest of its control line, and the payload of a MSG. */
 export interface Operation {
   name: string;
   rest: string;
   payload: string;
 }
 
-const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
+const decode = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** A PUB counts bytes, not characters. */
-export function pub(subject: string, payload: string): string {
+/** Return the protocol text of a PUB; its size is in bytes, not characters. */
+export function formatPub(subject: string, payload: string): string {
   return `PUB ${subject} ${new TextEncoder().encode(payload).length}\r\n${payload}\r\n`;
 }
 
-/** Makes operations of frames, which may end anywhere. */
+/** An incremental parser of server operations, which may be split across frames at any byte. */
 export class Parser {
   private buffer = new Uint8Array();
 
+  /** Add a frame's bytes, and return the operations that are now complete; the remainder is buffered. */
   feed(frame: Uint8Array): Operation[] {
     let bytes = new Uint8Array(this.buffer.length + frame.length);
     bytes.set(this.buffer);
     bytes.set(frame, this.buffer.length);
-    const found: Operation[] = [];
+    const operations: Operation[] = [];
     for (let start = bytes.indexOf(10) + 1; start > 0; start = bytes.indexOf(10) + 1) {
-      const [name = '', ...words] = text(bytes.subarray(0, start)).trim().split(' ');
-      const size = name === 'MSG' ? Number(words[words.length - 1]) : 0;
+      const [name = '', ...args] = decode(bytes.subarray(0, start)).trim().split(' ');
+      const size = name === 'MSG' ? Number(args[args.length - 1]) : 0;
       const end = name === 'MSG' ? start + size + 2 : start;
       if (!(size >= 0 && end <= bytes.length)) {
         break;
       }
-      found.push({ name, rest: words.join(' '), payload: text(bytes.subarray(start, start + size)) });
+      operations.push({ name, rest: args.join(' '), payload: decode(bytes.subarray(start, start + size)) });
       bytes = bytes.subarray(end);
     }
     this.buffer = bytes;
-    return found;
+    return operations;
   }
 }

@@ -1,24 +1,25 @@
-// The script of an exported page: a stage at every place that asks for one, fed by what the page carries.
+// The script of an exported page: creates a stage in every placeholder, fed from the recordings embedded in the page.
 
-import { Desk, ReelModel, type Reel } from '../stage/reel';
+import { Playback, RecordingModel, type Recording } from '../stage/recording';
 import { Stage } from '../stage/stage';
 import type { Track } from '../stage/wire';
 
-function carried<T>(id: string): T {
+/** Return the parsed JSON in the element with this id; null if there is no such element. */
+function readEmbeddedJson<T>(id: string): T {
   return JSON.parse(document.getElementById(id)?.textContent ?? 'null') as T;
 }
 
-const { signal } = new AbortController(); // a page has no end of its own
-const desks = new Map<string, Desk>();
-const reels = new Map<string, Reel>();
+const { signal } = new AbortController(); // never aborted: the stages live as long as the page
+const playbacks = new Map<string, Playback>();
+const recordings = new Map<string, Recording>();
 
-for (const place of document.querySelectorAll<HTMLElement>('.natslab-place')) {
-  const { reel = '', tape = '', to } = place.dataset;
-  // Pictures of one moment move together; those of another moment of the page stay where they are.
-  const moment = to === undefined ? tape : `${tape}-${to}`;
-  const desk = desks.get(moment) ?? new Desk(carried<Track>(moment), signal);
-  desks.set(moment, desk);
-  const scenes = reels.get(reel) ?? carried<Reel>(reel);
-  reels.set(reel, scenes);
-  new Stage(new ReelModel(scenes, desk, signal), place, signal);
+for (const placeholder of document.querySelectorAll<HTMLElement>('.natslab-place')) {
+  const { reel: recordingId = '', tape = '', to } = placeholder.dataset;
+  // Views of the same tape and end point share their playback; the others are independent.
+  const trackId = to === undefined ? tape : `${tape}-${to}`;
+  const playback = playbacks.get(trackId) ?? new Playback(readEmbeddedJson<Track>(trackId), signal);
+  playbacks.set(trackId, playback);
+  const recording = recordings.get(recordingId) ?? readEmbeddedJson<Recording>(recordingId);
+  recordings.set(recordingId, recording);
+  new Stage(new RecordingModel(recording, playback, signal), placeholder, signal);
 }
