@@ -1,29 +1,31 @@
-// A lab as soon as natslab is loaded, where a person wishes that.
+// Starts a lab as soon as natslab is loaded in a kernel, if the `autostart` setting is on.
 
-import { attempt } from './attempt';
+import { runInBackground } from './background';
 import type { KernelLink } from './panel/link';
-import { UP } from './panel/lines';
+import { UP } from './panel/commands';
 import type { IWorkbench } from './tokens';
 
-const NEWS = 700; // ms until the panel knows what a cell has done
+const SNAPSHOT_DELAY_MS = 700; // until the panel's snapshot reflects what a cell has done
 
-export function autostart({ links, acts, settings }: Pick<IWorkbench, 'links' | 'acts' | 'settings'>): void {
-  let loaded: KernelLink | null = null;
-  const start = (): void => {
-    const link = loaded;
+/** From now on, run `natslab up` in the active kernel when it has just loaded natslab, if the setting allows it. */
+export function enableAutostart({ links, runner, settings }: Pick<IWorkbench, 'links' | 'runner' | 'settings'>): void {
+  let pendingLink: KernelLink | null = null;
+  /** Once no cell is running, schedule the start of a lab for the pending link, unless it has one by then. */
+  const startWhenIdle = (): void => {
+    const link = pendingLink;
     if (!link || links.busy) {
-      return; // a cell may start one itself
+      return; // the running cell may start a lab itself
     }
-    loaded = null;
+    pendingLink = null;
     setTimeout(() => {
       if (settings.autostart && link === links.active && link.phase === 'live' && !link.state?.lab && !links.busy) {
-        attempt(acts.run(UP, link));
+        runInBackground(runner.run(UP, link));
       }
-    }, NEWS);
+    }, SNAPSHOT_DELAY_MS);
   };
   links.loaded.connect((_, link) => {
-    loaded = link;
-    start();
+    pendingLink = link;
+    startWhenIdle();
   });
-  links.activeChanged.connect(start);
+  links.activeChanged.connect(startWhenIdle);
 }

@@ -1,35 +1,35 @@
-// What we use of JupyterLab that it does not promise, each with its reason; tests/browser/workbench holds it.
+// Our uses of undocumented JupyterLab behaviour, each with its reason. tests/browser/workbench covers them.
 
 import type { Kernel } from '@jupyterlab/services';
 import type { JSONObject } from '@lumino/coreutils';
 
-const PATIENCE = 2000; // ms until a subshell that does not come is done without
+const SUBSHELL_TIMEOUT_MS = 2000; // after which a comm is opened without its subshell
 
-/** What CommHandler has and IComm does not say. */
-interface Subshelled {
+/** The members of CommHandler that the IComm interface does not declare. */
+interface SubshellComm {
   commsOverSubshells?: string;
   subshellStarted?: Promise<void>;
 }
 
 /**
- * Let a comm's messages pass while a cell runs. JupyterLab 4.7 gives subshells to no comm by itself, as not every
- * handler in a kernel is made for them; ours are. Call it before each message: JupyterLab's own setting is for all
- * comms, and is read late.
+ * Route a comm's messages through a subshell, so that they are handled while a cell runs. JupyterLab 4.7 does not by
+ * default, because not every kernel handler supports it; ours do. Call this before each message: JupyterLab's own
+ * setting applies to all comms, and is loaded late.
  */
-export function passCells(comm: Kernel.IComm): void {
-  const handler = comm as Subshelled;
+export function enableSubshell(comm: Kernel.IComm): void {
+  const handler = comm as SubshellComm;
   if (handler.commsOverSubshells === 'disabled') {
     handler.commsOverSubshells = 'perCommTarget';
   }
 }
 
-/** Open a comm so that a running cell does not hold it up. */
-export async function open(comm: Kernel.IComm, kernel: Kernel.IKernelConnection, data: JSONObject): Promise<void> {
-  passCells(comm);
-  const { subshellStarted } = comm as Subshelled;
+/** Open a comm with `data`, after briefly waiting for its subshell, so that a running cell does not block it. */
+export async function openComm(comm: Kernel.IComm, kernel: Kernel.IKernelConnection, data: JSONObject): Promise<void> {
+  enableSubshell(comm);
+  const { subshellStarted } = comm as SubshellComm;
   if (subshellStarted && kernel.supportsSubshells) {
-    const patience = new Promise(resolve => setTimeout(resolve, PATIENCE));
-    await Promise.race([subshellStarted.catch(() => undefined), patience]);
+    const timeout = new Promise(resolve => setTimeout(resolve, SUBSHELL_TIMEOUT_MS));
+    await Promise.race([subshellStarted.catch(() => undefined), timeout]);
   }
   if (!comm.isDisposed) {
     comm.open(data);
@@ -37,10 +37,10 @@ export async function open(comm: Kernel.IComm, kernel: Kernel.IKernelConnection,
 }
 
 /**
- * Close a comm, without a word where no kernel is left to hear it. The browser's side of a kernel
- * remembers it all the same (JupyterLab 4.6), so nothing may hang on it.
+ * Remove a comm's handlers and close it, or only dispose of it if the kernel is gone; never throws. The kernel
+ * connection keeps a reference to the comm regardless (JupyterLab 4.6), so the comm must not retain anything.
  */
-export function forget(comm: Kernel.IComm, kernel: Kernel.IKernelConnection): void {
+export function closeComm(comm: Kernel.IComm, kernel: Kernel.IKernelConnection): void {
   comm.onMsg = comm.onClose = () => undefined;
   if (!comm.isDisposed) {
     try {
@@ -50,7 +50,7 @@ export function forget(comm: Kernel.IComm, kernel: Kernel.IKernelConnection): vo
         comm.close();
       }
     } catch {
-      // The connection is gone, and the comm with it.
+      // The connection is gone, and so is the comm.
     }
   }
 }

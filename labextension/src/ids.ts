@@ -1,6 +1,6 @@
-// Names that JupyterLab knows things of ours by.
+// The ids under which the plugin and its commands are registered in JupyterLab.
 
-export const PLUGIN = 'natslab:plugin'; // also the settings'
+export const PLUGIN_ID = 'natslab:plugin'; // also the id of the settings
 
 export const COMMANDS = {
   panel: 'natslab:open',

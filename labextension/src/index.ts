@@ -1,11 +1,11 @@
-// The workbench in JupyterLab: every plugin that it is made of.
+// The entry point of the JupyterLab extension: all plugins of the workbench.
 
-import { dock } from './dock/plugin';
-import { completer, editor } from './editor/plugin';
-import { panel } from './panel/plugin';
-import { start } from './start';
-import { status } from './status';
-import { still } from './still';
-import { workbench } from './workbench';
+import { dockPlugin } from './dock/plugin';
+import { completerPlugin, editorPlugin } from './editor/plugin';
+import { panelPlugin } from './panel/plugin';
+import { startPlugin } from './start';
+import { statusPlugin } from './status';
+import { stillPlugin } from './still';
+import { workbenchPlugin } from './workbench';
 
-export default [workbench, panel, start, status, dock, editor, completer, still];
+export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, editorPlugin, completerPlugin, stillPlugin];

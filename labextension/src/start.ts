@@ -1,17 +1,17 @@
-// How somebody begins: the lessons, a new notebook with a lab, from launcher, palette and menu.
+// Launcher, palette and menu commands for getting started: open the lessons, create a notebook, start or stop a lab.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ICommandPalette, Notification } from '@jupyterlab/apputils';
 import { ILauncher } from '@jupyterlab/launcher';
-import { bring, FOLDER } from './bring';
+import { copyLessons, LESSONS_FOLDER } from './copy-lessons';
 import { CATEGORY, COMMANDS } from './ids';
 import { natsIcon } from './panel/icons';
-import { DOWN, UP } from './panel/lines';
-import { has } from './panel/wire';
-import { notebook, python, STARTS } from './starts';
+import { DOWN, UP } from './panel/commands';
+import { hasTarget } from './panel/wire';
+import { buildNotebook, findPythonKernel, TEMPLATES } from './templates';
 import { IWorkbench } from './tokens';
 
-export const start: JupyterFrontEndPlugin<void> = {
+export const startPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:start',
   description: 'Launcher, palette and menu entries of natslab.',
   autoStart: true,
@@ -19,7 +19,7 @@ export const start: JupyterFrontEndPlugin<void> = {
   optional: [ICommandPalette, ILauncher],
   activate: (app: JupyterFrontEnd, workbench: IWorkbench, palette: ICommandPalette | null, launcher: ILauncher | null) => {
     const { commands, serviceManager } = app;
-    const { trans, lessons, links, acts } = workbench;
+    const { trans, lessons, links, runner } = workbench;
 
     commands.addCommand(COMMANDS.lessons, {
       label: trans.__('NATS lessons'),
@@ -27,17 +27,17 @@ export const start: JupyterFrontEndPlugin<void> = {
       icon: natsIcon,
       describedBy: { args: null },
       execute: async () => {
-        await lessons.look();
+        await lessons.refresh();
         if (lessons.folder === null) {
-          const coming = bring(serviceManager)
-            .then(() => lessons.look())
-            .then(() => FOLDER);
-          Notification.promise(coming, {
-            pending: { message: trans.__('The lessons are copied into the folder %1\u2026', FOLDER) },
-            success: { message: () => trans.__('The lessons are in the folder %1.', FOLDER), options: { autoClose: 5000 } },
+          const copying = copyLessons(serviceManager)
+            .then(() => lessons.refresh())
+            .then(() => LESSONS_FOLDER);
+          Notification.promise(copying, {
+            pending: { message: trans.__('The lessons are copied into the folder %1\u2026', LESSONS_FOLDER) },
+            success: { message: () => trans.__('The lessons are in the folder %1.', LESSONS_FOLDER), options: { autoClose: 5000 } },
             error: { message: reason => trans.__('The lessons could not be copied. %1', reason instanceof Error ? reason.message : '') }
           });
-          await coming.catch(() => undefined);
+          await copying.catch(() => undefined);
         }
         if (lessons.folder === null) {
           return;
@@ -51,13 +51,14 @@ export const start: JupyterFrontEndPlugin<void> = {
       }
     });
 
-    const fresh = async (cells: string[], cwd: unknown): Promise<void> => {
+    /** Create an untitled Python notebook with these code cells in the folder `cwd`, and open it. */
+    const createNotebook = async (cells: string[], cwd: unknown): Promise<void> => {
       const path = typeof cwd === 'string' ? cwd : '';
       const { contents, kernelspecs } = serviceManager;
       await kernelspecs.ready;
       const model = await contents.newUntitled({ path, type: 'notebook' });
-      const { name, display } = python(kernelspecs.specs);
-      const content = notebook(cells, name, display);
+      const { name, display } = findPythonKernel(kernelspecs.specs);
+      const content = buildNotebook(cells, name, display);
       await contents.save(model.path, { ...model, content, format: 'json', type: 'notebook' });
       await commands.execute('docmanager:open', { path: model.path });
     };
@@ -66,30 +67,30 @@ export const start: JupyterFrontEndPlugin<void> = {
       caption: trans.__('A notebook that starts one nats-server'),
       icon: natsIcon,
       describedBy: { args: null },
-      execute: args => fresh(STARTS.lab, args.cwd)
+      execute: args => createNotebook(TEMPLATES.lab, args.cwd)
     });
     commands.addCommand(COMMANDS.newCluster, {
       label: args => (args.isLauncher ? trans.__('Cluster lab notebook') : trans.__('New NATS cluster notebook')),
       caption: trans.__('A notebook that starts a cluster of three nats-servers'),
       icon: natsIcon,
       describedBy: { args: null },
-      execute: args => fresh(STARTS.cluster, args.cwd)
+      execute: args => createNotebook(TEMPLATES.cluster, args.cwd)
     });
 
-    const live = (up: boolean) => (): boolean => links.active?.phase === 'live' && has(links.active.state) === up;
+    const enabledIfLab = (exists: boolean) => (): boolean => links.active?.phase === 'live' && hasTarget(links.active.state) === exists;
     commands.addCommand(COMMANDS.up, {
       label: trans.__('Start a NATS lab in this notebook'),
       caption: `%${UP}`,
       describedBy: { args: null },
-      isEnabled: live(false),
-      execute: () => acts.run(UP)
+      isEnabled: enabledIfLab(false),
+      execute: () => runner.run(UP)
     });
     commands.addCommand(COMMANDS.down, {
       label: trans.__('Stop the NATS lab of this notebook'),
       caption: `%${DOWN}`,
       describedBy: { args: null },
-      isEnabled: live(true),
-      execute: () => acts.run(DOWN)
+      isEnabled: enabledIfLab(true),
+      execute: () => runner.run(DOWN)
     });
     links.activeChanged.connect(() => {
       commands.notifyCommandChanged(COMMANDS.up);

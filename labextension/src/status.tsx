@@ -1,4 +1,4 @@
-// The status bar's item: servers up and messages a second, in a warning colour when something is wrong.
+// The status bar item: running servers and message rate, in a warning colour when there is a problem.
 
 import * as React from 'react';
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
@@ -6,51 +6,54 @@ import { ReactWidget, UseSignal } from '@jupyterlab/apputils';
 import { IStatusBar } from '@jupyterlab/statusbar';
 import { Signal } from '@lumino/signaling';
 import { COMMANDS } from './ids';
-import { alarms, grave, status as words, watching } from './panel/words';
+import { formatAlarms, formatAttachedStatus, formatLabStatus, hasSevereAlarm } from './panel/format';
 import { IWorkbench } from './tokens';
 
-class Item extends ReactWidget {
+/** The status bar widget for the active notebook's lab or attached NATS. */
+class StatusItem extends ReactWidget {
   constructor(
     private workbench: IWorkbench,
-    private open: () => void
+    private openPanel: () => void
   ) {
     super();
     this.addClass('natslab-status');
   }
 
+  /** Return the item's content, which re-renders whenever the active kernel's state changes. */
   protected render() {
     const { workbench } = this;
     return (
       <UseSignal signal={workbench.links.activeChanged} initialSender={workbench.links}>
-        {() => this.shown()}
+        {() => this.renderButton()}
       </UseSignal>
     );
   }
 
-  private shown() {
+  /** Return the status button, or null if the active kernel has no lab or attached NATS. */
+  private renderButton() {
     const { trans, links } = this.workbench;
     const state = links.active?.state;
     if (!state?.lab) {
       return null;
     }
-    const wrong = alarms(state.alarms, trans).map(({ text }) => text);
+    const alarmTexts = formatAlarms(state.alarms, trans).map(({ text }) => text);
     const { verdict } = state;
-    const warn = verdict ? verdict.troubles.total > 0 || !verdict.complete : grave(state.alarms);
+    const warn = verdict ? verdict.troubles.total > 0 || !verdict.complete : hasSevereAlarm(state.alarms);
     return (
       <button
         type="button"
         className={`natslab-status-item${warn ? ' natslab-warn' : ''}`}
-        title={[...(verdict ? [verdict.sentence] : wrong), trans.__('Open the NATS panel')].join('\n')}
-        onClick={this.open}
+        title={[...(verdict ? [verdict.sentence] : alarmTexts), trans.__('Open the NATS panel')].join('\n')}
+        onClick={this.openPanel}
       >
-        {verdict ? watching(state.lab.name, verdict, state.servers, trans) : words(state.servers, state.rate, trans)}
-        {wrong.length > 0 && ` \u00b7 ${wrong[0]}`}
+        {verdict ? formatAttachedStatus(state.lab.name, verdict, state.servers, trans) : formatLabStatus(state.servers, state.rate, trans)}
+        {alarmTexts.length > 0 && ` \u00b7 ${alarmTexts[0]}`}
       </button>
     );
   }
 }
 
-export const status: JupyterFrontEndPlugin<void> = {
+export const statusPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:status',
   description: 'NATS in the status bar.',
   autoStart: true,
@@ -61,20 +64,20 @@ export const status: JupyterFrontEndPlugin<void> = {
       return;
     }
     const { links } = workbench;
-    const active = (): boolean => !!links.active?.state?.lab;
+    const isActive = (): boolean => !!links.active?.state?.lab;
     const changed = new Signal<object, void>({});
-    let before = false;
+    let wasActive = false;
     links.activeChanged.connect(() => {
-      if (active() !== before) {
-        before = active();
+      if (isActive() !== wasActive) {
+        wasActive = isActive();
         changed.emit();
       }
     });
     bar.registerStatusItem('natslab:status', {
-      item: new Item(workbench, () => void app.commands.execute(COMMANDS.panel)),
+      item: new StatusItem(workbench, () => void app.commands.execute(COMMANDS.panel)),
       align: 'left',
       rank: 900,
-      isActive: active,
+      isActive,
       activeStateChanged: changed
     });
   }

@@ -1,5 +1,5 @@
-// A live view or a card in the output of a cell: the widget as long as its kernel lives, and else what was saved with
-// the notebook. By itself JupyterLab would say "Error displaying widget: model not found" the next day.
+// Renders a view or a card in a cell's output: as a widget while its kernel lives, and otherwise as saved with the
+// notebook. JupyterLab alone would show "Error displaying widget: model not found" once the kernel is gone.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { IThemeManager } from '@jupyterlab/apputils';
@@ -8,159 +8,169 @@ import { IRenderMimeRegistry } from '@jupyterlab/rendermime';
 import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { Panel, Widget } from '@lumino/widgets';
-import { attempt } from './attempt';
-import { keepDigits } from './card/early';
-import { savedCard, toSave } from './card/saved';
-import { markTold } from './card/told';
-import type { Links } from './panel/links';
+import { runInBackground } from './background';
+import { bufferEarlyDigits } from './card/early-digits';
+import { renderSavedCard, serializeCard } from './card/saved';
+import { markSelfDescribingCells } from './card/self-describing';
+import type { KernelLinks } from './panel/links';
 import { h } from './stage/dom';
-import { dark } from './stage/theme';
+import { isDarkTheme } from './stage/theme';
 import { IWorkbench } from './tokens';
 
-const OURS = 'application/vnd.natslab.view+json';
-const CARD = 'application/vnd.natslab.card+json';
-const WIDGET = 'application/vnd.jupyter.widget-view+json';
-const PATIENCE = 1500; // ms that saving a notebook waits for its pictures
-const AGAIN = 50; // ms until it is looked again whether ipywidgets is there
+const VIEW_MIME = 'application/vnd.natslab.view+json';
+const CARD_MIME = 'application/vnd.natslab.card+json';
+const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';
+const SAVE_TIMEOUT_MS = 1500; // how long saving a notebook waits for the static images
+const POLL_INTERVAL_MS = 50; // between checks for the ipywidgets renderer
 
-/** What a view leaves in an output; `svg` since the notebook was saved with it. */
-interface Kept {
+/** A view's entry in an output: its name, its filters (`of`) and, once the notebook has been saved, its image. */
+interface SavedView {
   view: string;
   of: string[];
   svg?: string;
 }
 
-interface Around {
+interface RendererContext {
   trans: TranslationBundle;
-  links: Links;
+  links: KernelLinks;
   registry: IRenderMimeRegistry;
   panel: NotebookPanel;
 }
 
-const shown = new Set<LiveOrStill>();
+const renderers = new Set<OutputRenderer>();
 
-class LiveOrStill extends Panel implements IRenderMime.IRenderer {
+/** Renders one output as a live widget if possible, and otherwise as its saved image or card. */
+class OutputRenderer extends Panel implements IRenderMime.IRenderer {
   private model: IRenderMime.IMimeModel | null = null;
-  private live: (IRenderMime.IRenderer & Widget) | null = null;
+  private liveWidget: (IRenderMime.IRenderer & Widget) | null = null;
   private phase: 'asking' | 'live' | 'ended' = 'asking';
-  private still = new Widget({ node: h('figure', { class: 'natslab-still' }) });
+  private fallback = new Widget({ node: h('figure', { class: 'natslab-still' }) });
 
-  constructor(private around: Around) {
+  constructor(private context: RendererContext) {
     super();
-    this.addWidget(this.still);
-    shown.add(this);
+    this.addWidget(this.fallback);
+    renderers.add(this);
   }
 
+  /** Remove this renderer from `renderers` and dispose of it. */
   dispose(): void {
-    shown.delete(this);
+    renderers.delete(this);
     super.dispose();
   }
 
+  /** Store the output's model. If its widget id has changed, show the saved content and try to render the widget. */
   async renderModel(model: IRenderMime.IMimeModel): Promise<void> {
-    const before = this.widget;
+    const previousId = this.widgetId;
     this.model = model;
-    if (this.widget !== before) {
-      this.live?.dispose();
-      this.live = null;
-      this.become('asking');
-      attempt(this.revive());
+    if (this.widgetId !== previousId) {
+      this.liveWidget?.dispose();
+      this.liveWidget = null;
+      this.setPhase('asking');
+      runInBackground(this.renderWidget());
     }
   }
 
-  /** Whether it is in this notebook. */
-  of(context: NotebookPanel['context']): boolean {
-    return this.around.panel.context === context;
+  /** Return whether this output is in the given notebook. */
+  belongsTo(notebook: NotebookPanel['context']): boolean {
+    return this.context.panel.context === notebook;
   }
 
-  /** The picture or card of now, for who opens the notebook without its kernel. */
-  async keep(): Promise<void> {
-    const { card, kept, live, model, widget } = this;
-    const html = card && live ? toSave(live.node) : '';
+  /** Store the card's current HTML or the view's current SVG in the output, for readers without the kernel. */
+  async saveSnapshot(): Promise<void> {
+    const { card, savedView, liveWidget, model, widgetId } = this;
+    const html = card && liveWidget ? serializeCard(liveWidget.node) : '';
     if (html && html !== card?.html) {
-      model?.setData({ data: { ...model.data, [CARD]: { html } } });
+      model?.setData({ data: { ...model.data, [CARD_MIME]: { html } } });
     }
-    const link = this.around.links.of(this.around.panel);
-    if (kept && model && this.phase === 'live' && link?.phase === 'live') {
-      const { svg } = await link.ask('still', { model: widget });
-      if (svg !== kept.svg && !this.isDisposed) {
-        model.setData({ data: { ...model.data, [OURS]: { ...kept, svg } } });
+    const link = this.context.links.linkFor(this.context.panel);
+    if (savedView && model && this.phase === 'live' && link?.phase === 'live') {
+      const { svg } = await link.request('still', { model: widgetId });
+      if (svg !== savedView.svg && !this.isDisposed) {
+        model.setData({ data: { ...model.data, [VIEW_MIME]: { ...savedView, svg } } });
       }
     }
   }
 
+  /** Show the saved card or image, with a note if the kernel is gone; hide it while the widget is live. */
   draw(): void {
-    const { card, kept, phase } = this;
-    const { registry, trans } = this.around;
-    const { node } = this.still;
+    const { card, savedView, phase } = this;
+    const { registry, trans } = this.context;
+    const { node } = this.fallback;
     node.hidden = phase === 'live';
     if (card) {
-      node.replaceChildren(...(node.hidden ? [] : [savedCard(card.html, phase === 'ended', registry.sanitizer)]));
+      node.replaceChildren(...(node.hidden ? [] : [renderSavedCard(card.html, phase === 'ended', registry.sanitizer)]));
     }
-    if (!kept || node.hidden) {
+    if (!savedView || node.hidden) {
       return;
     }
-    const words = trans.__('This live view has ended with its kernel. Run the cell to see it live again.');
-    const svg = kept.svg?.replace('class="natslab', `class="natslab ${dark() ? 'dark' : 'light'}`);
-    // As an image nothing in it can run, whoever wrote the notebook.
-    const picture = svg ? [h('img', { src: `data:image/svg+xml,${encodeURIComponent(svg)}`, alt: trans.__('The view %1, as it was saved', [kept.view, ...kept.of].join(' ')) })] : [];
-    node.replaceChildren(...picture, ...(phase === 'ended' ? [h('figcaption', {}, words)] : []));
+    const caption = trans.__('This live view has ended with its kernel. Run the cell to see it live again.');
+    const svg = savedView.svg?.replace('class="natslab', `class="natslab ${isDarkTheme() ? 'dark' : 'light'}`);
+    // Inside an <img> no script can run, so an untrusted notebook is safe.
+    const picture = svg ? [h('img', { src: `data:image/svg+xml,${encodeURIComponent(svg)}`, alt: trans.__('The view %1, as it was saved', [savedView.view, ...savedView.of].join(' ')) })] : [];
+    node.replaceChildren(...picture, ...(phase === 'ended' ? [h('figcaption', {}, caption)] : []));
   }
 
-  private get kept(): Kept | null {
-    return (this.model?.data[OURS] ?? null) as Kept | null;
+  /** The output's view entry, or null if it has none. */
+  private get savedView(): SavedView | null {
+    return (this.model?.data[VIEW_MIME] ?? null) as SavedView | null;
   }
 
+  /** The output's card entry, or null if it has none. */
   private get card(): { html: string } | null {
-    return (this.model?.data[CARD] ?? null) as { html: string } | null;
+    return (this.model?.data[CARD_MIME] ?? null) as { html: string } | null;
   }
 
-  /** The id of the widget. */
-  private get widget(): string {
-    return (this.model?.data[WIDGET] as { model_id?: string } | undefined)?.model_id ?? '';
+  /** The id of the output's widget model, or ''. */
+  private get widgetId(): string {
+    return (this.model?.data[WIDGET_MIME] as { model_id?: string } | undefined)?.model_id ?? '';
   }
 
-  private become(phase: typeof this.phase): void {
+  /** Set the phase and redraw the saved content. */
+  private setPhase(phase: typeof this.phase): void {
     this.phase = phase;
     this.draw();
   }
 
-  /** Let ipywidgets show the widget, once it can: it gives each notebook a renderer of its own when its kernel is there. */
-  private async revive(): Promise<void> {
-    const { model, widget } = this;
-    const { registry, panel } = this.around;
+  /**
+   * Render the live widget through ipywidgets, which registers a renderer per notebook once its kernel is ready. The
+   * phase becomes 'live' if the widget appears, and 'ended' if it cannot.
+   */
+  private async renderWidget(): Promise<void> {
+    const { model, widgetId } = this;
+    const { registry, panel } = this.context;
     const { rendermime } = panel.content;
     await panel.sessionContext.ready;
-    if (!model?.trusted || !widget || !panel.sessionContext.session?.kernel || !registry.getFactory(WIDGET)) {
-      this.become('ended');
+    if (!model?.trusted || !widgetId || !panel.sessionContext.session?.kernel || !registry.getFactory(WIDGET_MIME)) {
+      this.setPhase('ended');
       return;
     }
-    while (!this.isDisposed && rendermime.getFactory(WIDGET) === registry.getFactory(WIDGET)) {
-      await new Promise(resolve => setTimeout(resolve, AGAIN));
+    while (!this.isDisposed && rendermime.getFactory(WIDGET_MIME) === registry.getFactory(WIDGET_MIME)) {
+      await new Promise(resolve => setTimeout(resolve, POLL_INTERVAL_MS));
     }
-    if (this.isDisposed || this.widget !== widget) {
+    if (this.isDisposed || this.widgetId !== widgetId) {
       return;
     }
-    const live = (this.live = rendermime.createRenderer(WIDGET) as IRenderMime.IRenderer & Widget);
-    live.hide();
-    this.addWidget(live);
-    // It has a view inside, or says with a class that it has none.
-    const watch = new MutationObserver(() => {
-      if (live.node.querySelector('.natslab')) {
-        watch.disconnect();
-        live.show();
-        this.become('live');
-      } else if (live.hasClass('jupyter-widgets')) {
-        live.dispose();
-        this.become('ended');
+    const liveWidget = (this.liveWidget = rendermime.createRenderer(WIDGET_MIME) as IRenderMime.IRenderer & Widget);
+    liveWidget.hide();
+    this.addWidget(liveWidget);
+    // The widget either gets a view inside it, or gets a class that marks it as failed.
+    const observer = new MutationObserver(() => {
+      if (liveWidget.node.querySelector('.natslab')) {
+        observer.disconnect();
+        liveWidget.show();
+        this.setPhase('live');
+      } else if (liveWidget.hasClass('jupyter-widgets')) {
+        liveWidget.dispose();
+        this.setPhase('ended');
       }
     });
-    watch.observe(live.node, { attributes: true, attributeFilter: ['class'], childList: true, subtree: true });
-    live.disposed.connect(() => watch.disconnect());
-    attempt(live.renderModel(model));
+    observer.observe(liveWidget.node, { attributes: true, attributeFilter: ['class'], childList: true, subtree: true });
+    liveWidget.disposed.connect(() => observer.disconnect());
+    runInBackground(liveWidget.renderModel(model));
   }
 }
 
-export const still: JupyterFrontEndPlugin<void> = {
+export const stillPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:still',
   description: 'Shows the saved picture of a live view, and a saved card, whose kernel is gone.',
   autoStart: true,
@@ -173,27 +183,29 @@ export const still: JupyterFrontEndPlugin<void> = {
     registry: IRenderMimeRegistry,
     themes: IThemeManager | null
   ) => {
-    keepDigits();
-    markTold(notebooks);
-    const saving = new WeakSet<NotebookPanel['context']>();
+    bufferEarlyDigits();
+    markSelfDescribingCells(notebooks);
+    const patchedContexts = new WeakSet<NotebookPanel['context']>();
     notebooks.widgetCreated.connect((_, panel) => {
       const { content, context } = panel;
-      // Before the widget's own type, which is in the same output for every other place, consoles among them.
-      const createRenderer = (): LiveOrStill => new LiveOrStill({ trans, links, registry, panel });
-      content.rendermime.addFactory({ safe: true, mimeTypes: [OURS, CARD], createRenderer }, -20);
-      if (saving.has(context)) {
-        return; // another place shows it
+      // Rank before the widget's own MIME type, which the same output has for other hosts, such as consoles.
+      const createRenderer = (): OutputRenderer => new OutputRenderer({ trans, links, registry, panel });
+      content.rendermime.addFactory({ safe: true, mimeTypes: [VIEW_MIME, CARD_MIME], createRenderer }, -20);
+      if (patchedContexts.has(context)) {
+        return; // another panel of this notebook has already patched `save`
       }
-      saving.add(context);
+      patchedContexts.add(context);
       const save = context.save.bind(context);
       context.save = async () => {
-        const pictures = [...shown].filter(view => view.of(context)).map(view => view.keep().catch(() => undefined));
-        if (pictures.length) {
-          await Promise.race([Promise.all(pictures), new Promise(resolve => setTimeout(resolve, PATIENCE))]);
+        const snapshots = [...renderers]
+          .filter(renderer => renderer.belongsTo(context))
+          .map(renderer => renderer.saveSnapshot().catch(() => undefined));
+        if (snapshots.length) {
+          await Promise.race([Promise.all(snapshots), new Promise(resolve => setTimeout(resolve, SAVE_TIMEOUT_MS))]);
         }
         await save();
       };
     });
-    themes?.themeChanged.connect(() => shown.forEach(view => view.draw()));
+    themes?.themeChanged.connect(() => renderers.forEach(renderer => renderer.draw()));
   }
 };

@@ -1,19 +1,19 @@
-// What plugins may ask JupyterLab for: the part of natslab that all others stand on.
+// The token through which the other plugins get the workbench's shared services.
 
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { Token } from '@lumino/coreutils';
-import type { Acts } from './panel/acts';
+import type { CommandRunner } from './panel/runner';
 import type { Lessons } from './panel/lessons';
-import type { Links } from './panel/links';
-import type { Memory } from './panel/page';
+import type { KernelLinks } from './panel/links';
+import type { PanelState } from './panel/page';
 import type { Settings } from './settings';
 
 export interface IWorkbench {
   readonly trans: TranslationBundle;
-  readonly links: Links;
-  readonly acts: Acts;
+  readonly links: KernelLinks;
+  readonly runner: CommandRunner;
   readonly lessons: Lessons;
-  readonly memory: Memory;
+  readonly panelState: PanelState;
   readonly settings: Settings;
 }
 

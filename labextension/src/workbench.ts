@@ -1,4 +1,4 @@
-// The part that all others stand on: kernels, lines, lessons, settings.
+// The core plugin, which provides the shared services: kernel links, the command runner, lessons and settings.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { Notification } from '@jupyterlab/apputils';
@@ -6,18 +6,18 @@ import { INotebookTracker } from '@jupyterlab/notebook';
 import { ISettingRegistry } from '@jupyterlab/settingregistry';
 import { IStateDB } from '@jupyterlab/statedb';
 import { ITranslator, nullTranslator } from '@jupyterlab/translation';
-import { failed } from './attempt';
-import { autostart } from './autostart';
-import { PLUGIN } from './ids';
-import { Acts } from './panel/acts';
+import { requestFailed } from './background';
+import { enableAutostart } from './autostart';
+import { PLUGIN_ID } from './ids';
+import { CommandRunner } from './panel/runner';
 import { Lessons } from './panel/lessons';
-import { Links } from './panel/links';
-import { Memory, pageName } from './panel/page';
+import { KernelLinks } from './panel/links';
+import { getPageId, PanelState } from './panel/page';
 import { Settings } from './settings';
 import { IWorkbench } from './tokens';
 
-export const workbench: JupyterFrontEndPlugin<IWorkbench> = {
-  id: PLUGIN,
+export const workbenchPlugin: JupyterFrontEndPlugin<IWorkbench> = {
+  id: PLUGIN_ID,
   description: 'Follows the kernels of the open notebooks and their labs.',
   autoStart: true,
   requires: [INotebookTracker],
@@ -30,30 +30,30 @@ export const workbench: JupyterFrontEndPlugin<IWorkbench> = {
     db: IStateDB | null,
     registry: ISettingRegistry | null
   ): IWorkbench => {
-    const links = new Links(tracker, pageName());
+    const links = new KernelLinks(tracker, getPageId());
     const trans = (translator ?? nullTranslator).load('natslab');
-    const made: IWorkbench = {
+    const workbench: IWorkbench = {
       trans,
       links,
-      acts: new Acts(links, trans),
+      runner: new CommandRunner(links, trans),
       lessons: new Lessons(app.serviceManager.contents, tracker, app.restored),
-      memory: new Memory(db),
+      panelState: new PanelState(db),
       settings: new Settings()
     };
-    const { settings } = made;
+    const { settings } = workbench;
     settings.changed.connect(() => {
-      links.pace(settings.hz);
-      // The stage of every view reads these, wherever it is.
-      document.documentElement.style.setProperty('--natslab-scale', String(settings.scale));
+      links.setUpdateRate(settings.hz);
+      // Every stage reads these, wherever it is on the page.
+      document.documentElement.style.setProperty('--natslab-scale', String(settings.fontScale));
       document.body.dataset.natslabMotion = settings.motion;
       document.dispatchEvent(new Event('natslab:wishes'));
     });
     registry
-      ?.load(PLUGIN)
+      ?.load(PLUGIN_ID)
       .then(loaded => settings.follow(loaded))
-      .catch(() => undefined); // the defaults do
-    autostart(made);
-    failed.connect((_, words) => void Notification.error(words));
-    return made;
+      .catch(() => undefined); // keep the defaults
+    enableAutostart(workbench);
+    requestFailed.connect((_, message) => void Notification.error(message));
+    return workbench;
   }
 };
