@@ -1,4 +1,4 @@
-// What the workbench uses of JupyterLab at run time, for tests without a browser.
+// A stub of the JupyterLab objects that the workbench uses at run time, for tests without a browser.
 
 import { Signal } from '@lumino/signaling';
 

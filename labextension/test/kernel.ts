@@ -1,20 +1,21 @@
-// A kernel without a kernel: what the workbench uses of a connection.
+// Fakes of the parts of a kernel connection and a comm that the workbench uses.
 
 import assert from 'node:assert/strict';
 import type { Kernel } from '@jupyterlab/services';
 import { Signal } from '@lumino/signaling';
 
-/** Lets everything that waits for promises go on. */
-export const soon = (): Promise<void> => new Promise(resolve => setImmediate(resolve));
+/** Resolve after all pending promise callbacks have run. */
+export const flushPromises = (): Promise<void> => new Promise(resolve => setImmediate(resolve));
 
-/** The same until something is true. */
-export async function until(condition: () => boolean): Promise<void> {
+/** Yield to the event loop until `condition` holds; fail after 10,000 turns. */
+export async function waitUntil(condition: () => boolean): Promise<void> {
   for (let i = 0; !condition(); i++) {
     assert.ok(i < 10_000, String(condition));
-    await soon();
+    await flushPromises();
   }
 }
 
+/** A comm that records what is sent, and lets a test act as the kernel. */
 export class FakeComm {
   isDisposed = false;
   opened: unknown = null;
@@ -22,33 +23,39 @@ export class FakeComm {
   onMsg: (message: unknown) => void = () => undefined;
   onClose: (message: unknown) => void = () => undefined;
 
+  /** Record the data that the comm was opened with. */
   open(data: unknown): void {
     this.opened = data;
   }
 
+  /** Append a message to `sent`. */
   send(data: never): void {
     this.sent.push(data);
   }
 
+  /** Mark the comm as disposed, without calling `onClose`. */
   close(): void {
     this.isDisposed = true;
   }
 
+  /** Mark the comm as disposed. */
   dispose(): void {
     this.isDisposed = true;
   }
 
-  /** As the kernel. */
-  say(data: object): void {
+  /** Deliver a message to `onMsg`, as if the kernel had sent it. */
+  receive(data: object): void {
     this.onMsg({ content: { data } });
   }
 
-  end(): void {
+  /** Dispose of the comm and call `onClose`, as if the kernel had closed it. */
+  closeFromKernel(): void {
     this.isDisposed = true;
     this.onClose({});
   }
 }
 
+/** A kernel connection whose status and comms are controlled by a test. */
 export class FakeKernel {
   status = 'idle';
   isDisposed = false;
@@ -66,27 +73,30 @@ export class FakeKernel {
     this.info = Promise.resolve({ language_info: { name: language } });
   }
 
+  /** Create a comm, append it to `comms`, and return it. */
   createComm(): FakeComm {
     this.comms.push(new FakeComm());
     return this.comm;
   }
 
-  /** The newest one. */
+  /** The most recently created comm. */
   get comm(): FakeComm {
     return this.comms[this.comms.length - 1];
   }
 
-  become(status: string): void {
+  /** Set the status and emit `statusChanged`. */
+  setStatus(status: string): void {
     this.status = status;
     this.statusChanged.emit(status);
   }
 
-  /** As natslab does when it is loaded. */
-  hello(): void {
+  /** Emit the message with which natslab announces that it was loaded. */
+  emitHello(): void {
     this.iopubMessage.emit({ header: { msg_type: 'comm_msg' }, content: { comm_id: 'natslab.hello' } });
   }
 
-  get real(): Kernel.IKernelConnection {
+  /** This fake, typed as a real kernel connection. */
+  get connection(): Kernel.IKernelConnection {
     return this as unknown as Kernel.IKernelConnection;
   }
 }

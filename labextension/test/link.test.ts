@@ -1,106 +1,107 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { KernelLink } from '../src/panel/link';
-import { FakeKernel, soon, until } from './kernel';
+import { FakeKernel, flushPromises, waitUntil } from './kernel';
 
 const STATE = { op: 'state', seq: 1, version: 1, lab: null };
 
-async function linked(kernel: FakeKernel): Promise<KernelLink> {
-  const link = new KernelLink(kernel.real, Promise.resolve('page'));
-  await soon();
+/** Return a link to a fake kernel, after it has had time to open its comm. */
+async function createLink(kernel: FakeKernel): Promise<KernelLink> {
+  const link = new KernelLink(kernel.connection, Promise.resolve('page'));
+  await flushPromises();
   return link;
 }
 
-test('a kernel with natslab is live with its first snapshot, one without closes the comm', async () => {
+test('a link is absent when the kernel closes the comm, and live after the first snapshot', async () => {
   const kernel = new FakeKernel();
-  const link = await linked(kernel);
+  const link = await createLink(kernel);
   assert.equal(link.phase, 'connecting');
   assert.deepEqual(kernel.comm.opened, { version: 1, client: 'page' });
-  kernel.comm.end();
+  kernel.comm.closeFromKernel();
   assert.equal(link.phase, 'absent');
-  kernel.hello();
-  await until(() => kernel.comms.length === 2);
-  kernel.comm.say(STATE);
+  kernel.emitHello();
+  await waitUntil(() => kernel.comms.length === 2);
+  kernel.comm.receive(STATE);
   assert.equal(link.phase, 'live');
 });
 
-test('a kernel that answers no comm is asked twice, and then said to be mute', async () => {
+test('a kernel that does not answer is tried twice, then marked mute', async () => {
   mock.timers.enable({ apis: ['setTimeout'] });
   try {
     const kernel = new FakeKernel();
-    const link = await linked(kernel);
+    const link = await createLink(kernel);
     kernel.status = 'busy';
     mock.timers.tick(60_000);
-    await soon();
-    assert.equal(kernel.comms.length, 1, 'a cell runs: it may yet come to it');
+    await flushPromises();
+    assert.equal(kernel.comms.length, 1, 'a busy kernel may still answer');
     kernel.status = 'idle';
     for (const comms of [2, 2, 2]) {
       mock.timers.tick(8000);
-      await soon();
+      await flushPromises();
       assert.equal(kernel.comms.length, comms);
     }
     assert.equal(link.phase, 'mute');
-    kernel.become('restarting');
-    kernel.become('idle');
+    kernel.setStatus('restarting');
+    kernel.setStatus('idle');
     assert.equal(link.phase, 'mute');
-    // Whoever says hello can be talked to after all.
-    kernel.hello();
-    await soon();
-    kernel.comm.say(STATE);
+    // A hello makes a mute kernel usable again.
+    kernel.emitHello();
+    await flushPromises();
+    kernel.comm.receive(STATE);
     assert.equal(link.phase, 'live');
   } finally {
     mock.timers.reset();
   }
 });
 
-test('a connection that is not for comms is mute at once: another one of this page has them', async () => {
+test('a connection that does not handle comms is mute at once', async () => {
   const kernel = new FakeKernel();
   kernel.handleComms = false;
-  assert.equal((await linked(kernel)).phase, 'mute');
+  assert.equal((await createLink(kernel)).phase, 'mute');
   assert.equal(kernel.comms.length, 0);
 });
 
-test('a kernel of another language is left alone', async () => {
+test('no comm is opened to a kernel of another language', async () => {
   const kernel = new FakeKernel('k1', 'R');
-  const link = await linked(kernel);
+  const link = await createLink(kernel);
   assert.equal(link.phase, 'foreign');
   assert.equal(kernel.comms.length, 0);
-  kernel.become('restarting');
-  kernel.become('idle');
+  kernel.setStatus('restarting');
+  kernel.setStatus('idle');
   assert.equal(link.phase, 'foreign');
 });
 
-test('questions are answered, refused, or end with the kernel', async () => {
+test('requests resolve, reject with the error, or reject when the kernel restarts', async () => {
   const kernel = new FakeKernel();
-  const link = await linked(kernel);
-  kernel.comm.say(STATE);
-  const said = link.ask('run', { line: 'natslab up' });
-  const refused = link.ask('run', { line: 'natslab upp' });
-  const late = link.ask('run', { line: 'natslab down' });
+  const link = await createLink(kernel);
+  kernel.comm.receive(STATE);
+  const accepted = link.request('run', { line: 'natslab up' });
+  const refused = link.request('run', { line: 'natslab upp' });
+  const interrupted = link.request('run', { line: 'natslab down' });
   const [up, upp] = kernel.comm.sent.filter(({ op }) => op === 'run').map(({ id }) => id);
-  kernel.comm.say({ op: 'answer', id: upp, error: 'There is no verb upp.', hint: 'up' });
-  kernel.comm.say({ op: 'answer', id: up, said: 'The lab is up: n1.', lab: 1 });
-  assert.equal((await said).said, 'The lab is up: n1.');
+  kernel.comm.receive({ op: 'answer', id: upp, error: 'There is no verb upp.', hint: 'up' });
+  kernel.comm.receive({ op: 'answer', id: up, said: 'The lab is up: n1.', lab: 1 });
+  assert.equal((await accepted).said, 'The lab is up: n1.');
   await assert.rejects(refused, { message: 'There is no verb upp.', hint: 'up' });
-  kernel.become('restarting');
-  await assert.rejects(late, { message: '' });
+  kernel.setStatus('restarting');
+  await assert.rejects(interrupted, { message: '' });
   assert.equal(link.phase, 'lost');
-  kernel.become('idle');
+  kernel.setStatus('idle');
   assert.equal(link.phase, 'absent');
 });
 
-test('it tells of a natslab that has just been loaded, and not of one that was there', async () => {
+test('loaded is emitted when natslab has just been loaded, not when it was already there', async () => {
   const kernel = new FakeKernel();
-  const link = await linked(kernel);
+  const link = await createLink(kernel);
   let loaded = 0;
   link.loaded.connect(() => loaded++);
-  kernel.comm.say(STATE);
-  assert.equal(loaded, 0, 'the page was loaded again');
-  kernel.become('restarting');
-  kernel.become('idle');
-  kernel.hello();
-  await until(() => kernel.comms.length === 2);
-  kernel.comm.say({ ...STATE, seq: 2 });
-  kernel.comm.say({ ...STATE, seq: 3 });
+  kernel.comm.receive(STATE);
+  assert.equal(loaded, 0, 'natslab was loaded before the page connected');
+  kernel.setStatus('restarting');
+  kernel.setStatus('idle');
+  kernel.emitHello();
+  await waitUntil(() => kernel.comms.length === 2);
+  kernel.comm.receive({ ...STATE, seq: 2 });
+  kernel.comm.receive({ ...STATE, seq: 3 });
   assert.equal(loaded, 1);
 });

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { pageName } from '../src/panel/page';
+import { getPageId } from '../src/panel/page';
 
-function browser(storage: object | null, locks: object | undefined): void {
+/** Install fake `sessionStorage` and `navigator.locks` globals; with a null `storage`, access to it throws. */
+function stubBrowser(storage: object | null, locks: object | undefined): void {
+  /** Throw as a browser does when it denies access. */
   const denied = (): never => {
     throw new Error('SecurityError');
   };
@@ -10,12 +12,13 @@ function browser(storage: object | null, locks: object | undefined): void {
   Object.defineProperty(globalThis, 'navigator', { configurable: true, value: { locks } });
 }
 
-function storage(): object {
-  const kept = new Map<string, string>();
-  return { getItem: (key: string) => kept.get(key) ?? null, setItem: (key: string, value: string) => kept.set(key, value) };
+/** Return an in-memory replacement for sessionStorage. */
+function createStorage(): object {
+  const items = new Map<string, string>();
+  return { getItem: (key: string) => items.get(key) ?? null, setItem: (key: string, value: string) => items.set(key, value) };
 }
 
-test('a page keeps its name, and a copy of it in another tab gets one of its own', async () => {
+test('a page keeps its id across reloads, and a duplicated tab gets a new one', async () => {
   const held = new Set<string>();
   const locks = {
     async request(name: string, _: object, use: (lock: object | null) => unknown) {
@@ -24,19 +27,19 @@ test('a page keeps its name, and a copy of it in another tab gets one of its own
       await use(free ? {} : null);
     }
   };
-  browser(storage(), locks);
-  const first = await pageName();
-  const copy = await pageName();
-  assert.notEqual(copy, first, 'the first one still has the lock');
+  stubBrowser(createStorage(), locks);
+  const first = await getPageId();
+  const copy = await getPageId();
+  assert.notEqual(copy, first, 'the first page still holds the lock');
   held.clear();
-  assert.equal(await pageName(), copy, 'loaded again');
+  assert.equal(await getPageId(), copy, 'after a reload');
 });
 
-test('where the browser denies storage or locks, or has none, there is a name all the same', async () => {
-  browser(null, undefined);
-  assert.ok(await pageName());
-  browser(null, { request: () => Promise.reject(new Error('SecurityError')) });
-  assert.ok(await pageName());
-  browser(storage(), undefined);
-  assert.equal(await pageName(), await pageName());
+test('a page gets an id even if storage or locks are denied or missing', async () => {
+  stubBrowser(null, undefined);
+  assert.ok(await getPageId());
+  stubBrowser(null, { request: () => Promise.reject(new Error('SecurityError')) });
+  assert.ok(await getPageId());
+  stubBrowser(createStorage(), undefined);
+  assert.equal(await getPageId(), await getPageId());
 });
