@@ -1,7 +1,7 @@
-// node scripts/build.mjs [--development] [--stage]
-// esbuild bundles the stage (an anywidget module, and a page's script); tsc and rspack make the JupyterLab extension.
-// --development: the extension readable, with source maps; the stage is always the one that ships.
-// --stage: the stage alone, in milliseconds.
+// Usage: node scripts/build.mjs [--development] [--stage]
+// esbuild bundles the widgets and the script of exported pages; tsc and rspack build the JupyterLab extension.
+// --development: build the extension unminified, with source maps. The esbuild bundles are always as released.
+// --stage: build only the esbuild bundles, which takes milliseconds.
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -9,16 +9,16 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-const home = join(dirname(fileURLToPath(import.meta.url)), '..');
+const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const development = process.argv.includes('--development');
 const require = createRequire(import.meta.url);
 
-/** A file inside an installed package. */
-const inside = (name, ...path) => join(dirname(require.resolve(`${name}/package.json`)), ...path);
+/** Return the path of a file inside an installed package. */
+const packagePath = (name, ...path) => join(dirname(require.resolve(`${name}/package.json`)), ...path);
 
-/** Run a script with this node; stop the build when it fails. */
-function node(script, ...args) {
-  const { status } = spawnSync(process.execPath, [script, ...args], { cwd: home, stdio: 'inherit' });
+/** Run a script with the current Node.js; exit with its status if it fails. */
+function runNode(script, ...args) {
+  const { status } = spawnSync(process.execPath, [script, ...args], { cwd: root, stdio: 'inherit' });
   if (status !== 0) {
     process.exit(status ?? 1);
   }
@@ -33,7 +33,7 @@ const bundles = [
 ];
 for (const bundle of bundles) {
   await build({
-    absWorkingDir: home,
+    absWorkingDir: root,
     ...bundle,
     bundle: true,
     target: 'es2022',
@@ -47,15 +47,15 @@ for (const bundle of bundles) {
 if (!process.argv.includes('--stage')) {
   if (!development) {
     for (const path of ['lib', 'tsconfig.tsbuildinfo', '../natslab/labextension']) {
-      rmSync(join(home, path), { recursive: true, force: true });
+      rmSync(join(root, path), { recursive: true, force: true });
     }
   }
-  node(inside('typescript', 'lib', 'tsc.js'));
-  node(
-    inside('@jupyter/builder', 'lib', 'build-labextension.js'),
+  runNode(packagePath('typescript', 'lib', 'tsc.js'));
+  runNode(
+    packagePath('@jupyter/builder', 'lib', 'build-labextension.js'),
     '--core-package-file',
-    inside('@jupyterlab/core-meta', 'core.package.json'),
+    packagePath('@jupyterlab/core-meta', 'core.package.json'),
     ...(development ? ['--development'] : []),
-    home
+    root
   );
 }
