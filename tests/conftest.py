@@ -1,4 +1,4 @@
-"""What many tests need: a real lab, lines that run on it, and waiting for a condition."""
+"""Shared fixtures: a real lab, a command runner for it, and helpers for waiting."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ settings.load_profile("untimed")
 
 @pytest.fixture(scope="session", autouse=True)
 def own_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Logins and keys are kept in folders of the person: tests have their own."""
+    """Use temporary config and data directories, so that tests never touch the user's credentials."""
     with pytest.MonkeyPatch.context() as patch:
         for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME", "IPYTHONDIR"):
             patch.setenv(variable, str(tmp_path_factory.mktemp(variable.lower())))
         for variable in (*ENVIRONMENT.values(), "NATS_CONTEXT", "NKEYS_PATH", "NSC_HOME"):
-            patch.delenv(variable, raising=False)  # they would lead tests to the developer's own servers
+            patch.delenv(variable, raising=False)  # they would point tests at the developer's servers
         yield
 
 
@@ -57,7 +57,7 @@ def interruptible_children() -> None:
 
 @pytest.fixture(scope="session", autouse=True)
 def patient_completion() -> Iterator[None]:
-    """Completion gives up after 0.1 s, which a busy machine may take to answer."""
+    """Raise the completion time limit: its default of 0.1 s is too short on a busy machine."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("natslab.magics.editor.complete._BUDGET", 30)
         yield
@@ -65,17 +65,17 @@ def patient_completion() -> Iterator[None]:
 
 @pytest.fixture(scope="module")
 def shared(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    """The lab of a file, for what prepares it once for all its tests; they themselves ask for `lab`."""
+    """The lab that a file's tests share. Use it in module-scoped setup; tests request `lab`."""
     with started(request) as up:
         yield up
 
 
 @pytest.fixture
 def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
-    """A real lab of one server: the tests of a file share it, and each leaves it as it was.
+    """A real lab, by default with one server. A file's tests share it, and each leaves it as it found it.
 
-    `pytestmark = pytest.mark.lab(servers=3)` says what `Lab.up` is told; `start=Lab.leafnodes` calls that
-    instead, and with `fresh=True` each test of the file has a new lab.
+    `pytestmark = pytest.mark.lab(servers=3)` passes options to `Lab.up`; `start=Lab.leafnodes` calls that
+    instead, and `fresh=True` gives each test a new lab.
     """
     mark = request.node.get_closest_marker("lab")
     if mark and mark.kwargs.get("fresh"):
@@ -88,7 +88,7 @@ def lab(request: pytest.FixtureRequest) -> Iterator[Lab]:
 
 
 def started(request: pytest.FixtureRequest) -> Lab:
-    """The lab that the file asks for."""
+    """Start and return a lab with the options of the `lab` marker and the fixture's parameter."""
     mark = request.node.get_closest_marker("lab")
     options = {**(mark.kwargs if mark else {}), **getattr(request, "param", {})}
     options.pop("fresh", None)
@@ -98,13 +98,13 @@ def started(request: pytest.FixtureRequest) -> Lab:
 
 @pytest.fixture
 def go(lab: Lab) -> Bench:
-    """`go(line, body=None)`: run it on the lab; {S} in it is a name for a stream of the test's own."""
+    """`go(line, body=None)` runs a command on the lab. {S} expands to a stream name unique to the test."""
     return Bench(lab)
 
 
 @pytest.fixture
 def fleet() -> Iterator[Fleet]:
-    """One real server, n1; it lives on natslab's loop: `run(fleet....)`."""
+    """One real server, n1. It runs on natslab's event loop, so call its coroutines with `run(...)`."""
     started = run(Fleet.start(single()))
     yield started
     run(started.stop())
@@ -112,7 +112,7 @@ def fleet() -> Iterator[Fleet]:
 
 @pytest.fixture
 def wait_for() -> Callable[..., float]:
-    """`wait_for(condition, timeout=30)`: poll until it is true; returns the seconds it took."""
+    """`wait_for(condition, timeout=30)` polls until the condition is true; returns the elapsed seconds."""
 
     def wait(condition: Callable[[], object], timeout: float = TIMEOUT) -> float:
         began = time.monotonic()
@@ -124,7 +124,7 @@ def wait_for() -> Callable[..., float]:
 
 @pytest.fixture
 def alive() -> Callable[[int], bool]:
-    """`alive(pid)`: whether that process runs; one that is dead and not yet reaped does not."""
+    """`alive(pid)` returns whether the process is running. A zombie does not count."""
 
     def runs(pid: int) -> bool:
         stat = Path(f"/proc/{pid}/stat")

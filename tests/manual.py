@@ -1,4 +1,4 @@
-"""The pages under docs/ as notebooks: their blocks are cells, and run as they stand there."""
+"""Run the code blocks of the documentation, unchanged, as notebook cells."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$|^!\[[^]]*\]\((images/[\w-]+\.svg)\)$
 
 
 def blocks(page: Path, language: str = "") -> list[str]:
-    """The code blocks of a page that say they are in this language."""
+    """Return the page's code blocks that are tagged with `language` (by default, the untagged ones)."""
     text = page.read_text(encoding="utf-8")
     return [body for name, body, picture in _BLOCK.findall(text) if not picture and name == language]
 
 
 def pictures() -> Iterator[tuple[Path, list[str]]]:
-    """Each still of docs/views.md, with the cells above it that make it."""
+    """Yield the path of each image in docs/views.md, with the cells above it that produce it."""
     cells: list[str] = []
     for _, body, picture in _BLOCK.findall(VIEWS.read_text(encoding="utf-8")):
         if picture:
@@ -34,7 +34,7 @@ def pictures() -> Iterator[tuple[Path, list[str]]]:
 
 
 def run(cells: list[str], folder: Path, *, allow_errors: bool = False) -> NotebookNode:
-    """The cells with their outputs, one after the other in a fresh kernel."""
+    """Run the cells in order in a new kernel, and return the notebook with its outputs."""
     notebook = new_notebook(cells=[new_code_cell(text) for text in cells])
     NotebookClient(
         notebook, timeout=60, kernel_name="python3", allow_errors=allow_errors, store_widget_state=False,
@@ -44,14 +44,14 @@ def run(cells: list[str], folder: Path, *, allow_errors: bool = False) -> Notebo
 
 
 def stills(wanted: list[tuple[Path, list[str]]], folder: Path) -> dict[Path, str]:
-    """The SVG that the last of the cells of each picture shows, each in a lab of its own."""
+    """Run each image's cells in a separate lab. Return the SVG output of its last cell, by image path."""
     cells = ["%load_ext natslab"]
     last = {}
     for path, own in wanted:
         cells += own
         last[path] = len(cells) - 1
         cells.append("%natslab down")
-    done = run(cells, folder, allow_errors=True).cells  # some requests are there to fail
+    done = run(cells, folder, allow_errors=True).cells  # some requests are meant to fail
     return {path: _svg(done[i]) for path, i in last.items()}
 
 

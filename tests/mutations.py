@@ -25,7 +25,7 @@ from pathlib import Path
 import coverage
 
 ROOT = Path(__file__).parents[1]
-#: For each mutation, so many tests run, then so many whole files, then so many lessons: the nearest first.
+#: For each mutation, at most this many tests run, then whole files, then lessons: the nearest first.
 MAX_TESTS, MAX_FILES, MAX_LESSONS = 150, 4, 2
 PYTEST = [sys.executable, "-m", "pytest", "-p", "no:nbval", "-p", "no:cacheprovider", "-xq", "--tb=no"]
 PYTEST += ["-m", "not soak", "--timeout", "90"]

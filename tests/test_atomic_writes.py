@@ -1,4 +1,4 @@
-"""All source writes files through `natslab._util.files`, which makes the writes atomic."""
+"""The package writes files only through `natslab._util.files`, which makes the writes atomic."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.test_layers import FILES
 EXEMPT = {
     "natslab._util.files",
     "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
-    "natslab.tape.journal",  # files without a name, which end with the process
+    "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
 }
 _WRITER = re.compile(
     r"(?!formatter\.).*\.write_(text|bytes)|shutil\.(copy\w*|move)|os\.(replace|rename)"

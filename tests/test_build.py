@@ -1,4 +1,4 @@
-"""What the browser side is built from, and what came out."""
+"""The inputs and outputs of the frontend build."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `natslab` command of a terminal, as processes."""
+"""The `natslab` command-line program, run as a subprocess."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def env(tmp_path: Path) -> dict[str, str]:
 
 @pytest.fixture
 def natslab(tmp_path: Path, env: dict[str, str]) -> Callable[..., subprocess.CompletedProcess[str]]:
-    """`natslab("doctor")`: run it to its end in a folder of its own."""
+    """`natslab("doctor")` runs the program in a temporary directory and returns the completed process."""
     (tmp_path / "work").mkdir()
 
     def go(*args: str, stdin: str = "") -> subprocess.CompletedProcess[str]:
@@ -300,7 +300,7 @@ def jupyterlab(tmp_path: Path, env: dict[str, str]) -> Iterator[subprocess.Popen
 
 def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path) -> None:
     def get(path: str) -> Any:
-        # It takes another port if that one is in use by the time it has started.
+        # JupyterLab picks another port if the requested one is taken by the time it starts.
         (info,) = (tmp_path / "runtime").glob("jpserver-*.json")
         port = json.loads(info.read_bytes())["port"]
         url = f"http://127.0.0.1:{port}{path}?token=secret"
@@ -317,6 +317,6 @@ def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path
             time.sleep(0.1)
     assert "00-meet-the-lab.ipynb" in names
     assert (tmp_path / "work" / "natslab-lessons" / "00-meet-the-lab.ipynb").exists()
-    # The question about news would be the first thing a newcomer sees.
+    # Otherwise the prompt about Jupyter news would be the first thing a newcomer sees.
     settings = get("/lab/api/settings/@jupyterlab/apputils-extension:notification")
     assert settings["schema"]["properties"]["fetchNews"]["default"] == "false"

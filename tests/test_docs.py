@@ -1,4 +1,4 @@
-"""What README and the pages under docs/ show is so: lines parse, programs run, links lead somewhere."""
+"""The README and the pages under docs/ are accurate: commands parse, examples run and links resolve."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def understood(line: str, body: str | None = None) -> None:
 @each_page
 def test_every_line_parses(page: Path) -> None:
     inline = _INLINE.findall(_CODE.sub("", text_of(page)))
-    forms = page.name == "commands.md"  # which are not lines
+    forms = page.name == "commands.md"  # its inline code is syntax summaries, not commands
     for block in [*blocks(page), *(line for line in inline if not forms and not line.startswith("%%"))]:
         if block.startswith("%%"):
             first, _, body = block.lstrip("%").partition("\n")
@@ -55,7 +55,7 @@ def test_every_line_parses(page: Path) -> None:
 
 
 def in_terminal(words: list[str]) -> None:
-    """Read the line of a terminal as `natslab` does."""
+    """Parse the arguments of a terminal command as the `natslab` program does, without running it."""
     if words[0] == "nats":
         understood(shlex.join(words))
     else:
@@ -150,5 +150,5 @@ def test_every_view_has_its_picture() -> None:
 def test_a_picture_is_what_the_lines_above_it_show(tmp_path: Path) -> None:
     quick = [(path, cells) for path, cells in manual.pictures() if "sleep(14)" not in "".join(cells)]
     for path, svg in manual.stills(quick, tmp_path).items():
-        view = path.stem.partition("-")[0]  # a further picture of a view is VIEW-WHAT.svg
+        view = path.stem.partition("-")[0]  # additional images of a view are VIEW-DETAIL.svg
         assert f'data-view="{view}"' in svg and f'data-view="{view}"' in text_of(path)

@@ -1,4 +1,4 @@
-"""Errors are two sentences, and errors all the same."""
+"""natslab's errors are shown as a problem and a hint, and are still ordinary exceptions."""
 
 from __future__ import annotations
 

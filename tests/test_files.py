@@ -60,7 +60,7 @@ def test_nesting_limit_is_exact(load: Any, opening: str, closing: str) -> None:
 
 
 def chain(first: str, link: str, length: int) -> str:
-    """YAML in which each anchor refers to the one before, which `link` calls `*`."""
+    """Return YAML in which each anchor refers to the previous one, written as `*` in `link`."""
     return f"a0: &a0 {first}\n" + "".join(
         f"a{n + 1}: &a{n + 1} {link.replace('*', f'*a{n}')}\n" for n in range(length)
     )

@@ -1,4 +1,4 @@
-"""A module imports only from the layers under its own, and nothing imports in a circle."""
+"""A module imports only from lower layers, and there are no import cycles."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ ORDER = [
 LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
 # Entry points, which may use everything.
 TOP = {"__init__", "__main__", "_compat", "authoring", "cli", "testing"}
-# What a layer may not use although it lies lower.
+# Lower layers that a layer still must not import.
 FORBIDDEN = {
     "drawing": {"loop"},
     "auth": {"drawing"},
@@ -56,7 +56,7 @@ FILES = {
 
 @cache
 def imports(path: Path, types: bool = True) -> set[str]:
-    """The modules of natslab that a file imports, with or without those that it needs for types only."""
+    """Return the natslab modules that a file imports; with `types` false, skip TYPE_CHECKING imports."""
     return {m for m in _imports(ast.parse(path.read_text(encoding="utf-8")), types) if m in FILES}
 
 
@@ -74,7 +74,7 @@ def _imports(node: ast.AST, types: bool) -> Iterator[str]:
 
 
 def circle(graph: Mapping[str, set[str]]) -> list[str]:
-    """One circle of a graph, or nothing."""
+    """Return the nodes of one cycle in the graph, or an empty list."""
     try:
         TopologicalSorter(graph).prepare()
     except CycleError as e:
@@ -98,7 +98,7 @@ def test_imports_go_down(path: Path) -> None:
 
 
 def test_no_circle_of_files() -> None:
-    """At run time; the front door, natslab itself, loads what is behind it when it is asked for."""
+    """Only run-time imports count. The top-level package is ignored because it imports lazily."""
     assert not circle({m: imports(path, types=False) - {m, "natslab"} for m, path in FILES.items()})
 
 

@@ -1,4 +1,4 @@
-"""The background loop: waiting, interrupts, and what they leave behind."""
+"""The background event loop: waiting for results, interrupts and cleanup."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ print(cleaned.wait(2), signal.getsignal(signal.SIGINT) == before, run(still_ther
 
 
 def test_an_interrupt_cancels_the_coroutine_and_nothing_else() -> None:
-    # In a process of its own: a test runner's worker must not be the one that is interrupted.
+    # Use a subprocess, so that the signal does not interrupt the pytest worker.
     done = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, text=True, timeout=30)
     assert done.stdout.split("\n")[:2] == ["cancelled", "True True still there"], done.stderr
 

@@ -1,4 +1,4 @@
-"""The installation without a network, by the lines of the teacher's page."""
+"""Offline installation, with the commands in docs/teaching.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The guards of this test suite notice what they should. Each case runs pytest on a small file."""
+"""This test suite's own plugins detect what they should. Each case runs pytest on a small file."""
 
 import ast
 import os

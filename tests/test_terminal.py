@@ -1,4 +1,4 @@
-"""`natslab nats` in a terminal: pipes, bytes, exit codes, and the hints of a terminal."""
+"""`natslab nats` in a terminal: pipes, binary data, exit codes and hints."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ NATSLAB = [str(Path(sys.executable).with_name("natslab")), "nats"]
 
 @pytest.fixture(scope="module")
 def env() -> Iterator[dict[str, str]]:
-    """A lab, and the environment of a terminal that names it."""
+    """Start a lab, and yield an environment whose NATS_URL points to it."""
     with Lab.up() as lab:
         parse("stream add ORDERS --subjects orders.> --defaults").run()
         yield {**os.environ, "NATS_URL": lab.url}
@@ -36,7 +36,7 @@ def env() -> Iterator[dict[str, str]]:
 
 @pytest.fixture
 def nats(env: dict[str, str]) -> Nats:
-    """Runs a line of a terminal to its end."""
+    """A function that runs `natslab nats` with the given arguments and returns the completed process."""
 
     def run(
         *words: str, stdin: bytes = b"", program: list[str] = NATSLAB, stdout: Any = subprocess.PIPE
@@ -48,7 +48,9 @@ def nats(env: dict[str, str]) -> Nats:
 
 @pytest.fixture
 def live(env: dict[str, str]) -> Iterator[Live]:
-    """Begins a subscription; the server knows it then."""
+    """A function that starts `natslab nats sub`, and returns the process once the server has the
+    subscription.
+    """
     begun = []
 
     def begin(subject: str, *flags: str) -> subprocess.Popen[bytes]:
@@ -104,7 +106,7 @@ def test_every_message_is_printed(nats: Nats) -> None:
 
 
 def test_a_slow_pipe_loses_nothing(live: Live) -> None:
-    count = 60_000  # more than it keeps before it waits for the pipe
+    count = 60_000  # more than it buffers before it blocks on the pipe
     listener = live("fast", "--raw", "--count", str(count))
     parse(f"pub fast {{{{Count}}}} --count {count}").run()
     out, error = listener.communicate()
@@ -124,7 +126,8 @@ def test_a_subscription_outlives_its_server(live: Live, snapshot) -> None:
     listener = live("again", "--raw", "--count", "1")
     current().server("n1").restart()
     assert listener.stdout is not None and listener.stderr is not None
-    # Disconnected, reconnected. A message that came before the second line would end the program without it.
+    # Wait for both notices, disconnected and reconnected: an earlier message would end the program before it
+    # prints the second.
     error = listener.stderr.readline() + listener.stderr.readline()
     parse("pub again hello").run()
     assert (listener.stdout.read(), listener.stderr.read()) == (b"hello\n", b"")
@@ -255,7 +258,7 @@ def test_a_dry_run_tells_whether_something_would_change(nats: Nats) -> None:
 
 
 def test_a_line_loads_only_what_it_needs(nats: Nats) -> None:
-    """All of natslab takes longer to load than a person wants to wait for one message."""
+    """Importing all of natslab takes too long for a command that sends one message."""
     heavy = {
         "IPython", "anywidget", "email", "yaml", "nbformat", "nats.js.api", "natslab.lab",
         "natslab.authoring.execute", "natslab.playback", "natslab.views", "natslab.sources.monitor",

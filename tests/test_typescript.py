@@ -1,4 +1,4 @@
-"""The pure parts of the workbench's browser side: labextension/test, in node."""
+"""Run the workbench's TypeScript unit tests, labextension/test, in Node."""
 
 from __future__ import annotations
 

@@ -89,7 +89,9 @@ async def populate(server):
 
 
 def assert_is_text(output, line, *, payload=False):
-    """A payload that stands alone keeps its line feeds; nothing else does."""
+    """Assert that the output has no control characters or forged lines. Only a bare payload may keep
+    newlines.
+    """
     controls = {c for c in output if unicodedata.category(c) in ("Cc", "Cf", "Zl")} - {"\n", "\t"}
     assert not controls, (line, output)
     assert payload or not re.search(r"^\s*FORGED", output, re.MULTILINE), (line, output)

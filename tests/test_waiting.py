@@ -1,4 +1,4 @@
-"""The suite's waits outlast a field that is missing for a while, and hide no error."""
+"""The suite's wait helpers tolerate a temporarily missing field, and do not hide errors."""
 
 import asyncio
 
