@@ -1,4 +1,4 @@
-"""A real browser, and a real JupyterLab for those tests that ask for one."""
+"""Fixtures for a real browser and, for the tests that request it, a real JupyterLab."""
 
 from __future__ import annotations
 

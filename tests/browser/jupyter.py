@@ -1,4 +1,4 @@
-"""A real JupyterLab with settings of its own, and a notebook open in it."""
+"""Run a real JupyterLab with isolated settings, and drive notebooks in it."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ FLAGS = [
 ]  # fmt: skip
 SETTINGS = {
     "apputils-extension/notification": {"fetchNews": "false", "checkForUpdates": False},
-    # A completion that waits for a kernel whose cell runs is none at all.
+    # With the default timeout, completion gives up while the kernel is running a cell.
     "completer-extension/manager": {"providerTimeout": 60_000},
 }
 
@@ -43,7 +43,7 @@ RUN = """async (i) => {
   await window.jupyterapp.commands.execute('notebook:run-cell');
 }"""
 
-# In the stack of an error: the extension, or the stage as a widget's module.
+# Matches natslab's frames in a stack trace: the extension, or the renderer loaded as a widget module.
 OURS = re.compile(r"extensions/natslab/|blob:")
 PUT_AWAY = """async () => {
   for (const widget of [...window.jupyterapp.shell.widgets('main')]) {
@@ -61,7 +61,7 @@ class Jupyter:
     url: str
     token: str
     docs: Path
-    pages: str = "lab/tree"  # where a notebook of the docs folder is shown
+    pages: str = "lab/tree"  # URL path under which notebooks are shown
 
     def put(self, name: str, cells: list[str]) -> None:
         """Write a notebook of code cells."""
@@ -74,9 +74,10 @@ class Jupyter:
 
 @contextlib.contextmanager
 def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) -> Iterator[Jupyter]:
-    """JupyterLab (or `app` "notebook") on a copy of the lessons, everything of it below `root`.
+    """Run JupyterLab (or Notebook 7, if `app` is "notebook") on a copy of the lessons, with all files in
+    `root`.
 
-    `without` names extensions that are switched off.
+    `without` names the extensions to disable.
     """
     docs = root / "docs"
     shutil.copytree(LESSONS, docs, ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
@@ -91,7 +92,7 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
     )
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
-        port = s.getsockname()[1]  # Jupyter takes another one if this is taken by the time it has started
+        port = s.getsockname()[1]  # Jupyter picks another port if this one is taken meanwhile
     token = secrets.token_hex(16)
     env = {
         **os.environ,
@@ -146,7 +147,7 @@ class Notebook:
 
     @property
     def faults(self) -> list[str]:
-        """Uncaught errors that something of ours took part in: JupyterLab has some of its own."""
+        """Uncaught errors with natslab's code in their stack. JupyterLab raises unrelated ones too."""
         return [line for line in self.console if line.startswith("pageerror") and OURS.search(line)]
 
     def run(self, index: int) -> None:
@@ -166,7 +167,7 @@ class Notebook:
         )
 
     def theme(self, name: str) -> None:
-        """JupyterLab Light or JupyterLab Dark."""
+        """Switch to a theme, such as "JupyterLab Light" or "JupyterLab Dark", and wait until it applies."""
         self.command("apputils:change-theme", theme=name)
         light = "false" if "Dark" in name else "true"
         self.page.wait_for_function(f"() => document.body.dataset.jpThemeLight === '{light}'")
@@ -175,7 +176,7 @@ class Notebook:
 def open_notebook(
     browser: Browser, jupyter: Jupyter, name: str, width: int = 1400, scale: float = 1
 ) -> Notebook:
-    """Open a notebook of the docs folder and wait until its kernel answers."""
+    """Open a notebook from the docs folder in a new page, and wait until its kernel is ready."""
     page = browser.new_page(viewport={"width": width, "height": 1000}, device_scale_factor=scale)
     console: list[str] = []
     page.on("console", lambda m: console.append(f"{m.type}: {m.text}"))
@@ -188,7 +189,7 @@ def open_notebook(
 
 
 def next_notebook(before: Notebook, name: str) -> Notebook:
-    """Open another notebook in the same page, after `put_away`, and wait until its kernel answers."""
+    """Open another notebook in the same page, after `put_away`, and wait until its kernel is ready."""
     page = before.page
     before.console.clear()
     before.command("docmanager:open", path=name)
@@ -198,12 +199,12 @@ def next_notebook(before: Notebook, name: str) -> Notebook:
 
 
 def put_away(notebook: Notebook) -> None:
-    """End the kernels of a page, and close all that is open in its main area; nothing is saved."""
+    """Shut down the page's kernels and close every tab in its main area, without saving."""
     notebook.page.evaluate(PUT_AWAY)
 
 
 def close_notebook(notebook: Notebook) -> None:
-    """End its kernel, or servers pile up, and close the page."""
+    """Shut down the notebook's kernel, so that servers do not accumulate, and close the page."""
     with contextlib.suppress(Exception):
         notebook.page.evaluate(
             "async () => { const w = window.jupyterapp?.shell?.currentWidget;"

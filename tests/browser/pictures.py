@@ -1,6 +1,6 @@
-"""`make pictures`: run the lessons, store their outputs with PNG stills, and take the pictures of the docs.
+"""`make pictures`: run the lessons, store their outputs with PNG images, and regenerate the docs' images.
 
-Code hosts show a notebook without a kernel, and not all of them show SVG: hence a PNG beside each.
+Code hosts show a notebook without a kernel, and not all of them render SVG, so each SVG also gets a PNG.
 """
 
 from __future__ import annotations
@@ -18,11 +18,11 @@ from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.plugins.missing_programs import find_chromium
 
-SCALE = 1.5  # pixels of a PNG for each of the SVG's
+SCALE = 1.5  # PNG pixels per SVG pixel
 
 
 def still(browser: Browser, svg: str) -> str:
-    """The SVG as PNG, base64."""
+    """Render the SVG and return it as a base64-encoded PNG."""
     page = browser.new_page(viewport={"width": 900, "height": 600}, device_scale_factor=SCALE)
     page.set_content(f"<body style='margin:0'>{svg}</body>")
     data = page.locator("svg").first.screenshot(type="png")
@@ -54,7 +54,7 @@ SCREENSHOT = [
 
 
 def screenshot(browser: Browser, target: Path) -> None:
-    """The routing view in JupyterLab, as a person sees it."""
+    """Save a screenshot of the routing view in JupyterLab to `target`."""
     with tempfile.TemporaryDirectory() as folder, running(Path(folder)) as jupyter:
         jupyter.put("orders.ipynb", SCREENSHOT)
         notebook = open_notebook(browser, jupyter, "orders.ipynb", width=1240, scale=1.5)
@@ -66,7 +66,7 @@ def screenshot(browser: Browser, target: Path) -> None:
         notebook.page.wait_for_function(
             "() => document.querySelector(\".natslab [data-key='sentence']\")?.textContent.includes('eu.new')"
         )
-        notebook.page.wait_for_timeout(1500)  # let the dots come to rest
+        notebook.page.wait_for_timeout(1500)  # let the animation finish
         target.parent.mkdir(exist_ok=True)
         stage.screenshot(path=target)
         close_notebook(notebook)
@@ -84,7 +84,7 @@ WORKBENCH = [
 
 
 def workbench(browser: Browser, target: Path) -> None:
-    """JupyterLab with the panel and a view beside the notebook."""
+    """Save a screenshot of JupyterLab with the panel and a docked view to `target`."""
     with tempfile.TemporaryDirectory() as folder, running(Path(folder)) as jupyter:
         jupyter.put("cluster.ipynb", WORKBENCH)
         notebook = open_notebook(browser, jupyter, "cluster.ipynb", width=1560, scale=1.25)
@@ -94,15 +94,15 @@ def workbench(browser: Browser, target: Path) -> None:
             notebook.run(i)
         view = notebook.page.locator(".natslab-docked")
         view.locator("[data-key='sentence']", has_text="Two servers say leader").wait_for(timeout=30_000)
-        notebook.page.keyboard.press("l")  # not the slow motion of it
-        notebook.page.wait_for_timeout(2500)  # let the dots come to rest
+        notebook.page.keyboard.press("l")  # go live, to skip the slow-motion replay
+        notebook.page.wait_for_timeout(2500)  # let the animation finish
         target.parent.mkdir(exist_ok=True)
         notebook.page.screenshot(path=target)
         close_notebook(notebook)
 
 
 def views() -> None:
-    """The stills of docs/views.md, by the lines above them."""
+    """Regenerate the images of docs/views.md from the commands above them."""
     with tempfile.TemporaryDirectory() as folder:
         for path, svg in manual.stills([*manual.pictures()], Path(folder)).items():
             path.write_text(svg, encoding="utf-8")
@@ -110,7 +110,7 @@ def views() -> None:
 
 
 def main() -> int:
-    """Everything, or the lessons whose names begin with one of the arguments."""
+    """Regenerate everything, or the lessons and images named in the arguments. Return the exit code."""
     program = find_chromium()
     if program is None:
         print("Install Chromium, or set NATSLAB_CHROMIUM.", file=sys.stderr)

@@ -1,4 +1,4 @@
-"""Cards of bets and checks in JupyterLab: by mouse, by key, and beside the answer."""
+"""Bet and check cards in JupyterLab: mouse and keyboard input, and the answer that is shown."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def test_a_bet_a_check_and_a_hint(notebook: Callable[..., Notebook]) -> None:
     one.run(6)
     expect(cards.nth(3)).to_contain_text("Done")
 
-    # A folded cell does not say once more what its output says.
+    # A collapsed cell does not repeat the text of its output.
     one.run(7)
     line = one.cell(7).locator(".jp-PlaceholderText")
     one.command("notebook:hide-cell-code")
@@ -103,7 +103,7 @@ def test_a_bet_with_one_hand_and_the_next_day(notebook: Callable[..., Notebook])
     page, cards = one.page, one.page.locator(".nl-card:visible")
     one.run(0)
     one.run(1)
-    # A click, and what runs next is the next cell. There a digit is a bet, and makes no heading.
+    # A click selects the next cell. A digit typed there changes the bet instead of making a heading.
     five = cards.first.get_by_role("button", name="5", exact=True)
     five.click()
     page.wait_for_function(f"() => ({HERE})() === 2")
@@ -112,14 +112,14 @@ def test_a_bet_with_one_hand_and_the_next_day(notebook: Callable[..., Notebook])
     assert (
         page.evaluate("() => window.jupyterapp.shell.currentWidget.content.activeCell.model.type") == "code"
     )
-    one.run(1)  # once more: what was said stays
+    one.run(1)  # rerunning the cell keeps the choice
     expect(cards.first.get_by_role("button", name="1", exact=True)).to_have_attribute("aria-pressed", "true")
     one.run(2)
     one.run(3)
     cards.nth(1).locator("button[data-say$='picture']").click()
     expect(cards.nth(1).locator("svg[data-view=routing]")).to_be_visible()
     cards.nth(1).get_by_role("button", name="Close the picture").click()
-    # Where a live view is open, it goes there and comes into sight.
+    # If a live view is open, it seeks to that moment and scrolls into view.
     one.run(4)
     page.evaluate("() => document.querySelector('.jp-WindowedPanel-outer').scrollTo(0, 0)")
     cards.nth(1).locator("button[data-say$='picture']").click()
@@ -127,7 +127,7 @@ def test_a_bet_with_one_hand_and_the_next_day(notebook: Callable[..., Notebook])
     expect(stage).to_be_in_viewport(ratio=0.9)
     expect(stage.locator(".nl-ring, .nl-rings > *").first).to_be_visible()
 
-    # The next day it says the same, and offers nothing.
+    # Reopened without its kernel, the card has the same text and no buttons.
     one.command("docmanager:save")
     page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
     page.reload()

@@ -1,4 +1,4 @@
-"""The page of JupyterLab as a NATS client."""
+"""The JupyterLab page as a NATS client."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""An exported page in a real browser without a network: its pictures are scrubbed, and nothing is fetched."""
+"""An exported page in an offline browser: its views can be scrubbed, and it makes no network requests."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ pytestmark = pytest.mark.browser
 
 @pytest.fixture
 def offline(browser: Browser) -> Iterator[Callable[..., tuple[Page, list[str]]]]:
-    """`offline(path, "dark")`: the page, and everything that went wrong or was asked of a network."""
+    """`offline(path, "dark")` returns the opened page and a list of its errors and network requests."""
     opened: list[Page] = []
 
     def go(path: Path, scheme: Any = "light") -> tuple[Page, list[str]]:
@@ -181,6 +181,6 @@ def test_a_notebook_becomes_a_page_that_is_scrubbed(
     page.locator(".natslab.nl").nth(1).focus()
     page.keyboard.press("Shift+ArrowLeft")
     assert page.locator(".nl-pill").all_inner_texts() == ["RECORDED", "PAUSED", "RECORDED", "RECORDED"]
-    # What the person's own output would run is not run; the browser says so, and that is all it says.
+    # Scripts in the user's own outputs are blocked, and that is the browser's only complaint.
     assert [t for t in trouble if "Content Security Policy" not in t] == []
     assert target.stat().st_size < 3_000_000

@@ -1,4 +1,4 @@
-"""Views in a real JupyterLab, on a real server: they move, rewind, explain themselves, and survive."""
+"""Views in a real JupyterLab with a real server: animation, rewinding, inspection and page reloads."""
 
 from __future__ import annotations
 
@@ -248,7 +248,7 @@ def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any]) -> N
              .filter(o => o.output_type === 'error').map(o => o.evalue)"""
     )
     assert problems == []
-    # A live view is there when somebody comes to it.
+    # A live view is rendered when it scrolls into view.
     page.evaluate(
         """() => {
           const { content } = window.jupyterapp.shell.currentWidget;

@@ -1,4 +1,4 @@
-"""The views in marimo: plain Python, no magics, and a click acts."""
+"""Views in marimo: they work from plain Python without magics, and clicks run commands."""
 
 from __future__ import annotations
 

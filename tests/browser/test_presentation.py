@@ -1,4 +1,4 @@
-"""JupyterLab's presentation mode on a projector of 1280 x 720: how small the smallest type is."""
+"""The smallest font sizes in JupyterLab's presentation mode on a 1280 x 720 projector."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ CELLS = [
     "%natslab picture queue",
     "%natslab view queue",
 ]
-# In pixels of the screen: SVG scales its type, and so does `zoom`.
+# Measured in screen pixels, because both SVG and `zoom` scale text.
 LARGE = """([selector, pixels]) => {
   const sizes = [...document.querySelectorAll(`${selector} *`)]
     .filter(el => el.checkVisibility() && [...el.childNodes].some(n => n.nodeType === 3 && n.data.trim()))

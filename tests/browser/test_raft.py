@@ -1,5 +1,7 @@
-"""The raft view in a real JupyterLab, on three real servers: a click kills, and the election comes slowly;
-a line across wires cuts them."""
+"""The raft view in JupyterLab, with three real servers.
+
+A click kills the leader and the election is replayed in slow motion. Dragging across links cuts them.
+"""
 
 from __future__ import annotations
 
@@ -78,9 +80,9 @@ print("routes", routes("n1"), routes("n2"), routes("n3"))
 
 
 def across(stage: Any, view: str) -> tuple[tuple[float, float], tuple[float, float]]:
-    """Where a line begins and ends that parts n1 from the others, in a ring or in a row."""
+    """Return the start and end of a drag that separates n1 from the other servers, in a ring or a row."""
     n1, n2, n3 = (stage.locator(f"[data-key='srv/n{i}']").bounding_box() for i in (1, 2, 3))
-    if view == "topology":  # n2 stands beside it, and n3 behind n2: its wire goes below
+    if view == "topology":  # n1, n2 and n3 are in a row, and the n1-n3 link runs below
         x = (n1["x"] + n1["width"] + n2["x"]) / 2
         return (x, n1["y"] - 10), (x, n1["y"] + 3 * n1["height"])
     y = (n1["y"] + n1["height"] + n2["y"]) / 2

@@ -1,4 +1,4 @@
-"""All views of a lab in a real JupyterLab: they go back together, light the same, and act on the server."""
+"""A lab's views in JupyterLab share their playback position and selection, and run commands on the server."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def view(page: Page, name: str) -> Locator:
 
 
 def same_moment(one: Locator, other: Locator) -> None:
-    """Wait until both show the same moment: steps that were asked for are drawn one after the other."""
+    """Wait until both views show the same time. Requested steps are drawn one at a time."""
     end = time.monotonic() + SHORT / 1000
     while one.locator(".nl-time").inner_text() != other.locator(".nl-time").inner_text():
         assert time.monotonic() < end, "the two views stay apart"

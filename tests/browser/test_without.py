@@ -1,4 +1,4 @@
-"""JupyterLab without natslab's extension, as any place that only shows widgets: the views are all there."""
+"""Views work in JupyterLab without natslab's extension, as in any host that only supports widgets."""
 
 from __future__ import annotations
 

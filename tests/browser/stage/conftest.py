@@ -1,4 +1,4 @@
-"""The built stage in a real browser, with a small model in the place of the kernel."""
+"""Load the built renderer (the stage) in a real browser, with a fake model instead of a kernel."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from natslab.drawing.legend import foot, legend_marks
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import STATIC
 
-#: What anywidget gives a module: a model with messages both ways.
+#: A fake of the model that anywidget passes to a module, with messages in both directions.
 MODEL = """
 window.model = (attributes) => {
   const heard = new Set(), parted = new Set();
@@ -58,7 +58,7 @@ window.nextFrame = async (n = 2) => { while (n-- > 0) { advance(1000 / 60); awai
 
 
 def cursor(mode: str = "live", **given: Any) -> dict[str, Any]:
-    """A cursor as the kernel sends it."""
+    """Return a playback cursor as the kernel sends it."""
     return {
         "mode": mode,
         "n": 100,
@@ -72,7 +72,7 @@ def cursor(mode: str = "live", **given: Any) -> dict[str, Any]:
 
 
 def strip(scene: Scene) -> dict[str, Any]:
-    """Everything of a scene but its marks and flights, as the kernel sends it."""
+    """Return a scene's fields except its marks and flights, as the kernel sends them."""
     said = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
     return {
         "view": scene.view,
@@ -90,7 +90,7 @@ def strip(scene: Scene) -> dict[str, Any]:
 
 
 def full(scene: Scene, seq: int = 1, at: dict[str, Any] | None = None) -> dict[str, Any]:
-    """The message that shows a whole scene."""
+    """Return the message that sends a complete scene."""
     marks = msgspec.to_builtins([*headline(scene), *scene.marks])
     body = {**strip(scene), "marks": marks, "flights": msgspec.to_builtins(scene.flights)}
     return {"op": "scene", "full": True, "seq": seq, "scene": body, "cursor": at or cursor()}
@@ -98,7 +98,7 @@ def full(scene: Scene, seq: int = 1, at: dict[str, Any] | None = None) -> dict[s
 
 @dataclass
 class StagePage:
-    """One page with one stage."""
+    """A browser page that contains one renderer."""
 
     page: Page
     errors: list[str] = field(default_factory=list)
@@ -108,11 +108,13 @@ class StagePage:
         return self.page.locator(".natslab.nl")
 
     def emit(self, *messages: dict[str, Any]) -> None:
-        """Messages from the kernel, all in one turn of the browser."""
+        """Deliver messages from the kernel, all in one turn of the browser's event loop."""
         self.page.evaluate("all => all.forEach(m => window.m.emit(m))", list(messages))
 
     def sent(self, op: str | None = None) -> list[dict[str, Any]]:
-        """What the stage sent so far, without its name; that it is behind only when asked for."""
+        """Return the messages that the renderer has sent, without its id. "behind" is included only if it is
+        `op`.
+        """
         sent: list[dict[str, Any]] = self.page.evaluate("window.m.sent.map(({ stage, ...m }) => m)")
         return [m for m in sent if (m["op"] != "behind" if op is None else m["op"] == op)]
 
@@ -120,11 +122,11 @@ class StagePage:
         self.page.evaluate("window.m.sent.length = 0")
 
     def wait(self, condition: str) -> None:
-        """Until a JavaScript expression is true."""
+        """Wait until a JavaScript expression is true."""
         self.page.wait_for_function(condition)
 
     def settled(self) -> None:
-        """Until nothing moves: longer than any change and any flight."""
+        """Wait until all transitions and flights have finished."""
         self.page.wait_for_function("() => !document.querySelector('.nl-travels, .nl-gone')")
         self.page.wait_for_timeout(200)
         self.page.evaluate("nextFrame(1)")  # a busy browser may not have drawn one meanwhile
@@ -142,7 +144,7 @@ class StagePage:
 
 @pytest.fixture(scope="session")
 def blank(browser: Browser) -> Iterator[Page]:
-    """One page for all tests of the stage; a new one for each takes longer than the test."""
+    """The page that all renderer tests share: opening a new one takes longer than a test."""
     page = browser.new_page()
     yield page
     page.close()
@@ -155,7 +157,7 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
     if not module.is_file():
         pytest.fail("The stage is not built. Build it: cd labextension && npm ci && node scripts/build.mjs")
     css = "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
-    css += "* { animation-duration: 0s !important; }"  # a card that slides in would be measured on its way
+    css += "* { animation-duration: 0s !important; }"  # or a card would be measured mid-animation
     stage = StagePage(blank)
 
     def failed(error: Any) -> None:
@@ -184,7 +186,8 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
             f"<!doctype html><html><head><style>{css}</style></head>"
             f"<body style='margin:20px' {body}><div id=host style='width:{width}px'></div></body></html>"
         )
-        blank.mouse.move(1, 1)  # not before the content: its going would confuse the pointer events
+        # Move the mouse only now: replacing the content under it would confuse the pointer events.
+        blank.mouse.move(1, 1)
         blank.evaluate(MODEL)
         if setup:
             blank.evaluate(f"() => {{ {setup} }}")

@@ -1,4 +1,4 @@
-"""The acks picture on the stage: a cell's card is in the picture, and its buttons act."""
+"""The acks view in the browser: a message's card is drawn in the view, and its buttons run commands."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ BUTTON = "card/ORDERS/2@billing/+ACK"
 
 
 def held() -> acks.State:
-    """Two messages that the lab holds, three that are stored."""
+    """Return an acks state with five stored messages, two of which are delivered and held."""
     state = acks.start()
     data = {
         "stream": "ORDERS",

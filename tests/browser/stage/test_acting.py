@@ -1,4 +1,4 @@
-"""Buttons in a picture, what their lines answer, filters, and the end of a kernel."""
+"""Buttons in a view, the results of their commands, filters, and the loss of the kernel."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A line that is drawn across marks: what it shows, what it does, and what it leaves alone."""
+"""Dragging across links to cut them: the preview, the commands that run, and the marks that are ignored."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ CUT = [{"op": "act", "key": "link/n1|n2", "i": 1}, {"op": "act", "key": "link/n1
 
 
 def drag(stage: StagePage, *points: tuple[float, float], up: bool = True) -> None:
-    """Press at the first point of the picture, go to the others, and let go."""
+    """Press the mouse at the first point, move through the others, and release it if `up` is true."""
     box = stage.page.locator(".nl-picture").bounding_box()
     assert box is not None
     scale = box["width"] / 900
@@ -93,7 +93,7 @@ def test_escape_gives_up_and_the_end_of_the_drag_opens_nothing(open_stage):
     assert stage.page.locator(".nl-crossing > *").count() == 0, "what was given up does not go on"
     stage.page.mouse.up()
     assert stage.sent("act") == []
-    drag(stage, (450, 120), (450, 200))  # from a server, across nothing
+    drag(stage, (450, 120), (450, 200))  # starts on a server and crosses no link
     assert stage.page.locator(".nl-menu").is_hidden()
     assert stage.sent() == [m for m in stage.sent() if m["op"] == "hello"]
 

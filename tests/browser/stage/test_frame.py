@@ -1,4 +1,4 @@
-"""The frame around the marks: keys, scrubber, inspector, table, legend, theme, and leaving nothing behind."""
+"""The controls around a view's marks: keys, scrubber, inspector, table, legend, theme and cleanup."""
 
 from __future__ import annotations
 
@@ -131,7 +131,7 @@ def test_walking_the_marks_and_inspecting_one(open_stage):
         stage.page.keyboard.press(key)
         walk.append(stage.page.evaluate(focused))
     assert walk == ["msg/1@w1", "msg/1@w2", "msg/10@w1", "srv/n1", "srv/n1", "msg/10@w1"]
-    # Exactly one mark is a stop of the Tab key, and it is the last one.
+    # Exactly one mark is a tab stop: the one that was focused last.
     stops = stage.page.evaluate(
         "[...document.querySelectorAll('.nl-picture [tabindex=\"0\"]')].map(e => e.dataset.key)"
     )
@@ -174,7 +174,7 @@ def test_the_inspector_follows_its_mark_and_goes_with_it(open_stage):
 
 
 def test_the_inspector_covers_as_little_as_it_can(open_stage):
-    """A mark in the middle with a row of others right under it: the card stands above."""
+    """With a row of marks directly below the selected one, the card opens above it."""
     row = [lights(f"msg/{i}", 200 + 40 * i, y=330) for i in range(8)]
     marks = [lights("msg/x", 400, y=290), *row]
     stage = open_stage(full(Scene(view="test", title="Test", height=600, marks=marks)))
@@ -296,7 +296,7 @@ def test_a_click_and_a_drag_on_the_track_seek(open_stage):
     stage = opened(open_stage)
     box = stage.page.locator(".nl-track").bounding_box()
     y = box["y"] + box["height"] / 2
-    # 100 s with one collapsed gap of 41 s, 44 px wide: 59 s on the rest.
+    # 100 s with one collapsed gap of 41 s, which is 44 px wide; the remaining width covers 59 s.
     second = (box["width"] - 44) / 59
     stage.page.mouse.click(box["x"] + 10.5 * second, y)
     assert stage.sent() == [{"op": "seek", "n": 10}]
@@ -506,7 +506,7 @@ def test_it_fits_its_container(open_stage, width):
     assert small == 0
 
 
-# --- leaving nothing behind -------------------------------------------------------------------
+# --- cleanup ----------------------------------------------------------------------------------
 
 COUNT = """
 window.listening = new Set(); window.watching = new Set(); window.frames = 0;
@@ -629,7 +629,7 @@ def test_ten_frames_a_second_of_64_kb_stay_fluent(open_stage):
         busy, size = stage.page.evaluate(FLUENT, True)
         assert size > 60_000
         seen.append((round(idle), round(busy)))
-        # On a machine that paints less than 50 frames a second at rest, the stage may cost 40 % of them.
+        # On a machine that paints fewer than 50 fps when idle, the renderer may cost 40 % of them.
         if busy >= min(30, 0.6 * idle):
             break
     else:
@@ -670,7 +670,7 @@ def test_a_host_may_wish_for_less_motion_and_larger_type(open_stage):
         " document.dispatchEvent(new Event('natslab:wishes')); }"
     )
     assert stage.root.evaluate(unit) == 1.5
-    # The picture's type too: there is only room for a narrow one then.
+    # The view's text is scaled too, so only the narrow layout fits.
     assert stage.sent("hello")[-1] == {"op": "hello", "narrow": True}
     assert (
         stage.root.locator(".nl-toggle").first.evaluate("e => getComputedStyle(e).transitionDuration") == "0s"
@@ -690,7 +690,7 @@ def test_one_view_fills_the_screen_and_its_menu_stays_in_sight(open_stage):
     page.keyboard.press("p")
     stage.wait("!document.querySelector('.nl-full')")
 
-    # A menu opens where there is room in the window, not below its end.
+    # A menu opens inside the window, not below its bottom edge.
     server = Group(
         key="srv/n1",
         classes="menu",

@@ -1,4 +1,4 @@
-"""A mark's menu, marks that lead back to a moment, slow motion, and who led on the scrubber."""
+"""Context menus of marks, marks that seek to a past event, slow motion, and leader bands on the scrubber."""
 
 from __future__ import annotations
 
@@ -145,7 +145,7 @@ def test_foreign_text_stays_text(open_stage):
     assert nasty in stage.page.locator(".nl-menu").inner_text()
 
 
-# --- moments ------------------------------------------------------------------------------------
+# --- seeking ------------------------------------------------------------------------------------
 
 
 def test_a_mark_that_tells_of_a_moment_leads_back_to_it(open_stage):
@@ -219,7 +219,7 @@ def test_slow_motion_is_said_to_be_that_in_every_view(open_stage):
     assert banner.inner_text().startswith("Showing 60.4 s ago."), "somebody stopped it"
 
 
-# --- who led ------------------------------------------------------------------------------------
+# --- leader bands -------------------------------------------------------------------------------
 
 
 def test_leaders_are_bands_under_the_track(open_stage):

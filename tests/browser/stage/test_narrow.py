@@ -1,4 +1,4 @@
-"""A narrow place: the stage asks for another picture, and all of it is seen without scrolling sideways."""
+"""In a narrow container, the renderer requests the narrow layout, which fits without horizontal scrolling."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.views.rafts import Rig
 
 pytestmark = pytest.mark.browser
 
-#: What leaves the stage at its sides, what can be scrolled sideways, and how small the text is.
+#: Scripts that find elements overflowing the sides, horizontally scrollable ones, and the smallest font size.
 OUTSIDE = """() => {
   const frame = document.querySelector('.natslab').getBoundingClientRect();
   const drawn = '.nl-picture *, .nl-head-picture *, .nl-legend-picture *, .nl button, .nl kbd, .nl-track';
@@ -39,7 +39,7 @@ UNDER = """() => {
 
 
 def picture(servers: int = 3, width: int = NARROW) -> Scene:
-    """An election in a cluster whose leader is cut off."""
+    """Return the scene of an election in a cluster whose leader is isolated."""
     rig = Rig(servers).healthy()
     rig.isolate("n1")
     rig.wait(6)
@@ -49,7 +49,7 @@ def picture(servers: int = 3, width: int = NARROW) -> Scene:
 
 
 def resized(stage: StagePage, width: int) -> list[dict[str, object]]:
-    """What the stage says when it becomes so wide."""
+    """Resize the renderer to `width` pixels, and return the "hello" messages that it sends."""
     stage.forget()
     stage.page.set_viewport_size({"width": width + 60, "height": 900})
     stage.page.evaluate("width => document.getElementById('host').style.width = `${width}px`", width)
@@ -87,7 +87,7 @@ def test_the_stage_draws_what_the_still_shows(open_stage):
     marks = list(walk([*header(scene), *headline(scene), *scene.marks, *legend_marks(scene)]))
     flights = {f.key for f in scene.flights}
     assert {m.key for m in marks} | flights == set(drawn) == set(still)
-    # The stage draws an arrow and what moves as a group of shapes.
+    # The renderer draws arrows and flights as groups of shapes.
     grouped = flights | {m.key for m in marks if isinstance(m, Path) and m.arrow}
     assert {k: v for k, v in still.items() if k not in grouped} == {
         k: v for k, v in drawn.items() if k not in grouped

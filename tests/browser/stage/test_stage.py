@@ -1,4 +1,4 @@
-"""The stage draws any scene by key, moves what moved, and keeps foreign text foreign."""
+"""The renderer draws any scene by key, animates changes, and escapes untrusted text."""
 
 from __future__ import annotations
 
@@ -228,7 +228,7 @@ def test_while_paused_flights_are_at_rest(open_stage):
 
 
 def test_in_a_replay_flights_are_as_slow_as_it_is(open_stage):
-    """Half a second at least in slow motion, and their own time by its factor."""
+    """In slow motion a flight takes its real duration divided by the speed, but at least half a second."""
     replay = cursor("replay", speed=0.01)
 
     def travel_time(dot: Flight) -> float:
@@ -279,7 +279,7 @@ def test_reduced_motion_shows_numbers_instead_of_travel(open_stage):
     assert stage.page.locator("[data-key=late] .nl-badge").text_content() == "2"
 
 
-# --- foreign text -----------------------------------------------------------------------------
+# --- untrusted text ---------------------------------------------------------------------------
 
 HOSTILE = [
     '<img src=x onerror="window.hacked=1">',
@@ -364,7 +364,7 @@ def test_numbers_that_are_none_do_not_break_the_picture(open_stage):
     assert stage.attribute("a", "x") == "50"
 
 
-# --- what was missed --------------------------------------------------------------------------
+# --- missed frames ----------------------------------------------------------------------------
 
 
 def test_it_says_hello_and_asks_again_when_a_frame_was_missed(open_stage):
@@ -411,7 +411,7 @@ def test_painting_is_reported_only_when_measured(open_stage):
         assert [m["seq"] for m in stage.sent("painted")] == ([1, 2] if measure else [])
 
 
-# --- the text of the picture ------------------------------------------------------------------
+# --- text -------------------------------------------------------------------------------------
 
 
 def test_the_sentence_is_announced_politely(open_stage):
@@ -434,12 +434,12 @@ def test_a_text_mark_keeps_its_spaces(open_stage):
 
 
 def test_a_stage_that_cannot_follow_says_so(open_stage):
-    """Frames that wait in the browser show an ever older past; the kernel must send fewer."""
+    """Frames that queue up in the browser become more and more stale, so the kernel must send fewer."""
     stage = open_stage(full(scene(brick("a", 100))), setup=SIMULATED_CLOCK)
     for seq in range(2, 6):
         stage.emit({"op": "delta", "seq": seq, "cursor": cursor(now=107.5 + seq)})
     assert stage.sent("behind") == []
-    # The kernel made these earlier than the ones before, for the time that they took to come.
+    # Their timestamps show that these frames took longer to arrive than the previous ones.
     stage.emit({"op": "delta", "seq": 6, "cursor": cursor(now=110.0)})
     assert len(stage.sent("behind")) == 1
     stage.emit({"op": "delta", "seq": 7, "cursor": cursor(now=110.1)})

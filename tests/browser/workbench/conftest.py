@@ -1,4 +1,4 @@
-"""The workbench in a real JupyterLab: its panel, found by what a person reads."""
+"""Fixtures for the workbench panel in a real JupyterLab. Elements are located by their visible text."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ START = "%load_ext natslab\n%natslab up"
 
 
 class Bench:
-    """A notebook with the panel open at its left."""
+    """A notebook with the panel open in the left sidebar."""
 
     def __init__(self, notebook: Notebook) -> None:
         self.nb = notebook
@@ -41,7 +41,7 @@ class Bench:
 
     @property
     def done(self) -> Locator:
-        """The newest line of what was clicked."""
+        """The most recent entry in the list of commands that were run by a click."""
         return self.panel.locator("[data-testid='done']").first
 
     @property
@@ -49,16 +49,16 @@ class Bench:
         return self.panel.locator("[data-testid='sorry']")
 
     def phase(self, phase: str) -> None:
-        """Until the panel is in that phase."""
+        """Wait until the panel is in the given phase."""
         self.panel.locator(f".nlp-root[data-phase='{phase}']").wait_for(timeout=20_000)
 
     def up(self) -> None:
-        """Until it shows a lab."""
+        """Wait until the panel shows a running lab."""
         self.panel.locator(".nlp-root[data-lab='up']").wait_for(timeout=20_000)
 
 
 class Desk:
-    """One page of JupyterLab for many tests: to load it takes longer than most of them."""
+    """A JupyterLab page that many tests share, because loading it takes longer than most of them."""
 
     def __init__(self, browser: Browser, jupyter: Jupyter) -> None:
         self._browser = browser
@@ -75,7 +75,9 @@ class Desk:
         return self._notebook
 
     def clear(self, well: bool) -> None:
-        """Make room for the next test; what a failure has left behind is not for it."""
+        """Close the tabs for the next test. After a failure (`well` is false), print the logs and close the
+        page.
+        """
         if self._notebook is not None:
             if well:
                 put_away(self._notebook)
@@ -117,7 +119,7 @@ def bench(request: pytest.FixtureRequest, desk: Desk, jupyter: Jupyter) -> Itera
 
 @pytest.fixture
 def own_page(desk: Desk) -> Iterator[None]:
-    """The test gets a page that nobody used before it, and nobody uses after it."""
+    """Give the test a new page, and close it afterwards."""
     desk.close()
     yield
     desk.close()

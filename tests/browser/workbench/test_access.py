@@ -1,4 +1,4 @@
-"""The workbench for everybody: axe-core finds nothing serious, the keyboard reaches everything."""
+"""Accessibility of the workbench: no serious axe-core violations, and every control is keyboard-reachable."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def test_the_keyboard_reaches_everything_at_any_size(bench: Callable[..., Bench]
         "00Meet the lab",
     ):
         assert want in names, (want, names)
-    # A section closes and opens by its key, and remembers that.
+    # Enter collapses and expands a section.
     fold = b.panel.locator("[data-section='servers'] .nlp-fold")
     fold.focus()
     page.keyboard.press("Enter")
@@ -114,7 +114,7 @@ def test_the_keyboard_reaches_everything_at_any_size(bench: Callable[..., Bench]
     b.button("Let n1 go on").press("Enter")
     expect(b.row("server-n1")).not_to_contain_text("frozen")
 
-    # At a projector's size nothing sticks out, and it works in the system's own colours.
+    # Nothing overflows at projector scale, and forced-colours mode works.
     page.evaluate("() => { document.documentElement.style.setProperty('--natslab-scale', '1.6'); }")
     page.evaluate("() => document.dispatchEvent(new Event('natslab:wishes'))")
     stage = page.locator(".natslab.nl")

@@ -1,4 +1,4 @@
-"""A NATS that is not ours, by clicks alone: attach, look closer, a lab beside it, detach."""
+"""An external NATS, by mouse only: attach, inspect a finding, start a lab beside it, and detach."""
 
 from __future__ import annotations
 
@@ -47,14 +47,14 @@ def test_attach_look_closer_and_detach(bench: Callable[..., Bench], tmp_path: Pa
         docked = b.page.locator(".natslab-docked .nl")
         expect(docked).to_have_count(2)
         theirs = docked.filter(has_text="not ours")
-        theirs.locator(".nl-world .button").click()  # while lines go to the lab
+        theirs.locator(".nl-world .button").click()  # while commands target the lab
         expect(theirs.locator(".nl-output")).to_contain_text("shop.exports")
         b.page.keyboard.press("Escape")
         expect(theirs.locator(".nl-output")).to_be_hidden()
 
         b.nb.cell(2).click()
         b.nb.start(2)
-        expect(b.button("127.0.0.1")).to_be_disabled()  # the rest of a cell must not run there
+        expect(b.button("127.0.0.1")).to_be_disabled()  # a running cell must keep its target
         b.page.locator(".jp-Stdin-input").press("Enter")
         b.button("127.0.0.1").click()
         b.button("Detach").click()

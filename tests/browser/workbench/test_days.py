@@ -1,4 +1,4 @@
-"""A notebook from its first lines to the next day: typed, run, saved, and opened without its kernel."""
+"""The life cycle of a notebook: typed, run, saved, and reopened without its kernel."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ SVG = "application/vnd.natslab.view+json"
 def test_a_notebook_and_the_next_day(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
     b = bench("days.ipynb", CELLS)
     page = b.page
-    # The lines of every day, typed by hand.
+    # Type some common commands with the keyboard.
     line = b.nb.cell(1).locator(".cm-content")
     line.click()
     page.keyboard.type(TYPED[0])
@@ -38,7 +38,7 @@ def test_a_notebook_and_the_next_day(bench: Callable[..., Bench], jupyter: Jupyt
     source = "() => window.jupyterapp.shell.currentWidget.content.widgets[1].model.sharedModel.source"
     assert page.evaluate(source) == "\n".join(TYPED)
 
-    # All cells at once: the panel comes while the first ones run.
+    # Run all cells at once: the panel connects while the first ones run.
     b.nb.command("notebook:run-all-cells")
     expect(b.nb.cell(1)).to_contain_text("Published 3 bytes to foo")
     expect(b.nb.cell(3)).to_contain_text("beside the notebook")
@@ -48,7 +48,7 @@ def test_a_notebook_and_the_next_day(bench: Callable[..., Bench], jupyter: Jupyt
     expect(sentence).to_contain_text("orders.new", timeout=20_000)
     expect(live.locator("[data-key='head/lab']")).to_have_text("days · 1 server")
 
-    # Saving keeps the picture of now.
+    # Saving stores the view's current image.
     b.nb.command("docmanager:save")
     page.wait_for_function("() => !window.jupyterapp.shell.currentWidget.context.model.dirty")
     outputs = json.loads((jupyter.docs / "days.ipynb").read_text())["cells"][2]["outputs"]
@@ -65,7 +65,7 @@ def test_a_notebook_and_the_next_day(bench: Callable[..., Bench], jupyter: Jupyt
         }"""
     )
 
-    # The next day there is no kernel of then: no view beside takes room, and the picture is there.
+    # Reopened without its kernel, the notebook has no docked views and shows the stored image.
     page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
     page.reload()
     page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext")

@@ -1,4 +1,4 @@
-"""Views beside the notebook: put there by a line, a button and the palette; there again after a reload."""
+"""Docked views: opened by a command, a button or the palette, and restored after a reload."""
 
 from __future__ import annotations
 
@@ -47,28 +47,28 @@ def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
     inline = page.locator(".jp-Notebook .natslab.nl")
     docked = page.locator(".natslab-docked")
 
-    # A button on the view, which says its line.
+    # Dock with the view's button; the panel shows the equivalent command.
     inline.get_by_role("button", name="Show beside the notebook").click()
     routing = docked.filter(has=page.locator("[data-view='routing']"))
     expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new", timeout=20_000)
     expect(b.done.locator("code")).to_have_text("%natslab view routing --dock right")
     expect(routing.get_by_role("button", name="Show beside the notebook")).to_be_hidden()
 
-    # A line, whose output is only words.
+    # Dock with a command, whose output is only text.
     b.nb.run(3)
     expect(b.nb.cell(3)).to_contain_text("[requests] the live view, beside the notebook")
     requests = docked.filter(has=page.locator("[data-view='requests']"))
     expect(requests.locator("[data-key='sentence']")).to_contain_text("No request", timeout=20_000)
     expect(page.get_by_role("tab", name="Routing")).to_be_visible()
 
-    # The palette.
+    # Dock from the command palette.
     b.nb.command("apputils:activate-command-palette")
     page.locator(".lm-CommandPalette-input").fill("queue group beside")
     page.locator(".lm-CommandPalette-item", has_text="Queue group").first.click()
     expect(docked.filter(has=page.locator("[data-view='queue']"))).to_be_visible(timeout=20_000)
     expect(docked).to_have_count(3)
 
-    # The notebook scrolls, the views stay, and they are live: all of a lab move together.
+    # Docked views stay visible when the notebook scrolls, and pause together with the lab's other views.
     page.evaluate(
         "() => { const nb = window.jupyterapp.shell.currentWidget;"
         " return nb.content.scrollToItem(nb.content.widgets.length - 1).then(() => null); }"
@@ -82,7 +82,7 @@ def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
     page.keyboard.press("l")
     page.get_by_role("tab", name="beside.ipynb").click()
 
-    # After a reload they are there again, with what the tape knows.
+    # A reload restores them, with the events on the tape.
     b.nb.command("docmanager:save")
     page.wait_for_function("() => !window.jupyterapp.shell.currentWidget.context.model.dirty")
     page.evaluate(LAID_OUT)
@@ -92,20 +92,20 @@ def test_views_stay_beside_the_notebook(bench: Callable[..., Bench]) -> None:
     expect(page.get_by_role("tab", name="Requests")).to_be_visible()
     page.evaluate(READY)
 
-    # The lab goes: what was seen stays. The next one takes its place.
+    # When the lab stops, its last scene remains until the next lab replaces it.
     b.nb.run(4)
     expect(routing.locator(".nl-pill")).to_have_text("ENDED", timeout=20_000)
     b.nb.run(5)
     expect(routing.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)
     expect(routing.locator("[data-key='sentence']")).not_to_contain_text("orders.new")
 
-    # A closed one is let go of.
+    # The kernel releases a closed view.
     page.get_by_role("tab", name="Requests").locator(".lm-TabBar-tabCloseIcon").click()
     expect(docked).to_have_count(2)
     b.nb.run(6)
     expect(b.nb.cell(6)).to_contain_text("'requests': 0")
 
-    # Without its kernel it says why, and with it comes back.
+    # After a kernel restart, the view explains what is missing and offers buttons that bring it back.
     page.evaluate("() => { window.kernel = jupyterapp.shell.currentWidget.sessionContext.session.kernel; }")
     page.evaluate("() => window.kernel.restart()")
     expect(routing).to_have_count(0, timeout=20_000)
@@ -130,7 +130,7 @@ def test_a_view_follows_its_notebook_to_another_name_and_into_a_second_place(
     b.nb.run(1)
     pill = page.locator(".natslab-docked .nl-pill")
     expect(pill).to_have_text("LIVE", timeout=20_000)
-    # A second place that shows the notebook, and the first one closed: the view is the notebook's.
+    # Open the notebook in a second tab and close the first: the view belongs to the notebook, not the tab.
     page.evaluate("() => { window.first = window.jupyterapp.shell.currentWidget.id; }")
     b.nb.command("docmanager:clone")
     page.wait_for_function("() => window.jupyterapp.shell.currentWidget.id !== window.first")

@@ -1,4 +1,4 @@
-"""Editing lines of ours: colours, completion with descriptions, help, and what is wrong before it is run."""
+"""Editor support for the magics: highlighting, completion with descriptions, hover help and diagnostics."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     page = b.page
 
     def marked(cell: int, kind: str) -> str:
-        # Python's own marks may cut ours into pieces.
+        # Python's highlighting may split natslab's spans.
         return "".join(b.nb.cell(cell).locator(f".cm-nats-{kind}").all_text_contents())
 
-    # Without any kernel's help.
+    # Highlighting needs no kernel.
     expect(b.nb.cell(1).locator(".cm-nats-verb")).to_have_text(["sub"])
     assert marked(1, "magic") == "%nats" and marked(1, "flag") == "--queue--count"
     assert marked(1, "subject") == "ordersnew" and marked(1, "wildcard") == "*"
@@ -69,7 +69,7 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     typed("%nats pub a b --count 3")
     expect(wrong).to_have_count(0)
 
-    # While a cell runs the kernel's tree answers all the same.
+    # Help, diagnostics and completion also work while a cell is running.
     b.nb.start(7)
     b.nb.cell(8).locator(".cm-nats-verb").hover()
     expect(tip).to_contain_text("Publish messages")
@@ -89,7 +89,7 @@ def test_colours_completion_help_and_complaints(bench: Callable[..., Bench]) -> 
     typed("%natslab kill ")
     page.keyboard.press("Tab")
     described(item.first, "n1", "server, up")
-    expect(item).to_have_count(1)  # the words of the notebook are no servers
+    expect(item).to_have_count(1)  # words from the notebook are not offered as servers
     page.keyboard.press("Escape")
     expect(b.panel.get_by_text("kernel busy")).to_be_visible()
     assert b.nb.faults == []

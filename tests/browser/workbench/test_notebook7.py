@@ -1,4 +1,4 @@
-"""Notebook 7 gets what applies there: panel, editing, views at the side; it has no launcher."""
+"""Notebook 7 gets the panel, editor support and docked views. It has no launcher."""
 
 from __future__ import annotations
 

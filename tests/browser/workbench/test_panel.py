@@ -1,4 +1,4 @@
-"""The panel on a real kernel with a real server: what it shows, what its buttons do, why it is empty."""
+"""The panel with a real kernel and server: its contents, its buttons and its empty states."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Benc
     b.up()
     expect(b.done.locator("code")).to_have_text("%natslab up")
     expect(b.row("server-n1").get_by_role("img", name="up")).to_be_visible()
-    # What is empty says why, and offers a line.
+    # An empty section explains why, and suggests a command.
     expect(b.panel).to_contain_text("Nothing is stored yet")
     status = b.page.locator(".natslab-status-item")
     expect(status).to_contain_text("NATS 1 server up")
@@ -68,14 +68,14 @@ def test_from_nothing_to_a_lab_and_back_by_its_buttons(bench: Callable[..., Benc
     expect(b.row("server-n1")).to_contain_text("down")
     expect(b.done.locator("code")).to_have_text("%natslab kill n1")
     expect(b.done).to_contain_text("n1 is dead")
-    # Nobody is there to say what is stored; that is not the same as nothing.
+    # With no server to report streams, the panel must not claim that there are none.
     expect(b.panel).to_contain_text("No server")
     expect(b.panel.get_by_text("kernel busy")).to_be_visible()
     b.button("Start n1").click()
     finished.touch()
     expect(stream).to_contain_text("5 messages", timeout=20_000)
 
-    # A line can go into the notebook.
+    # A command can be inserted into the notebook.
     b.button("Insert %natslab restart n1 into the notebook").click()
     cells = b.page.evaluate(
         "() => window.jupyterapp.shell.currentWidget.content.widgets.map(c => c.model.sharedModel.source)"
@@ -91,23 +91,23 @@ def test_a_restart_a_dead_kernel_and_a_reload(bench: Callable[..., Bench]) -> No
     b = bench("lives.ipynb", [START, "import os; os._exit(1)"])
     b.nb.run(0)
     b.up()
-    # The page is loaded again: the lab is still there.
+    # The lab survives a page reload.
     b.page.reload()
     b.page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.session?.kernel")
     b.page.evaluate(READY)
     b.up()
-    # A restart takes the lab with it, and says so.
+    # A kernel restart ends the lab, and the panel shows that.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()")
     b.phase("absent")
     expect(b.sorry).to_have_attribute("data-offer", "load")
     b.nb.run(0)
     b.up()
-    # A kernel that dies is started again by the server.
+    # The Jupyter server restarts a kernel that dies.
     b.nb.start(1)
     b.phase("absent")
     b.nb.run(0)
     b.up()
-    # One that is shut down is not.
+    # It does not restart a kernel that was shut down.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
     expect(b.sorry).to_contain_text(re.compile("no kernel|has ended"), timeout=20_000)
     assert b.nb.faults == []
@@ -128,7 +128,7 @@ def test_each_notebook_its_own_lab(bench: Callable[..., Bench], jupyter: Jupyter
     expect(heading).to_have_text("other")
     b.page.get_by_role("tab", name="first.ipynb").click()
     expect(heading).to_have_text("lab")
-    # Another tab of the browser on the same kernel shows the same.
+    # A second browser tab on the same kernel shows the same state.
     assert b.page.context.browser is not None
     twin = b.page.context.browser.new_page()
     twin.goto(f"{jupyter.url}/lab/workspaces/twin/tree/first.ipynb?token={jupyter.token}")
@@ -211,7 +211,7 @@ def test_lessons_know_what_has_been_run(bench: Callable[..., Bench]) -> None:
     b = bench("00-meet-the-lab.ipynb")
     lesson = b.row("lesson-00")
     expect(lesson).to_contain_text("Meet the lab")
-    expect(lesson).not_to_contain_text("cells")  # its stored outputs are nobody's progress
+    expect(lesson).not_to_contain_text("cells")  # stored outputs do not count as progress
     first = b.page.evaluate(
         "() => window.jupyterapp.shell.currentWidget.content.widgets.findIndex(c => c.model.type === 'code')"
     )

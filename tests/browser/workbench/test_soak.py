@@ -1,4 +1,4 @@
-"""Hours of a panel in minutes: thousands of updates and many docked views leave nothing behind."""
+"""Soak test of the panel: thousands of updates and many docked views leak no memory, nodes or comms."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks
     session = page.context.new_cdp_session(page)
 
     def browser() -> tuple[int, int, int]:
-        """Bytes of the heap, nodes of the document, listeners; after the garbage is gone."""
+        """Collect garbage, then return the heap size in bytes and the numbers of DOM nodes and listeners."""
         for _ in range(3):
             session.send("HeapProfiler.collectGarbage")
         counters = session.send("Memory.getDOMCounters")
@@ -64,7 +64,7 @@ def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks
         return list(ast.literal_eval(output.inner_text()))
 
     def docked_left() -> int:
-        """Views beside the notebook that are kept somewhere although they were closed."""
+        """Return the number of docked views that are still referenced after they were closed."""
         kept = session.send("Runtime.evaluate", {"expression": "window.dockedPrototype"})["result"][
             "objectId"
         ]
@@ -89,7 +89,7 @@ def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks
     b.nb.run(0)
     b.up()
     b.nb.run(1)
-    dock()  # what is made once is made now
+    dock()  # trigger one-time allocations before measuring
     rss, comms, *_ = kernel(2)
     heap, nodes, listeners = browser()
     for _ in range(docks):
@@ -99,7 +99,7 @@ def test_nothing_is_left_behind(bench: Callable[..., Bench], updates: int, docks
     assert after[0] - rss < 30_000, "kB of the kernel"
     heap_after, nodes_after, listeners_after = browser()
     assert heap_after - heap < 8 * MB
-    # JupyterLab itself keeps about a hundred nodes of a tab that was closed, and listeners of an output.
+    # JupyterLab itself retains about a hundred nodes per closed tab, and some listeners per output.
     assert nodes_after - nodes < 1000 + 150 * docks
     assert listeners_after - listeners < 1000 + 30 * docks
     assert docked_left() == 0

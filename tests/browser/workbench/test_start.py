@@ -1,4 +1,4 @@
-"""How somebody begins: launcher, palette, menu, settings."""
+"""Entry points for new users: launcher, command palette, menu and settings."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def restored_settings(desk, jupyter):
 def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None:
     b = bench("begin.ipynb", ["1"])
     page = b.page
-    # Settings: bigger type, and a lab as soon as natslab is loaded.
+    # Settings: larger text, and starting a lab as soon as natslab is loaded.
     before = b.panel.evaluate("e => getComputedStyle(e).fontSize")
     b.nb.command("settingeditor:open", query="NATS")
     page.get_by_label("Start a lab with natslab").check(timeout=20_000)
@@ -58,9 +58,9 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     )
     assert source == "%load_ext natslab\n%natslab up"
     b.button("Load natslab").click()
-    b.up()  # by itself, as the setting says
+    b.up()  # started automatically, because of the setting
 
-    # The palette and the menu know the same commands.
+    # The palette and the menu offer the same commands.
     b.nb.command("apputils:activate-command-palette")
     page.locator(".lm-CommandPalette-input").fill("nats")
     for command in ("open-lessons", "new-cluster", "down"):
@@ -102,7 +102,7 @@ def test_lessons_come_to_a_jupyterlab_that_has_none(
 def test_a_plain_jupyterlab_finds_what_was_handed_out(
     bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path
 ) -> None:
-    first = list(jupyter.docs.glob("00-*.ipynb"))  # by which the folder of all lessons is known
+    first = list(jupyter.docs.glob("00-*.ipynb"))  # this file identifies the folder of all lessons
     for path in first:
         shutil.move(path, tmp_path)
     try:
